@@ -137,7 +137,7 @@ public sealed class RaftCore
         return _state.Outbox.Output;
     }
 
-    internal void LimitSending(ISendLimit limit) => _state.SendLimit = limit;
+    internal void LimitSending(ISendLimit? limit) => _state.SendLimit = limit;
 
     /// <summary>Gets the payload bytes that a peer has not acknowledged; 0 if it is silent, because its node may no
     /// longer have this group.</summary>

@@ -54,7 +54,7 @@ internal sealed class DiagnosticsService(NodeReporter reporter, ApiErrors errors
         bool isCounted = false;
         try
         {
-            using HashSession session = new(Admit, time);
+            using HashSession session = new(Admit, time, reporter.Host?.RequestMemory);
             await session.ServeAsync(requestStream, responseStream, context.WorkToken()).ConfigureAwait(false);
         }
         finally

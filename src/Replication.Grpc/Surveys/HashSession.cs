@@ -3,6 +3,7 @@ using Grpc.Core;
 using Replication.Backup.Format;
 using Replication.Errors;
 using Replication.Geo.State;
+using Replication.Groups.Resources;
 using Replication.Grpc.Api.V1;
 using Replication.Primitives;
 using Replication.Storage.Engine;
@@ -15,7 +16,9 @@ namespace Replication.Grpc.Surveys;
 /// </summary>
 /// <param name="engineOf">Authorizes a request and finds its group's engine.</param>
 /// <param name="time">The clock.</param>
-internal sealed class HashSession(Func<string, IKeyValueEngine> engineOf, TimeProvider time) : IDisposable
+/// <param name="memory">The budget in which a pin counts; null for none.</param>
+internal sealed class HashSession(
+    Func<string, IKeyValueEngine> engineOf, TimeProvider time, RequestMemory? memory = null) : IDisposable
 {
     public static readonly TimeSpan PinTimeout = TimeSpan.FromSeconds(5);
 
@@ -23,6 +26,8 @@ internal sealed class HashSession(Func<string, IKeyValueEngine> engineOf, TimePr
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
 
+    private readonly MemoryReservation _reserved = new(memory ?? RequestMemory.Unlimited);
+    private readonly long _maxPinBytes = Math.Min(DataPin.MaxRetainedBytes, (memory?.LimitBytes ?? long.MaxValue) / 8);
     private DataPin? _pin;
     private IKeyValueEngine? _pinned;
     private long _pinnedAt;
@@ -74,6 +79,7 @@ internal sealed class HashSession(Func<string, IKeyValueEngine> engineOf, TimePr
 
     private void Unpin()
     {
+        _reserved.Dispose();
         _pin?.Dispose();
         _pin = null;
     }
@@ -81,7 +87,10 @@ internal sealed class HashSession(Func<string, IKeyValueEngine> engineOf, TimePr
     private HashDataResponse Pin(IKeyValueEngine engine)
     {
         Unpin();
-        (_pin, _pinned, _pinnedAt) = (new(engine), engine, time.GetTimestamp());
+
+        // All replicas must pin at about the same time, so a pin cannot wait for its memory.
+        _reserved.Force(_maxPinBytes);
+        (_pin, _pinned, _pinnedAt) = (new(engine, _maxPinBytes), engine, time.GetTimestamp());
         IKeyValueSnapshot state = _pin.Start;
         long revision = ((state as EngineSnapshot)?.Metadata as GroupHead)?.Revision ?? 0;
         return new()

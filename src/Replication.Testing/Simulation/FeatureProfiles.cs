@@ -114,6 +114,7 @@ internal static class FeatureProfiles
             UnwrittenBytesMax = random.LogBetween(4 << 10, 4 << 20),
             ReadTimeoutMilliseconds = config.ElectionTimeoutMaxMilliseconds * random.Between(1, 8),
             PendingBytesMax = random.LogBetween(1 << 10, 4 << 20),
+            MaxSharedBytes = random.LogBetween(1 << 10, 1 << 20),
         };
     }
 }

@@ -138,6 +138,9 @@ internal sealed record SimulationConfig
     /// <summary>Gets a node's limit for values that wait for a checkpoint.</summary>
     public long UnwrittenBytesMax { get; init; } = long.MaxValue;
 
+    /// <summary>Gets the size of each budget for which a node's groups wait in turn.</summary>
+    public long MaxSharedBytes { get; init; } = long.MaxValue;
+
     /// <summary>Gets whether nodes have so little memory that ordinary entries spill to files.</summary>
     public bool Spills { get; init; }
 

@@ -39,6 +39,7 @@ internal static class SimulationProfiles
         {
             IdleHeartbeatMilliseconds = idle.Chance(0.5) ? idle.LogBetween(500, 5_000) : 0,
             Groups = 2 + random.Below(2),
+            MaxSharedBytes = idle.Chance(0.5) ? idle.LogBetween(4 << 10, 1 << 20) : long.MaxValue,
             GroupPhaseMilliseconds = random.LogBetween(500, 20_000),
             GroupRatio = (int)random.LogBetween(4, 1_000),
         };

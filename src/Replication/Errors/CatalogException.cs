@@ -21,7 +21,8 @@ public enum CatalogError
     /// <summary>The name belongs to another kind or layout, or to a group that the catalog does not manage.</summary>
     NameConflict = 2,
 
-    /// <summary>The catalog has reached its limit of stores and logs, or of creations.</summary>
+    /// <summary>The catalog has reached its limit of stores and logs, or of creations, or a node has no memory for
+    /// more.</summary>
     LimitReached = 3,
 
     /// <summary>Too few nodes are running, not draining and allowed by the residency rules.</summary>

@@ -41,6 +41,8 @@ internal sealed class ReplicaGroup : IDisposable
     private readonly CompactionScheduler? _compactions;
     private readonly IGroupDuties? _duties;
     private readonly StatusBoard _board;
+    private readonly PeerClaims _appends;
+    private IdleCheck _idle;
     private Instant _coreDeadline;
     private volatile bool _hasCalls;
     private volatile bool _isIsolated;
@@ -73,6 +75,8 @@ internal sealed class ReplicaGroup : IDisposable
         _raft = new RaftView(_core);
         _context = new GroupContext(Name, Id, settings, turn, _raft, Slot);
         _outlet = new MessageOutlet(Id, _log, turn.Messages, origin.Config.AppendBytesMax);
+        _appends = new PeerClaims(turn.Memory.Appends, turn.Home, _core.InflightBytesTo, ResumeSending);
+        _core.LimitSending(turn.Memory.Appends.IsLimited ? new AppendLimit(_context, _log, _appends) : null);
         Presence = origin.Record is { IsPlaced: true } placed
             ? new(this, _context, placed, _outlet, origin.IsAccepted)
             : null;
@@ -263,6 +267,7 @@ internal sealed class ReplicaGroup : IDisposable
         }
 
         Instant dutiesAt = IsDamaged ? Instant.Never : _duties?.Run(this, _turn) ?? Instant.Never;
+        ReleaseUnusedMemory();
         Publish();
         Deadline = Instant.Min(Instant.Min(_coreDeadline, dutiesAt), Instant.Min(Proposals.Deadline, Reads.Deadline));
         Deadline = Instant.Min(Deadline, Presence?.Deadline ?? Instant.Never);
@@ -333,6 +338,8 @@ internal sealed class ReplicaGroup : IDisposable
         Proposals.Fail(error);
         Reads.Fail(error);
         Snapshots.Fail(error);
+        _appends.Close();
+        Applying.ReleaseMemory();
     }
 
     /// <summary>Ends the group on this node while the host goes on. It gets no items or turns afterwards.</summary>
@@ -353,6 +360,23 @@ internal sealed class ReplicaGroup : IDisposable
     public void RunLast(BackgroundItem item) => _applier.Worker.PostWhenIdle(Snapshots.Queue, Slot.Background, item);
 
     public void Dispose() => _machine.Dispose();
+
+    private void ResumeSending(NodeId peer)
+    {
+        Slot.Wake();
+        Step(new SendingResumed(peer));
+    }
+
+    private void ReleaseUnusedMemory()
+    {
+        _appends.Account();
+        if (_idle.Check(_turn.Now, AppliedId.Index))
+        {
+            _log.TrimExcess();
+            _applier.TrimExcess();
+            Proposals.TrimExcess();
+        }
+    }
 
     private void ProposeWaiting()
     {

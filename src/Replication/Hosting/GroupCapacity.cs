@@ -14,6 +14,9 @@ internal readonly struct GroupCapacity(long limitBytes)
 
     public static long MebibytesFor(long groups) => ((groups * GroupBytes * Share) + (1 << 20) - 1) >> 20;
 
+    /// <summary>Gets the size up to which tables stay in memory. A store has about eight small ones.</summary>
+    public long InlineBytesFor(int groups) => Math.Max(1 << 10, limitBytes / 16 / 8 / Math.Max(1, groups));
+
     /// <summary>Explains why a creation that leaves a node with so many groups is refused; null if they fit.</summary>
     public string? Refusal(string name, long groups) => groups <= MaxGroups ? null
         : $"'{name}' was not created: a node would hold {groups} stores, logs and partitions, and the memory limit of "

@@ -267,6 +267,11 @@ internal sealed class GroupChanges
                     + "still have the old group, whose log would mix with the new one. Choose another name.");
         }
 
+        if (_runtime.Dormant.Find(wanted.Name) is null && _groups.MemoryRefusal(wanted.Name) is { } refusal)
+        {
+            throw new CatalogException(CatalogError.LimitReached, refusal);
+        }
+
         Add(wanted);
     }
 

@@ -6,6 +6,7 @@ using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Groups.Applying;
+using Replication.Groups.Resources;
 using Replication.Groups.Shell;
 using Replication.Hosting.Cataloging;
 using Replication.Hosting.Placing;
@@ -28,7 +29,9 @@ internal sealed class HostBackupSource(
     : IBackupSource
 {
     private const int MaxExports = 4;
+    private const int BufferBytes = 2 << 20;
     private static readonly TimeSpan CheckpointTimeout = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan MemoryTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
     private int _exports;
@@ -160,6 +163,25 @@ internal sealed class HostBackupSource(
                 BackupError.Unavailable, $"'{store}' was deleted, or this node's catalog lags behind. Retry.");
     }
 
+    // A snapshot keeps the rows that were in memory when it was taken, also after their checkpoint.
+    private async Task<MemoryReservation> ReserveAsync(HostedGroup group, CancellationToken token)
+    {
+        RequestMemory memory = groups.Memory.Backups;
+        long bytes = BufferBytes + ((group.Engine as LsmEngine)?.UnwrittenBytes ?? 0);
+        using var wait = CancellationTokenSource.CreateLinkedTokenSource(token);
+        wait.CancelAfter(MemoryTimeout);
+        try
+        {
+            return await memory.ReserveAsync(Math.Min(bytes, memory.LimitBytes), wait.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!token.IsCancellationRequested)
+        {
+            throw new BackupException(
+                BackupError.Unavailable,
+                $"The backup of '{group.Name}' needs {bytes} bytes of memory, which other backups hold. Retry later.");
+        }
+    }
+
     private Dictionary<string, int> ReadFloors() =>
         groups.CatalogMachine.State.ListFloors().Concat(groups.Floors.List())
             .GroupBy(each => each.Store, each => each.Floor).ToDictionary(same => same.Key, same => same.Max());
@@ -169,6 +191,8 @@ internal sealed class HostBackupSource(
     {
         GeoRole? confirmed = await SourceCheck.ConfirmAsync(group.Links, token).ConfigureAwait(false);
         bool isHeld = group.Store is not null && await TryHoldAsync(group, request, token).ConfigureAwait(false);
+
+        using MemoryReservation memory = await ReserveAsync(group, token).ConfigureAwait(false);
 
         // Not cancellable, because an abandoned snapshot would never be disposed.
         using IKeyValueSnapshot snapshot =

@@ -25,6 +25,7 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
             ClusterNodes = () => groups().FirstOrDefault(each => each.Record.IsCatalog)?.Client.Status.Raft.Membership,
             EarlierNodes = () => parts.Directory.Members.Select(member => member.Address).Union(RemovedNodes()),
             Limits = parts.Options.KeyValue,
+            Memory = parts.Memory.Links,
             ClockDrift = parts.Options.ClockDriftMax,
             WriteTimeout = parts.Options.WriteTimeout,
             ReadTimeout = parts.Options.ReadTimeout,

@@ -91,6 +91,12 @@ internal sealed class HostRuntime : IAsyncDisposable
             Router.IsDormant = Dormant.Contains;
             _logger.HostStarted(parts.NodeId.Value, parts.Groups.Count, _seed);
             _logger.MemoryLimitIs(parts.Memory.LimitBytes, parts.Memory.CacheBytes);
+            if (parts.Groups.Count(group => !group.Record.IsCatalog) is var count
+                && count > parts.Memory.Groups.MaxGroups)
+            {
+                _logger.TooManyGroups(count, parts.Memory.Groups.MaxGroups, GroupCapacity.MebibytesFor(count));
+            }
+
             foreach (HostedGroup group in parts.Groups)
             {
                 RecoverGroup(group);

@@ -23,6 +23,7 @@ internal sealed class HostedGroups : IDisposable
     private readonly SegmentRecordLogFactory _values = new();
     private readonly ConcurrentDictionary<string, HostedGroup> _groups = new(StringComparer.Ordinal);
     private readonly Lock _namesGate = new();
+    private readonly Lock _sessionsGate = new();
 
     // Includes the machines of removed groups, which are disposed and still hold their old state.
     private readonly ConditionalWeakTable<IStateMachine, string> _machineOwners = [];
@@ -121,6 +122,9 @@ internal sealed class HostedGroups : IDisposable
     public IReadOnlyList<HostedGroup> All =>
         [.. _groups.Values.OrderBy(group => group.Name, StringComparer.Ordinal)];
 
+    /// <summary>Explains why one more group does not fit the memory limit; null if it does.</summary>
+    public string? MemoryRefusal(string name) => _memory.Groups.Refusal(name, _groups.Count + 1);
+
     /// <summary>Finds a group; null if there is none of that name.</summary>
     public HostedGroup? Find(string name) => _groups.GetValueOrDefault(name);
 
@@ -174,7 +178,7 @@ internal sealed class HostedGroups : IDisposable
                 IdBase = record.IdBase,
                 FirstEpoch = Math.Max(1, record.Epoch),
             };
-            return new HostedGroup(record, new SessionedStateMachine(store) { IdBase = record.IdBase })
+            return new HostedGroup(record, WithSessions(store, record))
             {
                 Engine = engine,
                 Duties = DutiesOf(record, store),
@@ -183,7 +187,7 @@ internal sealed class HostedGroups : IDisposable
 
         ReplicaHostOptions options = _definition.Options;
         LogStateMachine log = new(engine, _definition.Directory.Files);
-        return new HostedGroup(record, new SessionedStateMachine(log) { IdBase = record.IdBase })
+        return new HostedGroup(record, WithSessions(log, record))
         {
             Engine = engine,
             LogMachine = log,
@@ -235,6 +239,15 @@ internal sealed class HostedGroups : IDisposable
         {
             throw new ArgumentException(
                 $"The group name '{name}' has {name?.Length ?? 0} characters; it must have 1 to 128.", parameter);
+        }
+    }
+
+    // Groups open in parallel, and each briefly reads up to 64 MiB of session results.
+    private SessionedStateMachine WithSessions(ICheckpointedStateMachine machine, GroupRecord record)
+    {
+        lock (_sessionsGate)
+        {
+            return new(machine) { IdBase = record.IdBase };
         }
     }
 
@@ -291,6 +304,7 @@ internal sealed class HostedGroups : IDisposable
         {
             _names = null;
             _version++;
+            _engineOptions.SharedCache!.MaxInlineBytes = _memory.Groups.InlineBytesFor(_groups.Count);
         }
     }
 }

@@ -16,6 +16,8 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
 
     private HistoryCacheBudget? _historyCaches;
     private RequestMemory? _requests;
+    private RequestMemory? _backups;
+    private RequestMemory? _links;
 
     public long LimitBytes { get; } =
         options.MemoryLimitBytes > 0 ? options.MemoryLimitBytes : GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
@@ -52,7 +54,18 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
     public RequestMemory Requests => LazyInitializer.EnsureInitialized(ref _requests, () => RequestsFor(HeapBytes));
 
     public HistoryCacheBudget HistoryCaches =>
-        LazyInitializer.EnsureInitialized(ref _historyCaches, () => new(Math.Min(256 << 20, LimitBytes / 32)));
+        LazyInitializer.EnsureInitialized(ref _historyCaches, () => new(Math.Min(256 << 20, SharedBytes / 32)));
+
+    /// <summary>Gets the budget for backups. They hold memory for hours, so no client's call may queue behind them.
+    /// Like links, they use only its part for responses, which is a third.</summary>
+    public RequestMemory Backups => LazyInitializer.EnsureInitialized(ref _backups, () => RequestsFor(SharedBytes));
+
+    /// <summary>Gets the budget for the batches that links are sending.</summary>
+    public RequestMemory Links => LazyInitializer.EnsureInitialized(ref _links, () => RequestsFor(SharedBytes));
+
+    public GroupCapacity Groups => new(LimitBytes);
+
+    private long PeerBytes => Math.Max(16 << 20, SharedBytes / 16);
 
     /// <summary>Makes the budget for the calls of a node or gateway.</summary>
     public static RequestMemory RequestsFor(long heapBytes) =>
@@ -69,6 +82,12 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
         Pending = new(SharedBytes / 32),
         Entries = new(SharedBytes / 32 * 3),
         Positions = new(LimitBytes / 32),
+        Sessions = new(LimitBytes / 16),
+        Appends = new(PeerBytes),
+        Forwards = new(PeerBytes),
+        Transfers = new(PeerBytes / 2),
+        Received = new(PeerBytes / 2),
+        MaxApplyingBytes = Math.Max(6 * ApplyMemory.BatchBytes, SharedBytes / 8),
     };
 
     /// <summary>Makes the options that all engines of the node share.</summary>

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
+using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
 using Replication.Primitives;
@@ -12,7 +13,7 @@ namespace Replication.Hosting;
 /// <summary>Passes what the transport receives to the groups' executors, the catalog and the controller.</summary>
 internal sealed class PeerMessageRouter(
     HostParts parts, ConcurrentDictionary<GroupId, GroupPlace> places, ExecutorLoop[] executors, HostClock clock,
-    ILogger logger) : ITransportHandler
+    ILogger logger) : IPacedHandler
 {
     private const int UnknownMax = 1024;
     private static readonly TimeSpan WarnAfter = TimeSpan.FromSeconds(3);
@@ -43,6 +44,8 @@ internal sealed class PeerMessageRouter(
 
     public LeaderPoll Leaders { get; } = new(parts.Transport, id => places.GetValueOrDefault(id)?.Group.Status.Raft);
 
+    public bool IsFull => executors[0].Executor.Turn.Memory.Received.IsFull;
+
     /// <summary>Notes that this node now has a group.</summary>
     public void GroupAdded(GroupId group) => _unknown.TryRemove(group, out _);
 
@@ -64,7 +67,9 @@ internal sealed class PeerMessageRouter(
 
         if (places.TryGetValue(message.Group, out GroupPlace? place))
         {
-            place.Loop.Inbox.Add(new PeerArrival(place.Group, from, message));
+            PeerBacklog backlog = place.Loop.Executor.Turn.Memory.Received;
+            backlog.Add(PeerBacklog.SizeOf(message));
+            place.Loop.Inbox.Add(new PeerArrival(place.Group, from, message, backlog));
             CallHold.Start(place.Loop.Inbox, StepBy.Caller);
             return;
         }

@@ -11,6 +11,8 @@ namespace Replication.Sessions;
 /// </remarks>
 internal sealed class ClientSessionTable
 {
+    private const int SessionBytes = 384;
+
     private readonly SessionLimits _limits;
     private readonly Dictionary<long, OpenSession> _byId = [];
     private readonly ExpiryHeap _byExpiry = new();
@@ -24,6 +26,16 @@ internal sealed class ClientSessionTable
 
     /// <summary>Gets the bytes that all stored results are charged with.</summary>
     public long Bytes { get; private set; }
+
+    /// <inheritdoc cref="OpenSession.LargeBytes"/>
+    public long LargeBytes { get; private set; }
+
+    /// <summary>Gets about the memory that no checkpoint frees.</summary>
+    public long ResidentBytes => ((long)Count * SessionBytes) + Bytes - LargeBytes;
+
+    /// <summary>Tells whether a request's stored result would have to be read from the disk.</summary>
+    public bool IsOnDisk(RequestId request) => _byId.TryGetValue(request.SessionId, out OpenSession? session)
+        && session.TryGet(request.Sequence, out StoredResult stored) && stored.Large is { Bytes: null };
 
     /// <summary>Gets the sessions in order of their ids.</summary>
     public IReadOnlyList<OpenSession> InOrder()
@@ -90,8 +102,10 @@ internal sealed class ClientSessionTable
         session.LastWrite = now;
         _byExpiry.Postponed(session);
         Bytes -= session.Bytes;
+        LargeBytes -= session.LargeBytes;
         session.RaiseFloor(request.AcknowledgedBelow);
         Bytes += session.Bytes;
+        LargeBytes += session.LargeBytes;
         if (request.Sequence < session.Floor || request.Sequence - session.Floor >= _limits.WindowSequences)
         {
             return SessionVerdict.OutOfWindow;
@@ -115,6 +129,7 @@ internal sealed class ClientSessionTable
     {
         _byId[sessionId].Add(result);
         Bytes += result.ChargedBytes;
+        LargeBytes += result.Large?.Length ?? 0;
     }
 
     /// <summary>Takes up a session from a checkpoint.</summary>
@@ -129,6 +144,7 @@ internal sealed class ClientSessionTable
         _byId.Add(session.Id, session);
         _byExpiry.Add(session);
         Bytes += session.Bytes;
+        LargeBytes += session.LargeBytes;
     }
 
     private void Remove(OpenSession session)
@@ -136,5 +152,6 @@ internal sealed class ClientSessionTable
         _byId.Remove(session.Id);
         _byExpiry.Remove(session);
         Bytes -= session.Bytes;
+        LargeBytes -= session.LargeBytes;
     }
 }

@@ -13,7 +13,10 @@ internal static class ClientSessionTableCodec
     private const int ResultFields = 6;
     private const int HashBytes = 16;
 
-    public static void Write(ref MessagePackWriter writer, ClientSessionTable table)
+    /// <summary>Writes a table. With <paramref name="leftOut"/>, it flushes and calls that in place of writing the
+    /// bytes of each large result.</summary>
+    public static void Write(
+        ref MessagePackWriter writer, ClientSessionTable table, Action<LargeResult>? leftOut = null)
     {
         IReadOnlyList<OpenSession> sessions = table.InOrder();
         writer.WriteArrayHeader(sessions.Count);
@@ -28,20 +31,22 @@ internal static class ClientSessionTableCodec
             writer.WriteArrayHeader(results.Length);
             foreach (StoredResult result in results)
             {
-                WriteResult(ref writer, result);
+                WriteResult(ref writer, result, leftOut);
             }
         }
     }
 
+    /// <summary>Reads a table. With a store, whose whole attachment the reader covers, large results stay there.
+    /// </summary>
     /// <exception cref="MessagePackSerializationException">The bytes are not a table.</exception>
-    public static ClientSessionTable Read(ref StrictReader reader, SessionLimits limits)
+    public static ClientSessionTable Read(ref StrictReader reader, SessionLimits limits, IAttachmentStore? store = null)
     {
         var table = new ClientSessionTable(limits);
         int sessions = reader.ReadArrayHeader();
         long previousId = 0;
         for (int i = 0; i < sessions; i++)
         {
-            OpenSession session = ReadSession(ref reader, limits);
+            OpenSession session = ReadSession(ref reader, limits, store);
             Require(session.Id > previousId, "session ids rise");
             previousId = session.Id;
             table.Restore(session);
@@ -50,7 +55,7 @@ internal static class ClientSessionTableCodec
         return table;
     }
 
-    private static OpenSession ReadSession(ref StrictReader reader, SessionLimits limits)
+    private static OpenSession ReadSession(ref StrictReader reader, SessionLimits limits, IAttachmentStore? store)
     {
         Require(reader.ReadArrayHeader() == SessionFields, "a session has its fields");
         long id = reader.ReadInt64();
@@ -63,7 +68,7 @@ internal static class ClientSessionTableCodec
         int results = reader.ReadArrayHeader();
         for (int i = 0; i < results; i++)
         {
-            StoredResult result = ReadResult(ref reader);
+            StoredResult result = ReadResult(ref reader, store);
             Require(
                 result.Sequence >= floor && result.Sequence - floor < limits.WindowSequences
                 && !session.TryGet(result.Sequence, out _),
@@ -74,7 +79,7 @@ internal static class ClientSessionTableCodec
         return session;
     }
 
-    private static void WriteResult(ref MessagePackWriter writer, in StoredResult result)
+    private static void WriteResult(ref MessagePackWriter writer, in StoredResult result, Action<LargeResult>? leftOut)
     {
         writer.WriteArrayHeader(ResultFields);
         writer.Write(result.Sequence);
@@ -84,10 +89,23 @@ internal static class ClientSessionTableCodec
         writer.Write(result.Id.Term.Value);
         writer.Write(result.Id.Index.Value);
         writer.Write(result.Timestamp.Value);
-        writer.Write(result.Result.Span);
+        if (leftOut is null || result.Large is not { } large)
+        {
+            writer.Write(result.Read());
+            return;
+        }
+
+        // The writer's own method would also make room for the bytes.
+        bool isLong = large.Length > ushort.MaxValue;
+        Span<byte> header = writer.GetSpan(1 + sizeof(uint));
+        header[0] = isLong ? MessagePackCode.Bin32 : MessagePackCode.Bin16;
+        BinaryPrimitives.WriteUInt32BigEndian(header[1..], (uint)large.Length << (isLong ? 0 : 16));
+        writer.Advance(1 + (isLong ? sizeof(uint) : sizeof(ushort)));
+        writer.Flush();
+        leftOut(large);
     }
 
-    private static StoredResult ReadResult(ref StrictReader reader)
+    private static StoredResult ReadResult(ref StrictReader reader, IAttachmentStore? store)
     {
         Require(reader.ReadArrayHeader() == ResultFields, "a result has its fields");
         long sequence = reader.ReadInt64();
@@ -96,7 +114,11 @@ internal static class ClientSessionTableCodec
         UInt128 commandHash = BinaryPrimitives.ReadUInt128LittleEndian(hash);
         var id = new LogId(new Term(reader.ReadInt64()), new LogIndex(reader.ReadInt64()));
         var timestamp = new HybridTimestamp(reader.ReadInt64());
-        return new StoredResult(sequence, commandHash, id, timestamp, reader.ReadBytesSpan().ToArray());
+        ReadOnlySpan<byte> bytes = reader.ReadBytesSpan();
+        StoredResult result = new(sequence, commandHash, id, timestamp, default);
+        return store is null || bytes.Length < LargeResult.MinBytes
+            ? result with { Result = bytes.ToArray() }
+            : result with { Large = new(store, bytes.Length) { Offset = (int)reader.Consumed - bytes.Length } };
     }
 
     private static void Require(bool condition, string rule)

@@ -30,6 +30,9 @@ internal sealed class OpenSession
     /// <summary>Gets the sum of what the stored results are charged with.</summary>
     public long Bytes { get; private set; }
 
+    /// <summary>Gets the part of <see cref="Bytes"/> that is in <see cref="LargeResult"/>s.</summary>
+    public long LargeBytes { get; private set; }
+
     /// <summary>Gets or sets the place in the heap of expiries.</summary>
     public int HeapPlace { get; set; }
 
@@ -60,6 +63,7 @@ internal sealed class OpenSession
 
         _ring[Place(result.Sequence)] = result;
         Bytes += result.ChargedBytes;
+        LargeBytes += result.Large?.Length ?? 0;
     }
 
     /// <summary>Raises the floor and forgets the results below it.</summary>
@@ -77,6 +81,7 @@ internal sealed class OpenSession
             if (place.Sequence == sequence)
             {
                 Bytes -= place.ChargedBytes;
+                LargeBytes -= place.Large?.Length ?? 0;
                 place = default;
             }
         }

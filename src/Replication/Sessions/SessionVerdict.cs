@@ -35,5 +35,11 @@ internal enum SessionVerdict
 internal readonly record struct StoredResult(
     long Sequence, UInt128 CommandHash, LogId Id, HybridTimestamp Timestamp, ReadOnlyMemory<byte> Result)
 {
-    public long ChargedBytes => Result.Length + SessionLimits.ResultOverheadBytes;
+    /// <summary>Gets what stands in for an empty <see cref="Result"/>, if anything.</summary>
+    public LargeResult? Large { get; init; }
+
+    public long ChargedBytes => (Large?.Length ?? Result.Length) + SessionLimits.ResultOverheadBytes;
+
+    /// <summary>Gets the result. It may wait for the disk.</summary>
+    public ReadOnlySpan<byte> Read() => Large is null ? Result.Span : Large.Read();
 }

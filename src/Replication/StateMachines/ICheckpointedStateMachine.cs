@@ -1,6 +1,7 @@
 using System.Buffers;
 using Replication.Errors;
 using Replication.Raft.Primitives;
+using Replication.Sessions;
 
 namespace Replication.StateMachines;
 
@@ -83,7 +84,13 @@ public interface ICheckpointedStateMachine : IDisposable
 
     /// <summary>Gets the bytes that the newest checkpoint took beside what had changed: the next one takes about as
     /// many, however little changes until then.</summary>
-    internal long CheckpointBytes => CheckpointAttachment.Length;
+    internal long CheckpointBytes => Attachment?.Length ?? CheckpointAttachment.Length;
+
+    /// <summary>Gets the stored attachment, if it can be read and written in parts.</summary>
+    internal IAttachmentStore? Attachment => null;
+
+    /// <summary>Gets the memory of its client sessions that no checkpoint frees.</summary>
+    internal long SessionBytes => 0;
 
     /// <summary>Gets whether the memory quota applies to this machine.</summary>
     internal bool HasIndex => false;

@@ -15,11 +15,15 @@ internal readonly record struct MachineUsage(
     /// <inheritdoc cref="ICheckpointedStateMachine.HasKeysOnDisk"/>
     public bool HasKeysOnDisk { get; init; }
 
+    /// <inheritdoc cref="ICheckpointedStateMachine.SessionBytes"/>
+    public long SessionBytes { get; init; }
+
     public static MachineUsage Of(ICheckpointedStateMachine machine) => new(
         machine.UnwrittenBytes, machine.CheckpointBytes, machine.IndexBytes, machine.HasReclaimableSpace,
         machine.Cleanup)
     {
         ReplayBytes = machine.ReplayBytes,
+        SessionBytes = machine.SessionBytes,
         HasKeysOnDisk = machine.HasKeysOnDisk,
     };
 }

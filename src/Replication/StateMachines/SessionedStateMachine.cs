@@ -27,6 +27,11 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     private readonly SessionLimits _limits;
     private ClientSessionTable _sessions;
     private ArrayBufferWriter<byte> _result = new();
+    private ReadOnlyMemory<byte> _attachment;
+
+    // The large results that were stored since the last checkpoint began, and those that it is writing.
+    private long _newBytes;
+    private long _writingBytes;
     private volatile DropGrant? _grant;
 
     /// <summary>Takes up the machine and the sessions of its newest checkpoint; owns the machine from now on.</summary>
@@ -35,8 +40,9 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     {
         _machine = machine;
         _limits = limits ?? SessionLimits.Default;
-        _sessions = ReadAttachment(machine.CheckpointId, machine.CheckpointAttachment, _limits, out _);
-        _grant = ReadGrant(machine.CheckpointAttachment);
+        ReadOnlyMemory<byte> stored = machine.CheckpointAttachment;
+        _sessions = ReadAttachment(machine.CheckpointId, stored, _limits, out _attachment);
+        _grant = ReadGrant(stored);
     }
 
     /// <inheritdoc/>
@@ -49,18 +55,12 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     public LogId CheckpointId => _machine.CheckpointId;
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> CheckpointAttachment
-    {
-        get
-        {
-            ReadAttachment(
-                _machine.CheckpointId, _machine.CheckpointAttachment, _limits, out ReadOnlyMemory<byte> attachment);
-            return attachment;
-        }
-    }
+    public ReadOnlyMemory<byte> CheckpointAttachment => _attachment;
 
     /// <inheritdoc/>
-    public long UnwrittenBytes => _machine.UnwrittenBytes;
+    public long UnwrittenBytes => _machine.UnwrittenBytes + _writingBytes + Math.Min(_newBytes, _sessions.LargeBytes);
+
+    public long SessionBytes => _sessions.ResidentBytes;
 
     public long ReplayBytes => _machine.ReplayBytes;
 
@@ -109,7 +109,8 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     public bool AddsKeys(ReadOnlyMemory<byte> command) => BodyOf(command) is { } body && _machine.AddsKeys(body);
 
     /// <inheritdoc/>
-    public bool ReadsDisk(ReadOnlyMemory<byte> command) => BodyOf(command) is { } body && _machine.ReadsDisk(body);
+    public bool ReadsDisk(ReadOnlyMemory<byte> command) =>
+        BodyOf(command) is { } body && (_machine.ReadsDisk(body) || RepeatsResultOnDisk(command));
 
     /// <inheritdoc/>
     public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result) =>
@@ -133,8 +134,20 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     public void Publish() => _machine.Publish();
 
     /// <inheritdoc/>
-    public IBackgroundWork CaptureCheckpoint(LogId id, ReadOnlyMemory<byte> attachment) =>
-        _machine.CaptureCheckpoint(id, WithSessions(attachment));
+    public IBackgroundWork CaptureCheckpoint(LogId id, ReadOnlyMemory<byte> attachment)
+    {
+        byte[] kept = attachment.ToArray();
+        List<(int At, LargeResult Result)> large = [];
+        ReadOnlyMemory<byte> rest = WithSessions(attachment, _sessions, _grant, large);
+        _machine.Attachment?.InsertIntoNext(large);
+        IBackgroundWork work = _machine.CaptureCheckpoint(id, rest);
+        (_newBytes, _writingBytes) = (0, large.Sum(each => each.Result.Bytes?.LongLength ?? 0));
+        return new StagedWork($"The checkpoint of entry {id}", work.Run, () =>
+        {
+            work.Completed();
+            (_attachment, _writingBytes) = (kept, 0);
+        });
+    }
 
     /// <inheritdoc/>
     public IBackgroundWork CaptureExport(
@@ -146,10 +159,11 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     {
         // Read before anything is changed: sessions that can't be read must not become durable.
         ClientSessionTable sessions = _sessions;
+        ReadOnlyMemory<byte> attachment = _attachment;
         DropGrant? grant = null;
         IBackgroundWork work = _machine.CaptureInstall(path, (id, stored) =>
         {
-            sessions = ReadAttachment(id, stored, _limits, out ReadOnlyMemory<byte> attachment);
+            sessions = ReadAttachment(id, stored, _limits, out attachment);
             grant = ReadGrant(stored);
             check?.Invoke(id, attachment);
         });
@@ -157,6 +171,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         {
             work.Completed();
             _sessions = sessions;
+            (_attachment, _newBytes, _writingBytes) = (attachment, 0, 0);
             _grant = grant;
         });
     }
@@ -180,6 +195,10 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
 
         return null;
     }
+
+    private bool RepeatsResultOnDisk(ReadOnlyMemory<byte> command) => _sessions.LargeBytes > 0
+        && CommandEnvelope.TryReadKnown(command, out CommandEnvelope envelope, out _)
+        && _sessions.IsOnDisk(envelope.Request);
 
     private void ApplyPlain(in ApplyContext context, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
     {
@@ -238,8 +257,14 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
             case SessionVerdict.Execute:
                 _machine.Apply(context, command, _result);
                 byte[] kept = _result.WrittenSpan.ToArray();
-                _sessions.Store(
-                    request.SessionId, new StoredResult(request.Sequence, hash, context.Id, context.Timestamp, kept));
+                stored = new StoredResult(request.Sequence, hash, context.Id, context.Timestamp, kept);
+                if (kept.Length >= LargeResult.MinBytes && _machine.Attachment is { } store)
+                {
+                    stored = stored with { Result = default, Large = new(store, kept.Length) { Bytes = kept } };
+                    _newBytes += kept.Length;
+                }
+
+                _sessions.Store(request.SessionId, stored);
                 CommandResult.Write(CommandResultCode.Applied, result);
                 result.Write(kept);
                 break;
@@ -250,7 +275,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
                 break;
             case SessionVerdict.Replay:
                 CommandResult.WriteReplayed(stored.Id, stored.Timestamp, result);
-                result.Write(stored.Result.Span);
+                result.Write(stored.Read());
                 break;
             case SessionVerdict.Expired:
                 CommandResult.Write(CommandResultCode.SessionExpired, result);
@@ -270,9 +295,10 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     private ReadOnlyMemory<byte> WithSessions(ReadOnlyMemory<byte> attachment) =>
         WithSessions(attachment, _sessions, _grant);
 
-    /// <summary>Adds a session table to a group's attachment.</summary>
+    /// <summary>Adds a session table to a group's attachment. With a list, large results go there instead.</summary>
     public static ReadOnlyMemory<byte> WithSessions(
-        ReadOnlyMemory<byte> attachment, ClientSessionTable sessions, DropGrant? grant = null)
+        ReadOnlyMemory<byte> attachment, ClientSessionTable sessions, DropGrant? grant = null,
+        List<(int At, LargeResult Result)>? large = null)
     {
         var buffer = new ArrayBufferWriter<byte>(256 + attachment.Length);
         var writer = new MessagePackWriter(buffer);
@@ -284,7 +310,8 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
 
         writer.Write(AttachmentFormat);
         writer.Write(attachment.Span);
-        ClientSessionTableCodec.Write(ref writer, sessions);
+        ClientSessionTableCodec.Write(
+            ref writer, sessions, large is null ? null : result => large.Add((buffer.WrittenCount, result)));
         writer.Flush();
         return buffer.WrittenMemory;
     }
@@ -295,7 +322,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         return !stored.IsEmpty && reader.ReadByte() == GrantPrefix ? DropGrant.Read(ref reader) : null;
     }
 
-    private static ClientSessionTable ReadAttachment(
+    private ClientSessionTable ReadAttachment(
         LogId id, ReadOnlyMemory<byte> stored, SessionLimits limits, out ReadOnlyMemory<byte> attachment)
     {
         attachment = default;
@@ -322,7 +349,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
             }
 
             attachment = reader.TryReadNil() ? default : reader.ReadBytesArray();
-            ClientSessionTable table = ClientSessionTableCodec.Read(ref reader, limits);
+            ClientSessionTable table = ClientSessionTableCodec.Read(ref reader, limits, _machine.Attachment);
             return reader.End
                 ? table
                 : throw new ReplicationException(

@@ -38,6 +38,7 @@ public sealed class SteppedCodeTests
         "Replication.Storage.Manifests.ManifestStore", "Replication.Storage.Compaction.Compactor",
         "Replication.Storage.Engine.Snapshots.StatePublisher", "Replication.Storage.Scrubbing.Scrubber",
         "Replication.Kv.Leases.RenewalTimes", "Replication.Kv.History.HistoryCacheBudget",
+        "Replication.Groups.Resources.MemoryQueue", "Replication.Groups.Resources.PeerWindows",
     ];
 
     private static readonly string[] BannedTypes =

@@ -58,7 +58,13 @@ internal sealed class NodeProcess : ITransport
             Background = Background,
             Measurements = new SimulatedWorker(this, groups.Length, isSlow: false),
             Compactions = new SimulatedCompactor(this, groups.Length + 1),
-            Memory = new NodeMemory(config.IndexBytesMaxOf(node.Number), config.UnwrittenBytesMax),
+            Memory = new NodeMemory(config.IndexBytesMaxOf(node.Number), config.UnwrittenBytesMax)
+            {
+                Appends = new(config.MaxSharedBytes),
+                Forwards = new(config.MaxSharedBytes),
+                Transfers = new(config.MaxSharedBytes),
+                MaxApplyingBytes = config.MaxSharedBytes,
+            },
             Home = Home,
             Metrics = Metrics,
             Logger = NullLogger.Instance,

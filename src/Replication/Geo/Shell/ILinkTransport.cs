@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Replication.Errors;
+using Replication.Groups.Resources;
 using Replication.Kv;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -46,6 +47,8 @@ internal sealed record LinkEnvironment(Guid ClusterId, ILinkTransport? Transport
     public Func<IEnumerable<Uri>> EarlierNodes { get; init; } = () => [];
 
     public KeyValueLimits Limits { get; init; } = new();
+
+    public RequestMemory Memory { get; init; } = RequestMemory.Unlimited;
 
     public double ClockDrift { get; init; } = 0.1;
 

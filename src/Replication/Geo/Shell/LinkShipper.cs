@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using Replication.Geo.State;
+using Replication.Groups.Resources;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -48,6 +49,7 @@ internal sealed class LinkShipper(LinkedReplica replica)
             yield return LinkMessage.Reply with { Position = trimmed };
         }
 
+        using MemoryReservation memory = new(replica.Environment.Memory);
         BatchSize size = new(replica.BatchBytes);
         for (Instant confirmAt = replica.Group.Now + Heartbeat; ;)
         {
@@ -60,11 +62,15 @@ internal sealed class LinkShipper(LinkedReplica replica)
             }
 
             HybridTimestamp seen = replica.LogTime;
-            LinkMessage batch = replica.Read((state, head) => ReadBatch(state, head, link, cursor, size.Bytes));
+            LinkMessage batch = await ReadWithinAsync(
+                memory, (state, head) => ReadBatch(state, head, link, cursor, size.Bytes), cancellationToken)
+                .ConfigureAwait(false);
             size.Grow();
             cursor = batch.Position ?? cursor;
             yield return batch;
-            if (batch.IsDone)
+            (bool isDone, batch) = (batch.IsDone, LinkMessage.Reply);
+            memory.Force(0);
+            if (isDone)
             {
                 await replica.Group.DelayAsync(BatchDelay, cancellationToken).ConfigureAwait(false);
                 await replica.WaitAsync(() => replica.LogTime != seen, Heartbeat, cancellationToken)
@@ -81,18 +87,42 @@ internal sealed class LinkShipper(LinkedReplica replica)
             LinkedReplica.PositionOf(state, head) with { Settings = head.SettingsAt(head.Revision) }, []));
         await replica.Data.HoldAsync(link.Id, HoldForSeed(seed.At.Revision), cancellationToken).ConfigureAwait(false);
         await replica.Group.LeaveStepAsync();
+        using MemoryReservation memory = new(replica.Environment.Memory);
         BatchSize size = new(replica.BatchBytes);
         while (seed is { Next: { } start, At: var at })
         {
             cancellationToken.ThrowIfCancellationRequested();
-            (List<ShippedChange> page, byte[]? next) = replica.Read((state, head) =>
+            LinkMessage page = await ReadWithinAsync(memory, ReadPage, cancellationToken).ConfigureAwait(false);
+            size.Grow();
+            seed = page.Seed;
+            yield return page;
+
+            LinkMessage ReadPage(EngineSnapshot state, GroupHead head)
             {
                 Require(head, link, at);
-                return replica.Data.ReadSnapshot(state, at.Revision, link.Prefix, start, size.Bytes);
-            }) ?? throw Gone(at);
-            size.Grow();
-            seed = seed with { Next = next };
-            yield return LinkMessage.Reply with { Seed = seed, Payload = ShippedChange.Encode(page) };
+                (List<ShippedChange> rows, byte[]? next) =
+                    replica.Data.ReadSnapshot(state, at.Revision, link.Prefix, start, size.Bytes) ?? throw Gone(at);
+                SeedProgress reached = seed! with { Next = next };
+                return LinkMessage.Reply with { Seed = reached, Payload = ShippedChange.Encode(rows) };
+            }
+        }
+    }
+
+    // A batch's size is known only once it is read. One that has to wait for memory is dropped and read again.
+    private async ValueTask<LinkMessage> ReadWithinAsync(
+        MemoryReservation memory, Func<EngineSnapshot, GroupHead, LinkMessage> read, CancellationToken token)
+    {
+        while (true)
+        {
+            // The transport encodes a second copy. A huge revision must not wait until every other link is idle.
+            LinkMessage message = replica.Read(read);
+            long bytes = Math.Min(2L * message.Payload.Length, replica.Environment.Memory.LimitBytes / 8);
+            if (memory.TryResize(bytes))
+            {
+                return message;
+            }
+
+            await memory.ResizeAsync(bytes, token).ConfigureAwait(false);
         }
     }
 

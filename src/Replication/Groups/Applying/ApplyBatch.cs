@@ -34,6 +34,8 @@ internal sealed class ApplyBatch
     /// <summary>Gets whether entries are left, executed or not.</summary>
     public bool HasRemainder => _entries.Count > 0;
 
+    public long PayloadBytes => _entries.Sum(static entry => (long)entry.Payload.Length);
+
     /// <summary>Takes the next entries, unless an interrupted run left some.</summary>
     public void Start(
         GroupLog log, LogIndex first, LogIndex last, GroupSettings settings, Instant now, bool keepsResults)
@@ -85,7 +87,16 @@ internal sealed class ApplyBatch
         _results.Clear();
     }
 
-    /// <summary>Drops the remainder, because a snapshot replaces the state.</summary>
+    public void TrimExcess()
+    {
+        if (!IsRunning)
+        {
+            _entries.TrimExcess();
+            _results.TrimExcess();
+        }
+    }
+
+    /// <summary>Drops the remainder, because it must wait or a snapshot replaces the state.</summary>
     public void DropRemainder()
     {
         _entries.Clear();

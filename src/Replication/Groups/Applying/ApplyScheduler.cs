@@ -2,6 +2,7 @@ using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups.Persistence;
 using Replication.Groups.Proposals;
+using Replication.Groups.Resources;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
@@ -11,8 +12,13 @@ namespace Replication.Groups.Applying;
 /// notices when it is stuck.</summary>
 internal sealed class ApplyScheduler(GroupContext group, GroupLog log, GroupApplier applier, PendingProposals pending)
 {
+    private static readonly TimeSpan LongBatchTime = TimeSpan.FromSeconds(1);
+
+    // The application's own machines may block for any time, so nobody waits for them.
+    private readonly ApplyMemory? _memory = applier.Limiter is null ? null : new(group.Turn, group.Slot);
     private Action? _batchFinished;
     private Instant _handOverAt;
+    private Instant _longBatchAt;
     private ApplyTimer _timer;
 
     /// <summary>Gets whether entries are left that this turn's budget did not cover.</summary>
@@ -39,12 +45,19 @@ internal sealed class ApplyScheduler(GroupContext group, GroupLog log, GroupAppl
     /// <summary>Gets when the running batch must be interrupted.</summary>
     public Instant Deadline => applier.Batch.Deadline;
 
+    // A batch that waits for disk space, or has a huge effect, must not keep the other groups waiting.
+    private long BatchBytes =>
+        !applier.Batch.IsRunning ? 0
+        : group.Turn.Now < _longBatchAt ? ApplyMemory.BatchBytes
+        : applier.Batch.PayloadBytes;
+
     // An entry that only other nodes have flushed is not visible here yet, even if it is committed.
     private LogIndex ApplicableIndex => LogIndex.Min(group.Raft.Status.CommitIndex, group.Raft.Status.DurableIndex);
 
     // A follower cannot slow the clients down. It stops applying instead, until its checkpoint has freed memory.
     private LogIndex ApplyLimit =>
-        applier.IsHalted || (applier.HasDiskWork && group.Turn.Memory.MustWrite(applier.UnwrittenBytes))
+        applier.IsHalted || _memory is { IsWaiting: true }
+        || (applier.HasDiskWork && group.Turn.Memory.MustWrite(applier.UnwrittenBytes))
             ? applier.AppliedId.Index
             : ApplicableIndex;
 
@@ -56,6 +69,7 @@ internal sealed class ApplyScheduler(GroupContext group, GroupLog log, GroupAppl
     {
         if (HasMoreToApply)
         {
+            _memory?.BeforeInlineApply();
             _timer.Start(group.Turn.Metrics);
         }
 
@@ -81,20 +95,30 @@ internal sealed class ApplyScheduler(GroupContext group, GroupLog log, GroupAppl
 
         if (group.Turn.Memory.Entries.IsExceededBy(log.CachedBytes))
         {
-            log.Evict(ApplicableIndex, ApplicableIndex);
+            log.Evict(group.Raft.Status.DurableIndex, group.Raft.Status.DurableIndex);
         }
     }
 
     /// <summary>Hands the next entries to the worker, if applying them may block.</summary>
     public void StartBatch()
     {
-        if (HasMoreToApply)
+        if (HasMoreToApply && applier.NeedsWorker && _memory?.TryStartBatch() != false)
         {
             _timer.Start(group.Turn.Metrics);
+            _longBatchAt = group.Turn.Now + LongBatchTime;
             applier.StartBatch(
                 log, ApplicableIndex, pending, group.Settings, group.Turn.Now, _batchFinished ??= BatchFinished);
         }
+        else if (applier.Batch is { IsRunning: false, HasRemainder: true, Executed.IsEmpty: true })
+        {
+            applier.Batch.DropRemainder();
+        }
+
+        bool isFlushing = applier is { HasDiskWork: true, IsInstalling: false, IsHalted: false };
+        _memory?.Account(BatchBytes, isFlushing ? applier.UnwrittenBytes : 0);
     }
+
+    public void ReleaseMemory() => _memory?.Close();
 
     /// <summary>Runs a query between two batches.</summary>
     /// <param name="query">The query; must not throw.</param>
@@ -165,6 +189,7 @@ internal sealed class ApplyScheduler(GroupContext group, GroupLog log, GroupAppl
     private void BatchFinished()
     {
         applier.Batch.Finished();
+        _memory?.BatchFinished();
         group.Slot.Wake();
     }
 }

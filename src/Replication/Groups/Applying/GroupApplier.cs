@@ -108,6 +108,9 @@ internal sealed class GroupApplier
     /// <summary>Gets what bounds the memory of an entry; null without the built-in engine.</summary>
     public ApplyLimiter? Limiter { get; private set; }
 
+    /// <summary>Gets whether the next entry must be applied in a batch.</summary>
+    public bool NeedsWorker => _isNextReadingDisk || _batch.HasRemainder || !Worker.IsInline;
+
     private bool IsTorn => Repairable is { IsTorn: true };
 
     private bool IsBatchFull =>
@@ -209,12 +212,18 @@ internal sealed class GroupApplier
     public void StartBatch(
         GroupLog log, LogIndex upTo, PendingProposals pending, GroupSettings settings, Instant now, Action finished)
     {
-        if (_isNextReadingDisk || _batch.HasRemainder || !Worker.IsInline)
+        if (NeedsWorker)
         {
             _isNextReadingDisk = false;
             _batch.Start(log, AppliedId.Index.Next(), upTo, settings, now, pending.Awaits(upTo));
             Worker.Offload(_runBatch ??= RunBatch, finished);
         }
+    }
+
+    public void TrimExcess()
+    {
+        _answers.TrimExcess();
+        _batch.TrimExcess();
     }
 
     /// <summary>Goes on, on a witness, behind an entry that was committed.</summary>

@@ -72,6 +72,14 @@ internal sealed class EntryRing
         First = next;
     }
 
+    public void TrimExcess()
+    {
+        if (Count == 0 && _slots.Length > 16)
+        {
+            (_slots, _head) = (new LogEntry[16], 0);
+        }
+    }
+
     private static int SizeOf(in LogEntry entry) => OverheadBytes + entry.Payload.Length;
 
     private static long Vacate(Span<LogEntry> slots)

@@ -308,6 +308,8 @@ internal sealed class GroupLog
         }
     }
 
+    public void TrimExcess() => _recent.TrimExcess();
+
     /// <summary>Gives up a prefix.</summary>
     /// <param name="newBase">The last entry given up; durable and applied.</param>
     public void Compact(LogId newBase)

@@ -29,6 +29,9 @@ internal sealed class PersistBatch : ExecutorItem
     /// <summary>Gets or sets whether the disk is so slow that its flush should not keep the next one waiting.</summary>
     public bool MayOverlap { get; set; }
 
+    /// <summary>Gets or sets what its turn received from peers, which stays in memory until the flush.</summary>
+    public long ReceivedBytes { get; set; }
+
     /// <summary>Creates a batch that only makes the writer flush, and does not come back.</summary>
     public static PersistBatch Empty(IInbox writer) => new(writer) { Wal = new WalBatch() };
 

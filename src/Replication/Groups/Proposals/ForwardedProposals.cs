@@ -144,6 +144,14 @@ internal sealed class ForwardedProposals
         RemoveAnswered();
     }
 
+    public void TrimExcess()
+    {
+        if (_count == 0 && _slots.Length > 16)
+        {
+            (_slots, _head) = (new Slot[16], 0);
+        }
+    }
+
     private static ProposalCompletion Unknown(NodeId leader) =>
         new() { Outcome = WriteOutcome.Indeterminate, Leader = leader };
 

@@ -68,6 +68,14 @@ internal sealed class GroupProposals
         Acknowledgements.Release(arrivedBefore);
         Forwarder.Expire(arrivedBefore);
         Queue.Expire();
+        Forwarder.Account();
+    }
+
+    public void TrimExcess()
+    {
+        Batch.TrimExcess();
+        Pending.TrimExcess();
+        Forwarder.TrimExcess();
     }
 
     /// <summary>Ends all proposals: with the error if they are still queued, and otherwise as indeterminate.</summary>

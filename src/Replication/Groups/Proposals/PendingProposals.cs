@@ -130,6 +130,14 @@ internal sealed class PendingProposals
         }
     }
 
+    public void TrimExcess()
+    {
+        if (_count == 0 && _slots.Length > 16)
+        {
+            (_slots, _head) = (new Slot[16], 0);
+        }
+    }
+
     private static ProposalCompletion Unknown(LogId id, NodeId leader) =>
         new() { Outcome = WriteOutcome.Indeterminate, Id = id, Leader = leader };
 

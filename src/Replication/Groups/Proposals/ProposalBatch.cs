@@ -158,6 +158,12 @@ internal sealed class ProposalBatch(
         Clear();
     }
 
+    public void TrimExcess()
+    {
+        _proposals.TrimExcess();
+        (_headers, _input.Entries) = ([], default);
+    }
+
     private static RejectReason ReasonOf(ProposalResult result) => result switch
     {
         ProposalResult.NotLeader => RejectReason.NotLeader,

@@ -1,3 +1,4 @@
+using Replication.Groups.Resources;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Messages;
@@ -13,6 +14,7 @@ internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMa
     private readonly ForwardedProposals _sent = new(bootId);
     private readonly SortedDictionary<NodeId, ForwardWindow> _seen = [];
     private Instant _retryAt;
+    private PeerClaims? _claims;
 
     /// <summary>Gets the payload bytes that wait for the leader's response.</summary>
     public long Bytes => _sent.Bytes;
@@ -51,6 +53,20 @@ internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMa
         _retryAt = group.Turn.Now + (group.Raft.Config.HeartbeatInterval / 10);
         return false;
     }
+
+    /// <summary>Takes room for a proposal in the node's window to the leader.</summary>
+    public bool TryReserve(Proposal proposal)
+    {
+        _claims ??= new(
+            group.Turn.Memory.Forwards, group.Turn.Home, peer => peer == group.Raft.Status.Leader ? Bytes : 0,
+            _ => group.Slot.Wake());
+        return proposal.IsUrgent || _claims.TryAdd(group.Raft.Status.Leader, proposal.LentPayload.Length);
+    }
+
+    /// <inheritdoc cref="PeerClaims.Account"/>
+    public void Account() => _claims?.Account();
+
+    public void TrimExcess() => _sent.TrimExcess();
 
     public void Forward(Proposal proposal)
     {
@@ -153,5 +169,9 @@ internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMa
     public void Expire(Instant arrivedBefore) => _sent.Expire(arrivedBefore);
 
     /// <summary>Ends everything as indeterminate.</summary>
-    public void Clear() => _sent.Clear();
+    public void Clear()
+    {
+        _sent.Clear();
+        _claims?.Close();
+    }
 }

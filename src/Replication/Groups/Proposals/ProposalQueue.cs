@@ -106,6 +106,17 @@ internal sealed class ProposalQueue(
             }
             else if (!raft.IsLeader && forwarder.CheckRoute())
             {
+                if (!forwarder.TryReserve(proposal))
+                {
+                    _lackedRoomAt = group.Turn.Now;
+                    if (_waiting.FirstUrgent is not { } urgent || !HasRoomFor(urgent))
+                    {
+                        break;
+                    }
+
+                    proposal = urgent;
+                }
+
                 forwarder.Forward(_waiting.Remove(proposal));
             }
             else
@@ -135,7 +146,7 @@ internal sealed class ProposalQueue(
         {
             RejectReason reason = HasNoLeader ? RejectReason.NotLeader
                 : raft.IsLeader && !raft.Status.TransferTarget.IsNone ? RejectReason.TransferInProgress
-                : !raft.IsLeader && HasRoomFor(proposal) ? RejectReason.NotLeader
+                : !raft.IsLeader && HasRoomFor(proposal) && _lackedRoomAt != group.Turn.Now ? RejectReason.NotLeader
                 : RejectReason.Overloaded;
             _waiting.Remove(proposal).Reject(reason, group);
         }

@@ -36,6 +36,11 @@ internal sealed class QueueAdmission(
             return false;
         }
 
+        if (!resources.TryAdmitSession(proposal.LentPayload))
+        {
+            return false;
+        }
+
         waiting.Add(proposal);
 
         // One turn can deliver a large write to each of a thousand groups.

@@ -16,11 +16,14 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
     // The leader also asks again when the index has changed by this fraction of the allowance.
     private const int PollFraction = 32;
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan SessionInterval = TimeSpan.FromSeconds(1);
     private readonly List<PeerResources> _peers = [];
     private long _unwrittenBytes;
     private long _checkpointBytes;
     private long _pendingBytes;
     private long _keyBytes;
+    private long _sessionBytes;
+    private Instant _nextSessionAt;
     private long _waitingBytes;
     private long _entryBytes;
     private long _positionBytes;
@@ -69,6 +72,23 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
         turn.Memory.Checkpoints.Update(ref _checkpointBytes, isWriting ? 0 : usage.CheckpointBytes);
         turn.Memory.Keys.Update(ref _keyBytes, _hasKeysOnDisk ? 0 : IndexBytes);
         turn.Memory.Unwritten.Update(ref _unwrittenBytes, usage.UnwrittenBytes);
+        turn.Memory.Sessions.Update(ref _sessionBytes, usage.SessionBytes);
+    }
+
+    /// <summary>Admits any command but the opening of a session for which the node has no memory. One a second still
+    /// passes, because only an entry removes expired sessions.</summary>
+    public bool TryAdmitSession(ReadOnlyMemory<byte> payload)
+    {
+        if (!turn.Memory.Sessions.IsExceededBy(_sessionBytes)
+            || !CommandEnvelope.TryReadKnown(payload, out CommandEnvelope envelope, out _)
+            || envelope.Kind is not (CommandKind.OpenSession or CommandKind.OpenBoundSession))
+        {
+            return true;
+        }
+
+        bool isDue = turn.Now >= _nextSessionAt;
+        _nextSessionAt = isDue ? turn.Now + SessionInterval : _nextSessionAt;
+        return isDue;
     }
 
     public void AccountPending(long bytes) => turn.Memory.Pending.Update(ref _pendingBytes, bytes);

@@ -27,6 +27,39 @@ internal sealed class NodeMemory(long indexBytesMax = long.MaxValue, long unwrit
     /// <summary>Gets the budget for requests, responses and streams.</summary>
     public RequestMemory Requests { get; init; } = RequestMemory.Unlimited;
 
+    /// <summary>Gets the part of <see cref="Unwritten"/> whose groups have a checkpoint in progress.</summary>
+    public SharedMemory Flushing { get; } = new();
+
+    /// <summary>Gets the client sessions, without the results that are kept on disk.</summary>
+    public SharedMemory Sessions { get; init; } = new();
+
+    /// <summary>Gets the entries that followers have not acknowledged.</summary>
+    public PeerWindows Appends { get; init; } = new();
+
+    /// <summary>Gets the forwarded writes. They wait for appends, so sharing their windows could deadlock.</summary>
+    public PeerWindows Forwards { get; init; } = new();
+
+    /// <summary>Gets the snapshot chunks that were requested and are not written yet.</summary>
+    public PeerWindows Transfers { get; init; } = new();
+
+    public PeerBacklog Received { get; init; } = new();
+
+    public long MaxApplyingBytes { get; init; } = long.MaxValue;
+
+    /// <summary>Gets the working memory of the entries that stores and logs are applying.</summary>
+    public MemoryQueue Applying
+    {
+        get
+        {
+            Interlocked.CompareExchange(ref field, new(MaxApplyingBytes) { IsPaused = () => AwaitsCheckpoints }, null);
+            return field;
+        }
+    }
+
+    /// <summary>Gets whether no store or log may apply entries. That needs a checkpoint in progress, so rows that
+    /// cannot be written, such as those of a damaged group, never stop the node for good.</summary>
+    public bool AwaitsCheckpoints => Unwritten.Bytes / 2 > Unwritten.MaxBytes && Flushing.Bytes > 0;
+
     public long UnwrittenBytes => Unwritten.Bytes;
 
     public long CheckpointBytes => Checkpoints.Bytes;

@@ -269,6 +269,7 @@ internal sealed class GroupExecutor
     public void Recycle(PersistBatch batch)
     {
         _flushPace.Add(Turn.Now - batch.HandedOverAt);
+        ReleaseReceived(batch);
         _batches.Push(batch);
         _cleaner.Returned();
         _flushDueAt = --_batchesUnderWay > 0 ? Turn.Now + _patience : Instant.Never;
@@ -393,10 +394,17 @@ internal sealed class GroupExecutor
         HandOverBatch();
     }
 
+    private void ReleaseReceived(PersistBatch batch)
+    {
+        Turn.Memory.Received.Add(-batch.ReceivedBytes);
+        batch.ReceivedBytes = 0;
+    }
+
     private void HandOverBatch()
     {
         if (Turn.Batch.Wal.IsEmpty)
         {
+            ReleaseReceived(Turn.Batch);
             return;
         }
 

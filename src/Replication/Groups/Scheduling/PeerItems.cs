@@ -1,16 +1,24 @@
+using Replication.Groups.Resources;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
 namespace Replication.Groups.Scheduling;
 
-/// <summary>A message that arrived for a group.</summary>
-internal sealed class PeerArrival(ReplicaGroup group, NodeId from, PeerMessage message) : ExecutorItem
+/// <summary>A message that arrived for a group, and the backlog in which it is counted, if any.</summary>
+internal sealed class PeerArrival(ReplicaGroup group, NodeId from, PeerMessage message, PeerBacklog? backlog = null)
+    : ExecutorItem
 {
     public override ReplicaGroup? Addressee => group;
 
     public int SizeBytes => message.SizeBytes;
 
-    public override void Deliver(GroupExecutor executor) => group.Received(from, message);
+    public override void Deliver(GroupExecutor executor)
+    {
+        executor.Turn.Batch.ReceivedBytes += backlog is null ? 0 : PeerBacklog.SizeOf(message);
+        group.Received(from, message);
+    }
+
+    public override void Refuse(Exception error) => backlog?.Add(-PeerBacklog.SizeOf(message));
 }
 
 /// <summary>The way to a peer broke.</summary>

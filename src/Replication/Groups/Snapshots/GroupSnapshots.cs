@@ -187,6 +187,7 @@ internal sealed class GroupSnapshots : ISnapshotOwner
 
     public void Fail(Exception error)
     {
+        _receiver.ReleaseMemory();
         foreach (ExecutorItem item in _deferred)
         {
             item.Refuse(error);

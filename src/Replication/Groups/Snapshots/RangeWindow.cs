@@ -48,6 +48,10 @@ internal sealed class RangeWindow
     /// <summary>Gets up to where everything is written.</summary>
     public long WrittenBytes => Math.Min(_first * _chunkBytes, _lengthBytes);
 
+    /// <summary>Gets at most how much was asked for and is not written yet.</summary>
+    public long InFlightBytes =>
+        (long)_chunkBytes * _slots.Count(static slot => slot.State is State.Asked or State.Arrived);
+
     public bool IsComplete => WrittenBytes == _lengthBytes;
 
     /// <summary>Gets when what is asked for counts as lost.</summary>

@@ -1,5 +1,6 @@
 using Replication.Diagnostics;
 using Replication.Errors;
+using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
@@ -25,6 +26,7 @@ internal sealed class SnapshotReceiver
     private readonly IFileSystem _files;
     private readonly string _directory;
     private readonly ByteRate _rate;
+    private readonly PeerClaims _claims;
     private IncomingSnapshot? _incoming;
     private long _refusedBytes;
     private (LogIndex Index, Instant Until) _refused;
@@ -48,6 +50,7 @@ internal sealed class SnapshotReceiver
         _folder = new SnapshotFolder(files, directory);
         _worker = new SnapshotWorker(owner, turn);
         _rate = new ByteRate(settings.BytesPerSecondMax);
+        _claims = new PeerClaims(turn.Memory.Transfers, turn.Home, InFlightFrom, _ => owner.WakeForSnapshots());
         if (leftovers.Whole is { } whole)
         {
             _incoming = new IncomingSnapshot(new SnapshotFileId(whole.Id, 0, 0)) { Stage = IncomingStage.Whole };
@@ -138,6 +141,17 @@ internal sealed class SnapshotReceiver
     /// <summary>Asks for what is missing; once in each turn of the group, after its messages.</summary>
     public void Run()
     {
+        Pull();
+        _claims.Account();
+    }
+
+    public void ReleaseMemory() => _claims.Close();
+
+    private long InFlightFrom(NodeId peer) =>
+        _incoming is { Window: { } window } && _incoming.Source == peer ? window.InFlightBytes : 0;
+
+    private void Pull()
+    {
         Deadline = Instant.Never;
         if (RefusedBytes > 0 && (_refused.Index < _owner.NeededIndex || _turn.Now >= _refused.Until))
         {
@@ -175,6 +189,12 @@ internal sealed class SnapshotReceiver
         bool isMissing;
         while ((isMissing = window.TryFindMissing(out long offset, out int length)) && _rate.FreeAt <= _turn.Now)
         {
+            if (!_claims.TryAdd(incoming.Source, length))
+            {
+                Deadline = window.LossAt;
+                return;
+            }
+
             _rate.Take(length, _turn.Now);
             window.Asked(offset, _turn.Now);
             _turn.Messages.Send(

@@ -219,6 +219,11 @@ internal sealed class CatalogCalls(
         HostedGroup catalog, string name, GroupKind kind, Func<Membership, Task>? approve, CancellationToken token)
     {
         CatalogClient.ThrowIfFull(Applied.Judge(new(new GroupRecord(default, name, kind), 0)), name);
+        if (host.Groups.MemoryRefusal(name) is { } refusal)
+        {
+            throw new CatalogException(CatalogError.LimitReached, refusal);
+        }
+
         await waits.FollowAsync(token).ConfigureAwait(false);
         Membership members = new(CatalogContext.MembersOf(catalog).Members);
         await (approve?.Invoke(members) ?? Task.CompletedTask).ConfigureAwait(false);

@@ -116,6 +116,7 @@ internal sealed class PlacedStores(
         };
         IReadOnlyList<NodeId[]> places = PlacementPlanner.Place(input, name, names.Length, replicas)
             ?? throw TooFewNodes(name, replicas, cluster, ObstacleOf);
+        RequireMemory(name, placement, places);
         GroupRecord store =
             host.WithFirstEpoch(replica.State, new(default, name, kind) { IsFromCatalog = true, IsPlaced = true });
         return
@@ -124,6 +125,18 @@ internal sealed class PlacedStores(
                 store with { Id = CatalogContext.NewId(), Name = group, Founders = FoundersOf(name, cluster, nodes) },
                 host.Incarnation) { Replicas = layout.WantedReplicas!.Value }),
         ];
+    }
+
+    // Nodes do not report their limits, so each is assumed to have this one's.
+    private void RequireMemory(string name, PlacementState placement, IReadOnlyList<NodeId[]> places)
+    {
+        int fullest = places.SelectMany(nodes => nodes).CountBy(node => node)
+            .Max(added => added.Value + placement.Groups.Count(group => group.ExpectedNodes.Contains(added.Key)));
+        int unplaced = host.Groups.All.Count(group => !group.Record.IsPlaced);
+        if (host.Groups.Memory.Groups.Refusal(name, fullest + unplaced) is { } refusal)
+        {
+            throw new CatalogException(CatalogError.LimitReached, refusal);
+        }
     }
 
     private Membership FoundersOf(string name, Membership cluster, NodeId[] nodes)

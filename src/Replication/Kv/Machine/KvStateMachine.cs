@@ -8,6 +8,7 @@ using Replication.Kv.Leases;
 using Replication.Kv.Links;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.States;
@@ -90,6 +91,9 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> CheckpointAttachment => _engine.CheckpointAttachment;
+
+    /// <inheritdoc/>
+    public IAttachmentStore? Attachment => (_engine as LsmEngine)?.Attachment;
 
     /// <inheritdoc/>
     public long UnwrittenBytes => _engine.UnwrittenBytes;

@@ -6,6 +6,7 @@ using Replication.Geo.State;
 using Replication.Log.Links;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.States;
@@ -81,6 +82,9 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> CheckpointAttachment => Engine.CheckpointAttachment;
+
+    /// <inheritdoc/>
+    public IAttachmentStore? Attachment => (Engine as LsmEngine)?.Attachment;
 
     /// <inheritdoc/>
     public long UnwrittenBytes => Engine.UnwrittenBytes;

@@ -28,6 +28,9 @@ internal sealed class BlockCache
 
     public OpenFiles OpenFiles { get; }
 
+    /// <summary>Gets or sets a further limit for new inline tables, which stay in memory outside the cache.</summary>
+    public long MaxInlineBytes { get; set; } = long.MaxValue;
+
     public long AllocatedBytes => _reservedBytes + _shards.Sum(shard => shard.AllocatedBytes);
 
     public long Hits => _shards.Sum(shard => shard.Hits);

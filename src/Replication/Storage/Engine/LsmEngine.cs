@@ -36,8 +36,9 @@ internal sealed class LsmEngine : IRevisionEngine
         Published = new StatePublisher(State, options.VersionWindow);
         (Scrubber, IsRepairedByOwner) = (new Scrubber(store), options.IsRepairedByOwner);
         Scrubber.Resume();
-        Checkpointed(default);
-        Load(this, () => Checkpointed(AttachmentTables.Read(store.Current.Attachment)));
+        Attachment = new StoredAttachment(store);
+        Checkpointed();
+        Load(this, () => Attachment.Reset(AttachmentTables.Measure(store.Current.Attachment)));
     }
 
     public ManifestStore Store { get; }
@@ -68,7 +69,9 @@ internal sealed class LsmEngine : IRevisionEngine
 
     public LogId CheckpointId { get; private set; }
 
-    public ReadOnlyMemory<byte> CheckpointAttachment { get; private set; }
+    public StoredAttachment Attachment { get; }
+
+    public ReadOnlyMemory<byte> CheckpointAttachment => Attachment.Read(0, Attachment.Length);
 
     public ReadOnlyMemory<byte> CheckpointMetadata { get; private set; }
 
@@ -241,15 +244,17 @@ internal sealed class LsmEngine : IRevisionEngine
 
         Invariant.Check(!IsTorn, "a checkpoint holds only whole entries");
         (EngineState frozen, RowCounts[] counts) = _rows.Freeze();
-        (byte[] kept, int largestValueBytes) = (attachment.ToArray(), LargestValueBytes);
+        (Func<Table[]> writeAttachment, Action attachmentWritten) = Attachment.Capture(attachment.ToArray());
+        int largestValueBytes = LargestValueBytes;
         MemtableFlush flush = new(Store.Folder, frozen, counts);
         return new StagedWork(
             $"The checkpoint of entry {id}",
-            () => RunCheckpoint(() => flush.Run(Store, id, kept, largestValueBytes)),
+            () => RunCheckpoint(() => flush.Run(Store, id, writeAttachment, largestValueBytes)),
             () =>
             {
                 Adopt(includesFrozen: true);
-                Checkpointed(kept);
+                attachmentWritten();
+                Checkpointed();
             });
     }
 
@@ -270,7 +275,8 @@ internal sealed class LsmEngine : IRevisionEngine
             (_rows, _isInstalling) = (new AppliedRows(Store.Pin()) { Budget = _rows.Budget }, false);
             Metadata = installed.Metadata;
             (IsTorn, _checkpointFailure) = (false, null);
-            Checkpointed(installed.Attachment);
+            Attachment.Reset(installed.Attachment.Length);
+            Checkpointed();
             Publish();
         });
     }
@@ -322,9 +328,7 @@ internal sealed class LsmEngine : IRevisionEngine
         }
     }
 
-    private void Checkpointed(ReadOnlyMemory<byte> attachment) =>
-        (CheckpointId, CheckpointMetadata, CheckpointAttachment) =
-            (Store.Current.Id, Store.Current.Metadata, attachment);
+    private void Checkpointed() => (CheckpointId, CheckpointMetadata) = (Store.Current.Id, Store.Current.Metadata);
 
     private bool HasDeletedFileData()
     {

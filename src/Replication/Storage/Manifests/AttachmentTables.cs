@@ -1,4 +1,4 @@
-using System.Buffers;
+using Replication.Errors;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Manifests;
@@ -13,26 +13,106 @@ internal static class AttachmentTables
 
     public static Table[] Write(TableFolder folder, long generation, ReadOnlySpan<byte> attachment)
     {
-        using RunWriter writer = new(folder, generation) { IsStream = true };
-        for (int at = 0; at < attachment.Length; at += PartBytes)
+        using Writer writer = new(folder, generation, attachment.Length);
+        writer.Add(attachment);
+        return writer.Finish();
+    }
+
+    /// <summary>Verifies every part, and returns their length.</summary>
+    public static int Measure(Table[] tables)
+    {
+        int length = 0;
+        using TableCursor parts = new(tables, reverse: false, ReadMode.Uncached);
+        for (bool hasPart = parts.Seek(default); hasPart; hasPart = parts.MoveNext())
         {
-            writer.Add(
-                StreamBounds.KeyOf(at),
-                [.. Head, .. attachment.Slice(at, Math.Min(PartBytes, attachment.Length - at))]);
+            length += parts.Content.Length - Head.Length;
         }
 
-        return writer.Finish().Tables;
+        return length;
     }
 
     public static byte[] Read(Table[] tables)
     {
-        ArrayBufferWriter<byte> attachment = new();
-        using TableCursor parts = new(tables, reverse: false, ReadMode.Uncached);
-        for (bool hasPart = parts.Seek(default); hasPart; hasPart = parts.MoveNext())
+        using Reader reader = new(tables);
+        return reader.Read(0, Measure(tables));
+    }
+
+    /// <summary>Reads ranges of an attachment. Neighbours share the read of their part.</summary>
+    public sealed class Reader(Table[] tables) : IDisposable
+    {
+        private readonly TableCursor _parts = new(tables, reverse: false, ReadMode.Uncached);
+        private int _partAt = -1;
+
+        public byte[] Read(int offset, int length)
         {
-            attachment.Write(parts.Content[Head.Length..]);
+            byte[] bytes = new byte[length];
+            for (int done = 0; done < length;)
+            {
+                ReadOnlySpan<byte> some = ReadSome(offset + done, length - done);
+                some.CopyTo(bytes.AsSpan(done));
+                done += some.Length;
+            }
+
+            return bytes;
         }
 
-        return attachment.WrittenSpan.ToArray();
+        /// <summary>Gets the start of a range, which is valid until the next call.</summary>
+        public ReadOnlySpan<byte> ReadSome(int offset, int length)
+        {
+            int within = offset % PartBytes;
+            if (_partAt != offset - within)
+            {
+                _partAt = offset - within;
+                bool isFound = _parts.Seek(StreamBounds.KeyOf(_partAt));
+                Invariant.Check(isFound && StreamBounds.PositionOf(_parts.Key) == _partAt, "an attachment has no gaps");
+            }
+
+            return _parts.Content.Slice(Head.Length + within, Math.Min(length, PartBytes - within));
+        }
+
+        public void Dispose() => _parts.Dispose();
+    }
+
+    /// <summary>Writes an attachment of a known length, piece by piece.</summary>
+    public sealed class Writer(TableFolder folder, long generation, int length) : IDisposable
+    {
+        private readonly RunWriter _rows = new(folder, generation) { IsStream = true };
+        private readonly byte[] _part = new byte[Head.Length + Math.Min(length, PartBytes)];
+        private int _partAt;
+        private int _used;
+
+        public void Add(ReadOnlySpan<byte> bytes)
+        {
+            while (!bytes.IsEmpty)
+            {
+                int count = Math.Min(bytes.Length, PartBytes - _used);
+                bytes[..count].CopyTo(_part.AsSpan(Head.Length + _used));
+                bytes = bytes[count..];
+                _used += count;
+                if (_used == PartBytes)
+                {
+                    EndPart();
+                }
+            }
+        }
+
+        public Table[] Finish()
+        {
+            if (_used > 0)
+            {
+                EndPart();
+            }
+
+            return _rows.Finish().Tables;
+        }
+
+        public void Dispose() => _rows.Dispose();
+
+        private void EndPart()
+        {
+            Head.CopyTo(_part);
+            _rows.Add(StreamBounds.KeyOf(_partAt), _part.AsSpan(0, Head.Length + _used));
+            (_partAt, _used) = (_partAt + _used, 0);
+        }
     }
 }

@@ -41,7 +41,8 @@ internal sealed class Arena
         if (_used + length > _chunks[_filling].Length)
         {
             // Chunks start small, because a node may have thousands of nearly idle groups.
-            (_filling, _used) = (AddChunk((int)Math.Clamp(Bytes, 128, ChunkBytes)), 0);
+            // They grow slowly, because no budget counts their unused part.
+            (_filling, _used) = (AddChunk((int)Math.Clamp(Bytes / 4, Math.Max(length, 128), ChunkBytes)), 0);
         }
 
         uint address = ((uint)_filling << OffsetBits) | (uint)(_used >> UnitBits);

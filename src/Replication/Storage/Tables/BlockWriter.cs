@@ -70,7 +70,8 @@ internal sealed class BlockWriter : IDisposable
     public Table Finish(Func<TableInfo, TableInfo>? describe = null)
     {
         byte[] inline = [];
-        if (describe is not null && _file is null && Length <= _folder.Sizes.InlineBytes)
+        if (describe is not null && _file is null
+            && Length <= Math.Min(_folder.Sizes.InlineBytes, _folder.Cache.MaxInlineBytes))
         {
             inline = _buffer[.._buffered];
             _hash.Append(inline);

@@ -19,11 +19,11 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
     public SpilledTables Spill() => Write(tree => WriteRecords(_spilled.Trees[tree].Segments, tree));
 
     /// <summary>Commits the memtables and the spilled tables as the checkpoint of a whole entry.</summary>
-    public void Run(ManifestStore store, LogId id, ReadOnlyMemory<byte> attachment, int largestValueBytes)
+    public void Run(ManifestStore store, LogId id, Func<Table[]> writeAttachment, int largestValueBytes)
     {
         using PinnedManifest pinned = store.Pin();
         SpilledTables written = Write(tree => WriteStream(pinned.Manifest.Trees[tree].Segments, tree));
-        Table[] attached = AttachmentTables.Write(folder, folder.Generation, attachment.Span);
+        Table[] attached = writeAttachment();
 
         // Compaction may have changed the runs meanwhile, but never the segments.
         store.Commit(current => current with

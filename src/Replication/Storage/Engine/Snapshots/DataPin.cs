@@ -8,7 +8,7 @@ namespace Replication.Storage.Engine.Snapshots;
 /// hash the same one. For one thread at a time.</summary>
 /// <remarks>Flushed memtables are retained meanwhile, so the owner disposes it when <see cref="HoldsTooMuch"/>.
 /// </remarks>
-internal sealed class DataPin(IKeyValueEngine engine) : IDisposable
+internal sealed class DataPin(IKeyValueEngine engine, long maxBytes = DataPin.MaxRetainedBytes) : IDisposable
 {
     public const int MaxPageKeys = 1 << 15;
     public const int MaxPageBytes = 8 << 20;
@@ -19,7 +19,7 @@ internal sealed class DataPin(IKeyValueEngine engine) : IDisposable
     /// <summary>Gets the earliest state that can be hashed.</summary>
     public IKeyValueSnapshot Start { get; } = (engine as LsmEngine)?.Published.Pin() ?? engine.CaptureSnapshot();
 
-    public bool HoldsTooMuch => RetainedBytesOf(engine) - _retainedBefore > MaxRetainedBytes;
+    public bool HoldsTooMuch => RetainedBytesOf(engine) - _retainedBefore > maxBytes;
 
     /// <summary>Tells whether the engine has published all entries up to a log time.</summary>
     public bool HasReached(HybridTimestamp time)

@@ -1,0 +1,90 @@
+using System.Collections.Concurrent;
+using Replication.Errors;
+using Replication.Hosting;
+using Replication.Kv.History;
+using Replication.Primitives;
+using Replication.Raft.Messages;
+using Replication.Tests.Placement;
+using Replication.Transport;
+using static Replication.Tests.Hosting.HostCluster;
+
+namespace Replication.Tests.Hosting;
+
+public sealed class ManyStoresMemoryTests
+{
+    [Fact]
+    public void Stores_share_the_history_cache_and_never_see_each_others_chunks()
+    {
+        ChunkCache chunks = new(slots: 128);
+        HistoryCache[] stores = [.. Enumerable.Range(0, 200).Select(_ => new HistoryCache(0, chunks))];
+        byte[][] all = [.. Enumerable.Range(0, 200 * 64).Select(at => new[] { (byte)(at / 64), (byte)(at % 64) })];
+        Array.ForEach(all, chunk => stores[chunk[0]].AddChunk(chunk[1], chunk));
+
+        byte[][] cached = Array.FindAll(all, chunk => stores[chunk[0]].FindChunk(chunk[1]) is not null);
+
+        Assert.InRange(cached.Length, 64, 128);
+        Assert.All(cached, chunk => Assert.Equal(chunk, stores[chunk[0]].FindChunk(chunk[1])!.Value.ToArray()));
+    }
+
+    [Fact]
+    public async Task A_follower_that_acknowledges_nothing_is_sent_one_window_for_all_stores()
+    {
+        string[] names = [.. Enumerable.Range(0, 40).Select(number => $"store{number}")];
+        ConcurrentDictionary<GroupId, bool> sent = [];
+        bool isStalled = false;
+        bool Drops(PeerMessage message)
+        {
+            if (message is RaftPeerMessage { Message.To.Value: 3, SizeBytes: > 1_000_000 })
+            {
+                sent[message.Group] = true;
+            }
+
+            return isStalled && message is RaftPeerMessage { Message: AppendEntriesReply { From.Value: 3 } };
+        }
+
+        await using HostCluster cluster = await StartAsync(
+            options => (options.MemoryLimitBytes, options.ElectionTimeoutMax) = (256 << 20, TimeSpan.FromSeconds(4)),
+            node => Array.ForEach(names, node.KeyValueStores.Add),
+            founders: [Member(1) with { Priority = 9 }, Member(2), Member(3)],
+            wrap: inner => new FilteredPeers(inner) { Drops = (_, message) => Drops(message) });
+        ReplicaHost leader = (await Task.WhenAll(names.Select(name => cluster.LeaderAsync(name, node: 1))))[0];
+        bool IsCaughtUp(string name) => leader.Status(name) is var status
+            && status.Peers.All(peer => peer.MatchIndex == status.Raft.LastLogId.Index);
+        await UntilAsync(() => names.All(IsCaughtUp));
+
+        isStalled = true;
+        foreach (string name in names)
+        {
+            var put = await leader.KeyValueStore(name).PutAsync(Bytes("key"), new byte[1_000_000]);
+            Assert.Equal(WriteOutcome.Committed, put.Outcome);
+        }
+
+        // The window has 8 MiB, and the last message may exceed it.
+        Assert.Equal(9, sent.Count);
+        isStalled = false;
+        await UntilAsync(() => names.All(IsCaughtUp));
+    }
+
+    [Fact]
+    public async Task Too_many_stores_still_open_but_no_further_one_is_created()
+    {
+        await using HostCluster cluster = await StartAsync(
+            options => options.MemoryLimitBytes = 64 << 20,
+            node => Enumerable.Range(0, 300).ToList().ForEach(number => node.KeyValueStores.Add($"store{number}")),
+            founders: [Member(1)]);
+        ReplicaHost host = await cluster.LeaderAsync("store299");
+        Func<Task>[] creations =
+        [
+            () => host.CreateGroupAsync(new("more", GroupKind.ReplicatedLog)),
+            () => host.CreateStoreAsync("more"),
+            () => host.CreateStoreAsync("more", GroupKind.KeyValueStore, new StoreLayout { Partitions = 2 }),
+        ];
+
+        foreach (Func<Task> create in creations)
+        {
+            CatalogException refusal = await Assert.ThrowsAsync<CatalogException>(create);
+            Assert.Equal(CatalogError.LimitReached, refusal.Error);
+            Assert.Matches("room for 256.*at least 76 MiB", refusal.Message);
+        }
+    }
+}
