@@ -101,6 +101,12 @@ public sealed class ConfigurationTests : Applications
         Assert.Contains(message, error.Message);
     }
 
+    [Theory]
+    [InlineData("Host:WriteTimeout=00:00:05", false)]
+    [InlineData("Host:LogBytesMax=8589934592", true)]
+    public void The_log_limit_counts_as_set_only_if_the_configuration_names_it(string setting, bool isSet) =>
+        Assert.Equal(isSet, Read(Valid + setting).Host.HasLogLimit);
+
     private ReplicationNodeOptions Read(string settings) =>
         Build(settings).Services.GetRequiredService<IOptions<ReplicationNodeOptions>>().Value;
 }

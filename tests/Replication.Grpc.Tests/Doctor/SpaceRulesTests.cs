@@ -10,7 +10,7 @@ public sealed class SpaceRulesTests
     private readonly GroupReport _group = new()
     {
         Status = new() { Group = "kv", CommitIndex = 9 },
-        Members = new() { Members = { Enumerable.Range(1, 3).Select(id => new Member { NodeId = id }) } },
+        Members = new() { Members = { Enumerable.Range(1, 3).Select(Voter) } },
         CommitRule = "a majority",
         CopyBytes = 500 * MiB,
         AllowsDroppingTables = true,
@@ -51,6 +51,8 @@ public sealed class SpaceRulesTests
 
         Assert.Equal((FindingKind.CatchUpSpace, Severity.Warning), (finding.Kind, finding.Severity));
     }
+
+    private static Member Voter(int id) => new() { NodeId = id, Role = Member.Types.Role.Voter };
 
     private IEnumerable<Finding> FindingsOfMember() =>
         GroupRules.Check(new GroupHealth(WithRoom(400), WithRoom(400), _group))

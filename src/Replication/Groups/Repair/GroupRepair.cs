@@ -164,8 +164,15 @@ internal sealed class GroupRepair
     public bool RefusesCommands()
     {
         GroupSettings settings = _group.Settings;
+        if (!_applier.IsHalted)
+        {
+            // A long log arrives faster than it is applied, and the checkpoints that free it need the reserve.
+            return _group.Turn.IsDiskFull && _replica.Raft.CommitIndex - _applier.AppliedId.Index
+                > 1 + (settings.CheckpointLogBytes / _log.MeanEntryBytes);
+        }
+
         bool isTight = _group.Turn.IsDiskFull || Drop.IsDropped;
-        if (!_applier.IsHalted || Peers.AwaitsCommit
+        if (Peers.AwaitsCommit
             || (_log.Bytes <= (isTight ? 2 * settings.CheckpointLogBytes : settings.LogBytesMax)
                 && !_group.Turn.Memory.MustShortenLog(_log.PositionBytes)))
         {
