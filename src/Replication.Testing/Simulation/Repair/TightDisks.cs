@@ -1,4 +1,8 @@
 using Replication.Groups;
+using Replication.Groups.Proposals;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Networks;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Randomness;
@@ -67,6 +71,15 @@ internal sealed class TightDisks(SimulatedCluster cluster)
             }
         }
 
+        if (leader?.Repair?.Grants.Current is { } grant && leader.Raft.Membership is var members
+            && members.Members.Where(each => each.Id == grant.Member || each.Id == leader.Config.NodeId).ToArray()
+                is [{ Role: MemberRole.Voter }, { Role: MemberRole.Voter }] pair
+            && members.Members.Count(each => each.Votes) > pair.Length)
+        {
+            byte[] payload = MembershipRequest.ToPayload(pair, members);
+            leader.Executor.Turn.Home.Post(new UnsafeChange(grant.Member) { Group = leader, Payload = payload });
+        }
+
         if (!isOver)
         {
             SimulatedCallback.After(cluster, 50 * Millisecond, Step);
@@ -78,4 +91,19 @@ internal sealed class TightDisks(SimulatedCluster cluster)
             || (!repair.IsActive && replica.Raft.LastLogId.Index >= leader.Raft.CompactedIndex))
         ? RoomyBytes
         : cluster.Config.DiskReserveBytes + (leader.Snapshots.StateBytes * 9 / 10);
+
+    // Keeps only the leader and the holder of the grant. It is withdrawn as soon as it could be accepted.
+    private sealed class UnsafeChange(NodeId holder) : Proposal
+    {
+        public override bool TryTake() =>
+            Group.Raft.Role == RaftRole.Leader && Group.Repair!.Grants.Current?.Member == holder;
+
+        public override void Complete(in ProposalCompletion completion)
+        {
+        }
+
+        public override void Expire(LogId id)
+        {
+        }
+    }
 }
