@@ -56,7 +56,15 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
         history.Append(context, sequence);
         foreach (PendingChange change in sequence.Changes)
         {
-            Write(context, change);
+            if (change is { IsDelete: true, Before: { } row })
+            {
+                leases.Move(change, context.Id.Index);
+                engine.Delete(row);
+            }
+            else
+            {
+                Write(context, change);
+            }
         }
     }
 

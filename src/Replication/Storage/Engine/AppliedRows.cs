@@ -117,6 +117,16 @@ internal sealed class AppliedRows
         State[tree].Rows = Write(State[tree].Rows, key, hash, fields, value, isNew);
     }
 
+    /// <inheritdoc cref="IRevisionEngine.Delete"/>
+    public void Delete(in Row row)
+    {
+        ReadOnlySpan<byte> key = row.Key.Span;
+        int tree = State.TreeOf(KeySpace.User);
+        _replacedTableRows += row.IsBorrowed || State.Tables.FileBytes == 0 ? 0 : 1;
+        Count(ref _counts[tree], addedKeys: -1, key.Length, -row.ValueBytes);
+        State[tree].Rows = Write(State[tree].Rows, key, BloomFilter.HashOf(key), Payload.Tombstone, [], isNew: false);
+    }
+
     public void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers)
     {
         int tree = State.TreeOf(space);
@@ -155,9 +165,9 @@ internal sealed class AppliedRows
     }
 
     /// <summary>Moves the memtables to files, even within an entry. Rows and snapshots stay valid.</summary>
-    public void Spill(TableFolder folder)
+    public void Spill(TableFolder folder, Action<int>? beforeWrite)
     {
-        State.Spilled = new MemtableFlush(folder, State, _counts).Spill();
+        State.Spilled = new MemtableFlush(folder, State, _counts) { BeforeWrite = beforeWrite }.Spill();
         StartMemtables();
         Pin(State.Tables.Retain());
         Report(MemtableBytes);

@@ -54,6 +54,9 @@ internal interface IRevisionEngine : IKeyValueEngine
     /// the key up, except in <see cref="KeySpace.Local"/>. Of a stream it can only delete the first record.</summary>
     void Write(KeySpace space, in KeyValueMutation mutation, in KeyRevisions revisions);
 
+    /// <summary>Deletes a user key of a store without looking it up again. The row must be its current one.</summary>
+    void Delete(in Row row);
+
     /// <summary>Appends a record to the stream of a key space. It never reads a row.</summary>
     /// <seealso cref="Manifests.StreamBounds"/>
     void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers);

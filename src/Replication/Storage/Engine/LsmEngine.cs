@@ -176,6 +176,12 @@ internal sealed class LsmEngine : IRevisionEngine
         _rows.Write(space, mutation, revisions);
     }
 
+    public void Delete(in Row row)
+    {
+        Limiter.BeforeWrite(row.Key.Length);
+        _rows.Delete(row);
+    }
+
     public void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers)
     {
         Limiter.BeforeWrite(value.Length);

@@ -15,6 +15,9 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
 {
     private readonly SpilledTables _spilled = frozen.Spilled ?? SpilledTables.None;
 
+    /// <inheritdoc cref="RunWriter.BeforeWrite"/>
+    public Action<int>? BeforeWrite { get; init; }
+
     /// <summary>Adds the memtables to what the state has spilled, and commits nothing.</summary>
     public SpilledTables Spill() => Write(tree => WriteRecords(_spilled.Trees[tree].Segments, tree));
 
@@ -69,6 +72,7 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
 
         using RunWriter writer = new(folder, folder.Generation)
         {
+            BeforeWrite = BeforeWrite,
             CachesData = tree < Manifest.UncountedTree && folder.Cache.CanHold(counts[tree].RowBytes),
         };
         using MemtableCursor rows = new(memtable, writes, reverse: false);
@@ -121,6 +125,7 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
         using RunWriter writer = new(folder, folder.Generation)
         {
             IsStream = true,
+            BeforeWrite = BeforeWrite,
             CachesData = tree == (int)KeySpace.System,
         };
         if (segments is [.., var last]

@@ -116,36 +116,39 @@ internal sealed class ApplyLimiter(TableFolder folder, ApplyBudget budget, long 
         }
     }
 
+    // A failed write would stop the node, and again at each replay. An owner that cannot wait keeps the rows.
     private void Spill()
     {
+        ObjectDisposedException.ThrowIf(_isCanceled, this);
         _unspilledBytes = 0;
-        if (rows().ActiveBytes > 0 && WaitForSpace())
+        if (rows().ActiveBytes > 0 && (Gate is not null || MissingBytesFor(rows().ActiveBytes) == 0))
         {
-            rows().Spill(folder);
+            rows().Spill(folder, Gate is null ? null : WaitForSpace);
             _hasSpilled = true;
             Spills++;
         }
     }
 
-    // A failed write would stop the node, and again at each replay. An owner that cannot wait keeps the rows.
-    private bool WaitForSpace()
+    // Asks for each write, because deletes take far less space in a table than in a memtable.
+    private void WaitForSpace(int bytes)
     {
-        while (true)
+        while (MissingBytesFor(bytes) is > 0 and long missing)
         {
             ObjectDisposedException.ThrowIf(_isCanceled, this);
-            long floor = Math.Max(reserveBytes / FloorFraction, folder.Sizes.SmallBytes);
-            long missing = Math.Max(budget.MemtableBytes, rows().MemtableBytes) + floor - folder.Files.GetFreeBytes();
-            if (missing <= 0 || Gate is not { } gate)
-            {
-                Volatile.Write(ref _missingDiskBytes, 0);
-                return missing <= 0;
-            }
-
             Volatile.Write(ref _missingDiskBytes, missing);
-            gate.Pause();
+            Gate!.Pause();
 
             // Compaction, which normally does this, waits for the entry.
             folder.DeleteUnused();
         }
+
+        Volatile.Write(ref _missingDiskBytes, 0);
+    }
+
+    private long MissingBytesFor(long bytes)
+    {
+        long otherMemtables = Math.Max(budget.MemtableBytes, rows().MemtableBytes) - rows().ActiveBytes;
+        long floor = Math.Max(reserveBytes / FloorFraction, folder.Sizes.SmallBytes);
+        return Math.Max(0, bytes + otherMemtables + floor - folder.Files.GetFreeBytes());
     }
 }
