@@ -14,12 +14,32 @@ internal static class DamagedFiles
     private const int SumAt = 8;
     private const int ContentAt = 12;
     private const uint Polynomial = 0x82F63B78;
+    private const int ReadOnlyFileSystem = 30;
+    private const int WriteProtectedOnWindows = unchecked((int)0x80070013);
 
-    /// <summary>Opens a file; null if it is missing. Any other failure, such as a permission, is no damage.</summary>
-    public static IFile? Open(IFileSystem files, string path) =>
-        files.List(FilePath.Parent(path)).Contains(FilePath.Name(path))
-            ? files.Open(path, FileOpenMode.Existing)
-            : null;
+    /// <summary>Tells whether an error means lost data. Any other ends the salvage, which the operator can repeat.
+    /// </summary>
+    public static bool IsDamage(Exception error) => FileErrors.IsDamage(error)
+        && error.InnerException?.HResult is not (ReadOnlyFileSystem or WriteProtectedOnWindows);
+
+    /// <summary>Returns what a function reads; the default if it meets damage.</summary>
+    public static T? Try<T>(Func<T> read)
+    {
+        try
+        {
+            return read();
+        }
+        catch (ReplicationException error) when (IsDamage(error))
+        {
+            return default;
+        }
+    }
+
+    /// <summary>Lists a folder; empty if it is missing or unreadable.</summary>
+    public static IReadOnlyList<string> List(IFileSystem files, string folder) => Try(() => files.List(folder)) ?? [];
+
+    /// <summary>Opens a file; null if it is missing or unreadable.</summary>
+    public static IFile? Open(IFileSystem files, string path) => Try(() => files.Open(path, FileOpenMode.Existing));
 
     /// <summary>Fills a buffer, with zeros for the pages that are unreadable or missing.</summary>
     public static void Read(IFile? file, long offset, Span<byte> destination)
@@ -42,13 +62,13 @@ internal static class DamagedFiles
     /// <returns>False if the file is missing or beyond correction.</returns>
     public static bool TryCopySmall(IFileSystem source, IFileSystem target, string path, List<string> warnings)
     {
-        using IFile? file = Open(source, path);
-        if (file is null)
+        if (!List(source, FilePath.Parent(path)).Contains(FilePath.Name(path)))
         {
             return false;
         }
 
-        byte[] bytes = new byte[file.Length];
+        using IFile? file = Open(source, path);
+        byte[] bytes = new byte[file?.Length ?? 0];
         Read(file, 0, bytes);
         byte[] stored = [.. bytes];
         if (bytes.Length < ContentAt || !TryCorrect(bytes))
@@ -104,7 +124,7 @@ internal static class DamagedFiles
             destination[(file?.Read(offset, destination) ?? 0)..].Clear();
             return true;
         }
-        catch (ReplicationException error) when (error is StorageFailedException or StorageCorruptedException)
+        catch (ReplicationException error) when (IsDamage(error))
         {
             destination.Clear();
             return false;

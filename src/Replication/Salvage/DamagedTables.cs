@@ -69,7 +69,7 @@ internal sealed class DamagedTables(IFileSystem files, Manifest manifest) : IDis
         }
 
         var address = ValueAddress.AtEndOf(row.Stored.Span);
-        byte[]? value = Read(_tables[address.File], address.Block);
+        byte[]? value = _tables.TryGetValue(address.File, out Table? table) ? Read(table, address.Block) : null;
         record = record with { Value = value };
         return value is not null;
     }

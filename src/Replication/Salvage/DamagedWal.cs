@@ -43,6 +43,14 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
             ? $"'{FilePath.Combine(DirectoryLayout.Log, LogStateFile.Name)}' is damaged or missing."
             : $"'{PathOf(_geometry.SegmentOf(gap.Address))}' is damaged or missing at offset "
                 + $"{_geometry.OffsetInSegment(gap.Address)}."));
+        if (_gaps.Count == 0 && state is { IsClean: false }
+            && DamagedFiles.Try(() => RecordLogCheck.Run(files, DirectoryLayout.Log, _ => this)) is var check
+            && check is not { Report.CutFile: null })
+        {
+            warnings.Add(
+                "The last flush of the write-ahead log is incomplete, and was left out. That is normal after a crash. "
+                + "If the disk damaged it instead, the last writes of any group may be lost.");
+        }
     }
 
     public Dictionary<GroupId, SurvivingLog> Groups { get; } = [];
@@ -76,15 +84,8 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
 
     private static LogState? ReadState(IFileSystem files)
     {
-        try
-        {
-            using LogStateFile? file = LogStateFile.Open(files, DirectoryLayout.Log);
-            return file?.State;
-        }
-        catch (StorageCorruptedException)
-        {
-            return null;
-        }
+        using LogStateFile? file = DamagedFiles.Try(() => LogStateFile.Open(files, DirectoryLayout.Log));
+        return file?.State;
     }
 
     private void Scan(long end, long durable)

@@ -46,7 +46,8 @@ internal sealed class DirectorySalvage(IFileSystem source, IFileSystem target)
         if (!KeyRing.IsUsed(source))
         {
             throw new DataDirectoryException(
-                "The data directory has no write-ahead log and no groups. Check the path, and that its disk is mounted.");
+                "The data directory has no write-ahead log and no groups. Check the path, and that its disk is "
+                + "mounted.");
         }
 
         using IDisposable sourceLock = source.Lock(DirectoryLayout.Lock);
@@ -74,12 +75,17 @@ internal sealed class DirectorySalvage(IFileSystem source, IFileSystem target)
     private static ClusterMember SelfOf(IdentityContent content) =>
         content.Members.First(member => member.NodeId == content.Identity.NodeId);
 
-    private static byte[] CatalogOf(SavedRecord saved, IEnumerable<GroupRecord> groups, Membership alone)
+    private static byte[] Complete(CatalogMachine machine, SavedRecord saved, GroupRecord[] groups, Membership alone)
     {
-        CatalogMachine machine = new();
-        machine.RestoreSnapshot(new MemoryStream(CatalogMachine.SnapshotOf(saved.Catalog.Changes, saved.Placement)));
+        if (saved.Catalog.Changes.Count > machine.State.Changes.Count
+            || (saved.Catalog.Changes.Count == machine.State.Changes.Count
+                && saved.Placement.Version > machine.Placement.Version))
+        {
+            byte[] snapshot = CatalogMachine.SnapshotOf(saved.Catalog.Changes, saved.Placement);
+            machine.RestoreSnapshot(new MemoryStream(snapshot));
+        }
 
-        // The saved record may be missing or late. The machine refuses the groups that it already knows.
+        // Both may be late. The machine refuses the groups that it already knows.
         foreach (GroupRecord group in groups.Where(group => group.IsFromCatalog).OrderBy(each => each.Partition.Index))
         {
             machine.Execute(new(group with { Founders = alone }, IdentityContent.UnknownIncarnation)
@@ -133,7 +139,7 @@ internal sealed class DirectorySalvage(IFileSystem source, IFileSystem target)
             SalvageContext context = new(source, oldLog, target, newLog, alone, _warnings);
             GroupRecord[] groups = [.. ListGroups(oldLog, saved, old.Incarnation)];
             reports = groups.ToDictionary(group => group.Id, group =>
-                new GroupSalvage(context, group).Run(group.IsCatalog ? CatalogOf(saved, groups, alone) : null));
+                new GroupSalvage(context, group).Run(catalog => Complete(catalog, saved, groups, alone)));
             boot = new(newLog.Report.BootCount, Random.Shared.Next(1, int.MaxValue));
         }
 
@@ -142,8 +148,9 @@ internal sealed class DirectorySalvage(IFileSystem source, IFileSystem target)
         // The old cluster may be recovered too, so the next number may be in use. Its nodes refuse any other.
         int incarnation = Math.Max(old.Incarnation + 1, GroupState.IncarnationAt(DateTimeOffset.UtcNow));
         NodeIdentity identity = old.Identity with { DirectoryId = Guid.NewGuid() };
-        IdentityFile.Write(target, new(identity, self, self, BootHistory.None.With(boot), incarnation, IsRecoveryDue: true)
+        IdentityFile.Write(target, new(identity, self, self, BootHistory.None.With(boot), incarnation)
         {
+            IsRecoveryDue = true,
             Version = Keys is null ? IdentityFile.TablesVersion : IdentityFile.EncryptedVersion,
             ConfiguredId = old.ConfiguredId,
         });

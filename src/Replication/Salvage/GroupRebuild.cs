@@ -62,10 +62,9 @@ internal abstract class GroupRebuild(LsmEngine engine, GroupRecord record, Group
     /// <summary>Lists the entries that later commands cannot do without, if they are among the lost ones.</summary>
     protected abstract IEnumerable<byte[]> Prerequisites(IEnumerable<ReadOnlyMemory<byte>> commands);
 
-    /// <summary>Sees each command before it is applied.</summary>
-    protected virtual void Inspect(ReadOnlyMemory<byte> command)
-    {
-    }
+    /// <summary>Sees each command before it is applied. Returns a replacement if it names a position that a loss has
+    /// shifted, and otherwise null.</summary>
+    protected abstract byte[]? Adapt(ReadOnlyMemory<byte> command);
 
     /// <summary>Makes the last changes, in an entry of their own, and returns the head.</summary>
     protected abstract GroupHead? Finish(in ApplyContext context);
@@ -170,17 +169,21 @@ internal abstract class GroupRebuild(LsmEngine engine, GroupRecord record, Group
             ReadOnlyMemory<byte> command = CommandOf(entry, out CommandEnvelope envelope);
             bool hasId = envelope.Kind == CommandKind.SessionCommand;
             bool isRetry = hasId && !requests.Add((envelope.Request.SessionId, envelope.Request.Sequence));
-            Inspect(command);
-            if (entry.Kind == EntryKind.Command && (_knowsSessions || !hasId))
+            bool lacksSession = hasId && !_knowsSessions;
+            if (entry.Kind != EntryKind.Command || (lacksSession && isRetry))
             {
-                Apply(machine, entry.Timestamp, entry.Payload);
+                continue;
             }
-            else if (hasId && !isRetry)
+
+            if (lacksSession)
             {
                 // Without its session, the write would be refused.
                 LoseEntries();
-                Apply(machine, entry.Timestamp, CommandEnvelope.ForCommand(default).ToPayload(command.Span));
+                envelope = CommandEnvelope.ForCommand(default);
             }
+
+            byte[]? changed = Adapt(command) ?? (lacksSession ? command.ToArray() : null);
+            Apply(machine, entry.Timestamp, changed is null ? entry.Payload : envelope.ToPayload(changed));
         }
 
         if (_applied.Index.Value < last)

@@ -1,8 +1,10 @@
 using Replication.Backup.Restoring;
+using Replication.Catalog;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
@@ -40,17 +42,19 @@ internal sealed class GroupSalvage(SalvageContext context, GroupRecord record)
     private readonly string _folder = DirectoryLayout.StateOf(record.Id);
     private readonly SurvivingLog _log = context.OldLog.Groups.GetValueOrDefault(record.Id) ?? new();
     private readonly GroupReport _report = new(record.Name);
+    private readonly IReadOnlyList<string> _names =
+        DamagedFiles.List(context.Source, DirectoryLayout.StateOf(record.Id));
 
-    /// <param name="catalog">For the catalog, a snapshot that can take its place; otherwise null.</param>
-    public GroupReport Run(byte[]? catalog)
+    /// <param name="completeCatalog">Turns the intact start of the catalog into a snapshot that replaces it.</param>
+    public GroupReport Run(Func<CatalogMachine, byte[]> completeCatalog)
     {
         LogId? checkpoint = Verify();
         RecordLocation[] tail = _log.After(checkpoint ?? LogId.Zero, out bool isWhole);
         isWhole &= checkpoint is not null || tail.Length > 0;
         bool mayLackEntries = context.OldLog.MayLackEntries(_log);
-        if (catalog is not null && (!isWhole || mayLackEntries))
+        if (record.IsCatalog && (!isWhole || mayLackEntries))
         {
-            ReplaceCatalog(catalog);
+            ReplaceCatalog(completeCatalog(ReadCatalog(checkpoint, tail)));
             return _report;
         }
 
@@ -81,17 +85,29 @@ internal sealed class GroupSalvage(SalvageContext context, GroupRecord record)
     private LogId? Verify()
     {
         DirectoryReader reader = new(context.Source);
-        LogId? checkpoint = reader.ReadState(record.Id);
+        LogId? checkpoint;
+        try
+        {
+            checkpoint = reader.ReadState(record.Id);
+        }
+        catch (StorageFailedException error) when (DamagedFiles.IsDamage(error))
+        {
+            context.Warnings.Add($"A file of '{record.Name}' cannot be read: {FileErrors.CauseOf(error)}.");
+            return null;
+        }
+
         FileFinding[] damage = [.. reader.Findings.Where(finding => finding.Kind == FileFindingKind.Damage)];
-        context.Warnings.AddRange(damage.Select(each => $"'{each.File}' of '{record.Name}' is damaged or missing."));
+        context.Warnings.AddRange(damage.Select(each => each.IsDropMark
+            ? $"This node had deleted its tables of '{record.Name}' to catch up. Salvage another member for that data."
+            : $"'{each.File}' of '{record.Name}' is damaged or missing."));
         return damage.Length > 0 ? null : checkpoint ?? _log.Base;
     }
 
     // Only the application can apply entries to its own state machine or engine.
     private bool IsRebuildable(LogId? checkpoint) =>
-        context.Source.List(_folder).Contains(ManifestForm.FileName)
+        _names.Contains(ManifestForm.FileName)
         || (record.Kind is GroupKind.KeyValueStore or GroupKind.ReplicatedLog
-            && (checkpoint is null || context.Source.List(_folder).Count == 0));
+            && (checkpoint is null || _names.Count == 0));
 
     private void Copy(LogId? checkpoint, RecordLocation[] tail, bool isWhole)
     {
@@ -101,9 +117,7 @@ internal sealed class GroupSalvage(SalvageContext context, GroupRecord record)
         }
 
         LogId start = checkpoint ?? LogId.Zero;
-        WriteLog(
-            start, _log.Membership,
-            tail.Select(context.OldLog.Read).TakeWhile((entry, at) => entry.Id.Index - start.Index == at + 1));
+        WriteLog(start, _log.Membership, ReadUntilGap(start, tail));
         if (!isWhole)
         {
             _report.Losses.Clear();
@@ -111,21 +125,36 @@ internal sealed class GroupSalvage(SalvageContext context, GroupRecord record)
         }
     }
 
+    private IEnumerable<LogEntry> ReadUntilGap(LogId start, RecordLocation[] tail) =>
+        tail.Select(context.OldLog.Read).TakeWhile((entry, at) => entry.Id.Index - start.Index == at + 1);
+
     private IEnumerable<string> ListFiles()
     {
-        IReadOnlyList<string> names = context.Source.List(_folder);
-        if (names.LastOrDefault(SnapshotFileFormat.IsSnapshot) is { } snapshot)
+        if (_names.LastOrDefault(SnapshotFileFormat.IsSnapshot) is { } snapshot)
         {
             return [FilePath.Combine(_folder, snapshot)];
         }
 
         using StoredTables stored = new(context.Source, _folder);
-        return LegacyState.HasFiles(names) || stored.ReadManifest() is not { } manifest ? Below(_folder)
+        return LegacyState.HasFiles(_names) || stored.ReadManifest() is not { } manifest
+            ? Below(_folder).Where(Opens)
             : manifest.AllTables.Where(table => !table.Info.IsInline).Select(table => table.Path)
                 .Append(FilePath.Combine(_folder, ManifestForm.FileName));
 
         IEnumerable<string> Below(string folder) => context.Source.List(folder)
             .Select(name => FilePath.Combine(folder, name)).SelectMany(path => Below(path).DefaultIfEmpty(path));
+    }
+
+    // A file system lists an empty folder like a file.
+    private bool Opens(string path)
+    {
+        using IFile? file = DamagedFiles.Open(context.Source, path);
+        if (file is null)
+        {
+            context.Warnings.Add($"'{path}' of '{record.Name}' is an empty folder or unreadable, and was left out.");
+        }
+
+        return file is not null;
     }
 
     private void CopyFile(string path)
@@ -143,8 +172,31 @@ internal sealed class GroupSalvage(SalvageContext context, GroupRecord record)
         context.Target.SyncDirectory(FilePath.Parent(path));
     }
 
+    private CatalogMachine ReadCatalog(LogId? checkpoint, RecordLocation[] tail)
+    {
+        CatalogMachine machine = new();
+        LogId start = LogId.Zero;
+        if (checkpoint is { } id && _names.LastOrDefault(SnapshotFileFormat.IsSnapshot) is { } name)
+        {
+            start = id;
+            SnapshotFile.Read(
+                context.Source, FilePath.Combine(_folder, name), (_, _, state) => machine.RestoreSnapshot(state));
+        }
+
+        foreach (LogEntry entry in ReadUntilGap(start, tail).Where(entry => entry.Kind == EntryKind.Command))
+        {
+            if (CommandEnvelope.TryRead(entry.Payload, out _, out ReadOnlyMemory<byte> command))
+            {
+                machine.Apply(command);
+            }
+        }
+
+        return machine;
+    }
+
     private void ReplaceCatalog(byte[] snapshot)
     {
+        context.Warnings.Add("The catalog may lack its last changes. Check the list of stores after the start.");
         LogId end = EndAfter(LogId.Zero);
         FilePath.CreateDurableDirectory(context.Target, _folder);
         SnapshotFile.Write(
@@ -163,23 +215,20 @@ internal sealed class GroupSalvage(SalvageContext context, GroupRecord record)
         Manifest? manifest = DamagedFiles.TryCopySmall(context.Source, copy, path, context.Warnings)
             && AtomicFile.Read(copy, path, out int version, ManifestForm.Version, DropMark.Version) is var content
             && version == ManifestForm.Version
-                ? ManifestForm.Read(content, folder)
+                ? DamagedFiles.Try(() => ManifestForm.Read(content, folder))
                 : null;
         LogId checkpoint = manifest?.Id ?? LogId.Zero;
         RecordLocation[] tail = _log.After(checkpoint, out bool isWhole);
         _report.IsRebuilt = true;
         try
         {
-            Rebuild(manifest, tail, isWhole && manifest is not null ? 0 : Math.Max(1, _log.Last));
-        }
-        catch (Exception error) when (error is not (StorageFailedException or NewerFormatException
-            or OutOfMemoryException))
-        {
-            // The entries were made for another state, and one group must not keep the others from being saved.
-            context.Warnings.Add($"The log of '{record.Name}' does not apply to the rest of its data: {error.Message}");
-            context.Target.DeleteDirectory(_folder);
-            _report.Losses.Clear();
-            Rebuild(manifest, [], long.MaxValue);
+            // One group must not keep the others from being saved.
+            long last = isWhole && manifest is not null ? 0 : Math.Max(1, _log.Last);
+            if (!TryRebuild(manifest, tail, last, "recent writes")
+                && !TryRebuild(manifest, [], long.MaxValue, "tables"))
+            {
+                Rebuild(null, [], long.MaxValue);
+            }
         }
         finally
         {
@@ -187,6 +236,23 @@ internal sealed class GroupSalvage(SalvageContext context, GroupRecord record)
         }
 
         WriteLog(EndAfter(checkpoint), default, []);
+    }
+
+    private bool TryRebuild(Manifest? manifest, RecordLocation[] tail, long last, string part)
+    {
+        try
+        {
+            Rebuild(manifest, tail, last);
+            return true;
+        }
+        catch (Exception error) when (error is not (StorageFailedException or NewerFormatException
+            or OutOfMemoryException))
+        {
+            context.Warnings.Add($"The {part} of '{record.Name}' cannot be used, and were left out: {error.Message}");
+            context.Target.DeleteDirectory(_folder);
+            _report.Losses.Clear();
+            return false;
+        }
     }
 
     private void Rebuild(Manifest? manifest, RecordLocation[] tail, long last)

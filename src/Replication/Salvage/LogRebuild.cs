@@ -1,3 +1,4 @@
+using Replication.Codecs;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Log;
@@ -21,6 +22,9 @@ internal sealed class LogRebuild(LsmEngine engine, GroupRecord record, GroupRepo
     private static readonly byte[] LostHeader = [.. "replication-lost"u8, 255, .. "true"u8, 255];
 
     private long? _exactThrough;
+
+    // How many records the lost entries had, as far as later conditions have shown it.
+    private long _shift;
 
     private LogBounds Bounds => Engine.TryGetApplied(LogKeys.Bounds.Span, out KeyValueRecord row)
         ? LogBounds.Read(row.Value.Span)
@@ -52,7 +56,31 @@ internal sealed class LogRebuild(LsmEngine engine, GroupRecord record, GroupRepo
     protected override void LoseEntries() => _exactThrough ??= Bounds.Next - 1;
 
     protected override IEnumerable<byte[]> Prerequisites(IEnumerable<ReadOnlyMemory<byte>> commands) =>
-        Engine.Metadata is null ? [new LogUpkeep(1, Random.Shared.NextInt64()) { Upgrades = true }.ToPayload()] : [];
+        Engine.Metadata is not LogHead head
+        || (!head.IsUpgraded && commands.Any(command => LogStreamMachine.Handles(command.Span)))
+            ? [new LogUpkeep(1, Random.Shared.NextInt64()) { Upgrades = true }.ToPayload()]
+            : [];
+
+    protected override byte[]? Adapt(ReadOnlyMemory<byte> command)
+    {
+        if (_exactThrough is not long exact)
+        {
+            return null;
+        }
+
+        if (LogBatch.TryRead(command.Span, out LogBatch batch))
+        {
+            // An empty command changes nothing. A condition that once failed could hold at the lower positions.
+            return Accept(batch.Condition) ? LogBatch.WithoutCondition(command.Span) : [];
+        }
+
+        // Later records have moved down, so the original trim would also take records that it had kept.
+        return command.Span is [LogCommandCodec.Version, (byte)LogCommandKind.Trim, ..]
+            && LogCommandCodec.TryRead(command.Span, out _, out _, out long before) && before > exact + 1
+                ? LogCommandCodec.TrimPayload(CommandEnvelope.ForCommand(default), exact + 1, new ExactBufferWriter())
+                    [CommandEnvelope.Plain.Length..]
+                : null;
+    }
 
     protected override GroupHead? Finish(in ApplyContext context)
     {
@@ -81,9 +109,12 @@ internal sealed class LogRebuild(LsmEngine engine, GroupRecord record, GroupRepo
         {
             Consumers = Array.ConvertAll(
                 head.Settings.Consumers,
-                each => new StoredConsumer(each.Name, CursorAt(Math.Min(each.Cursor.Position, resume)))),
+                each => new StoredConsumer(each.Name, CursorAt(ResumeOf(each.Cursor.Position)))),
         };
         return head;
+
+        // A commit is refused if its record is lost or has moved, and a later trim may have passed the older one.
+        long ResumeOf(long position) => Math.Clamp(position, _exactThrough is null ? 0 : first - 1, resume);
 
         LogCursor CursorAt(long position) => new(head.HistoryOf(position).Id, position, default);
     }
@@ -105,6 +136,21 @@ internal sealed class LogRebuild(LsmEngine engine, GroupRecord record, GroupRepo
     // Offsets are counted again, because the size of a lost record is unknown.
     private static KeyValueRecord Counted(KeyValueRecord record, LogHead? head) =>
         record with { Revisions = record.Revisions with { Create = head?.TakeOffset(record.Value.Length) ?? 0 } };
+
+    // Tells whether the lost entries can have made a condition true. Producers probe with the highest position.
+    private bool Accept(LogAppendCondition condition)
+    {
+        long next = Bounds.Next;
+        bool hasEnded = Engine.Metadata is LogHead head && !head.HasHistory(condition.ExpectedHistoryId)
+            && Array.Exists(head.Epochs, epoch => epoch.HistoryId == condition.ExpectedHistoryId);
+        if (hasEnded || condition.ExpectedPosition == long.MaxValue || condition.ExpectedPosition - next < _shift)
+        {
+            return false;
+        }
+
+        _shift = (condition.ExpectedPosition - next) ?? _shift;
+        return true;
+    }
 
     private IEnumerable<KeyValueRecord> ReadRecords(DamagedTables tables, LogBounds bounds, LogHead? head)
     {

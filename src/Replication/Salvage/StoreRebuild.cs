@@ -72,40 +72,31 @@ internal sealed class StoreRebuild(LsmEngine engine, GroupRecord record, GroupRe
 
     protected override IEnumerable<byte[]> Prerequisites(IEnumerable<ReadOnlyMemory<byte>> commands)
     {
-        if (Engine.Metadata is null)
+        _needsEtcd ??= commands.Any(command =>
+            StoreCommand.TryRead(command, out StoreCommand header) && header.Kind == StoreCommandKind.EtcdTransaction);
+        if (Engine.Metadata is not StoreHead head || (_needsEtcd.Value && !head.IsUpgraded))
         {
             StoreLimits limits = new(StoreLimits.MaxEntryBytes, 0, StoreLimits.MaxEntryBytes, long.MaxValue);
             long[] numbers = [Random.Shared.NextInt64(), 1, StoreHead.MaxChunkBytes, .. limits.ToNumbers()];
             yield return StoreCommand.Of(StoreCommandKind.Upgrade, numbers).ToPayload();
         }
 
-        _needsEtcd ??= commands.Any(command =>
-            StoreCommand.TryRead(command, out StoreCommand header) && header.Kind == StoreCommandKind.EtcdTransaction);
         if (_needsEtcd.Value)
         {
             yield return StoreCommand.Of(StoreCommandKind.EnableEtcd).ToPayload();
         }
     }
 
-    // One other result can shift all later revisions and lease ids, and so change any write that depends on the state.
-    protected override void Inspect(ReadOnlyMemory<byte> command)
+    protected override byte[]? Adapt(ReadOnlyMemory<byte> command)
     {
-        if (_hasLostEntries)
-        {
-            return;
-        }
+        Follow(command);
 
-        CommandKeys keys = new(command);
-        _hasDiverged = _hasDiverged || keys.ReadsHistory
-            || keys.Read.Exists(read => _lostRows.Exists(lost => Overlaps(read, lost)))
-            || keys.ValuesRead.Exists(read => _lostValues.Exists(lost => read.Contains(lost.Span)));
-        foreach (KeyRange written in _hasDiverged && keys.IsConditional ? keys.Written : [])
-        {
-            if (_dependent.Add($"{Convert.ToHexString(written.From.Span)} {Convert.ToHexString(written.To.Span)}"))
-            {
-                Losses.Add(new(LossKind.Dependent) { Keys = written });
-            }
-        }
+        // After one missing revision, the store would refuse every later write of a session.
+        return (_hasLostEntries || _hasDiverged) && StoreCommand.TryRead(command, out StoreCommand header)
+            && header.After.Revision != 0
+                ? (header with { After = new() { Timestamp = header.After.Timestamp } })
+                    .ToPayload()[CommandEnvelope.Plain.Length..]
+                : null;
     }
 
     protected override GroupHead? Finish(in ApplyContext context)
@@ -114,7 +105,8 @@ internal sealed class StoreRebuild(LsmEngine engine, GroupRecord record, GroupRe
         LeaseTable? leases = head is null ? null : new(Engine, head, timers: null);
         foreach (ReadOnlyMemory<byte> key in _lostValues)
         {
-            if (Engine.Find(KeySpace.User, key.Span) is { } row && Engine.BorrowValue(row).Span.StartsWith(_placeholder))
+            if (Engine.Find(KeySpace.User, key.Span) is { } row
+                && Engine.BorrowValue(row).Span.StartsWith(_placeholder))
             {
                 leases?.Move(new PendingChange(key, row) { IsDelete = true }, context.Id.Index);
                 Engine.Write(KeySpace.User, new(key, default, IsDelete: true), default);
@@ -155,6 +147,27 @@ internal sealed class StoreRebuild(LsmEngine engine, GroupRecord record, GroupRe
 
     private static bool Overlaps(KeyRange left, KeyRange right) =>
         left.Contains(right.From.Span) || right.Contains(left.From.Span);
+
+    // One other result can shift all later revisions and lease ids, and so change any write that depends on the state.
+    private void Follow(ReadOnlyMemory<byte> command)
+    {
+        if (_hasLostEntries)
+        {
+            return;
+        }
+
+        CommandKeys keys = new(command);
+        _hasDiverged = _hasDiverged || keys.ReadsHistory
+            || keys.Read.Exists(read => _lostRows.Exists(lost => Overlaps(read, lost)))
+            || keys.ValuesRead.Exists(read => _lostValues.Exists(lost => read.Contains(lost.Span)));
+        foreach (KeyRange written in _hasDiverged && keys.IsConditional ? keys.Written : [])
+        {
+            if (_dependent.Add($"{Convert.ToHexString(written.From.Span)} {Convert.ToHexString(written.To.Span)}"))
+            {
+                Losses.Add(new(LossKind.Dependent) { Keys = written });
+            }
+        }
+    }
 
     private IEnumerable<KeyValueRecord> ReadKeys(DamagedTables tables)
     {

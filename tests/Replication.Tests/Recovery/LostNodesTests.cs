@@ -1,5 +1,6 @@
 using Replication.Backup;
 using Replication.Errors;
+using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Hosting.Recovering;
 using Replication.Kv;
@@ -186,6 +187,41 @@ public sealed class LostNodesTests : IDisposable
         Assert.Equal(2, EpochOf(cluster, Store));
         await AddAsync(cluster, two, 4);
         await UntilAsync(() => $"{cluster.Node(3).Status(Store).Raft.Membership}" == "(2 3:Witness 4)");
+    }
+
+    [Fact]
+    public async Task A_damaged_newest_replica_holds_back_only_its_group_until_its_node_is_given_up()
+    {
+        // As after a compaction, the damaged replica cannot pass on the entries that its peer lacks.
+        await using HostCluster cluster = await HostCluster.StartAsync(
+            Configure, founders: [.. Enumerable.Range(1, 4).Select(Member)],
+            wrap: transport => new FilteredPeers(transport) { Drops = (_, message) => message is RepairEntries });
+        await CreateAsync(cluster.Node(1), "a");
+        await WriteAsync(cluster, Store, "a");
+        await UntilRecordedAsync(cluster);
+        await cluster.StopNodeAsync(cluster.Node(1));
+        ReplicaHost two = cluster.Node(2);
+        await PutAsync(two, Store, new Random(1).GetHexString(100_000));
+        await GetAsync(two, Store);
+        LogIndex written = two.Status(Store).Raft.LastLogId.Index;
+        await UntilAsync(() =>
+        {
+            ((HostedGroupClient)two.FindGroup(Store)!.Client).RequestCheckpoint();
+            return two.Status(Store).CheckpointId.Index >= written;
+        });
+        await LoseAsync(cluster, 2, 3, 4);
+        string folder = $"groups/{GroupId.FromName(Store)}";
+        cluster.DiskOf(2).Delete($"{folder}/{cluster.DiskOf(2).List(folder)[0]}");
+        (ReplicaHost one, two) = (await cluster.StartNodeAsync(1), await cluster.StartNodeAsync(2));
+        await UntilAsync(() => two.Status(Store).Damage is not null);
+
+        RecoveryRun run = (await one.Recovery.RecoverAsync(Request(3, 4), default)).Run;
+
+        Assert.Contains("name node 2 as lost too", Assert.Single(run.Damage), StringComparison.Ordinal);
+        await WriteAsync(cluster, "a");
+        await LoseAsync(cluster, 2);
+        await one.Recovery.RecoverAsync(Request(2), default);
+        Assert.Equal(Store, await ReadAsync(one, Store));
     }
 
     [Fact]

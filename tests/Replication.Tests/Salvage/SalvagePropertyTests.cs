@@ -148,7 +148,8 @@ public sealed class SalvagePropertyTests
             1 => store.AppendAsync(Bytes(key), Bytes(value)).AsTask(),
             2 => Commit(write.If(TxnCondition.ModRevision(other, TxnComparison.Equal, revision))
                 .Then(TxnOperation.Put(key, value)).Else(TxnOperation.Delete(other))),
-            3 => Commit(write.If(TxnCondition.Value(other, TxnComparison.Less, "8")).Then(TxnOperation.Put(key, value))),
+            3 => Commit(write.If(TxnCondition.Value(other, TxnComparison.Less, "8"))
+                .Then(TxnOperation.Put(key, value))),
             4 => Commit(write.Then(TxnOperation.Put(key, value, leaseId: lease))),
             5 => Commit(write.Then(TxnOperation.Put(key, value, TimeSpan.FromHours(1)))),
             _ => store.PutAsync(Bytes(key), Bytes(value)).AsTask(),

@@ -6,7 +6,9 @@ using Replication.Salvage;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
+using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
+using Replication.Testing.Files;
 using Replication.Tests.Encrypting;
 using static Replication.Tests.Hosting.HostCluster;
 using static Replication.Tests.Salvage.SalvageNode;
@@ -94,6 +96,117 @@ public sealed class SalvageTests
     }
 
     [Fact]
+    public async Task Writes_with_a_session_token_outlive_a_lost_revision()
+    {
+        await using SalvageNode node = await FillAsync();
+        await node.Orders.Etcd.EnableAsync(default);
+        TransactionResult last = await PutAsync("first", "ROTTEN", null);
+        last = await PutAsync("second", "kept", last.SessionToken);
+        await node.CrashAsync();
+        node.Rot("wal", "ROTTEN");
+
+        await node.SalvageAsync();
+
+        await node.StartAsync();
+        Assert.Equal("kept", await node.Orders.GetStringAsync("second"));
+        Assert.InRange((await PutAsync("k", "v", null)).Revision - last.Revision, 1L << 35, long.MaxValue);
+
+        ValueTask<TransactionResult> PutAsync(string key, string value, SessionToken? token) => node.Orders.CommitAsync(
+            new KeyValueTransaction().Then(TxnOperation.Put(key, value)), new() { Session = token });
+    }
+
+    [Fact]
+    public async Task Conditions_trims_and_consumers_skip_no_record_after_a_lost_entry()
+    {
+        await using SalvageNode node = await FillAsync();
+        ReplicatedLog log = node.Host.ReplicatedLog(Audit);
+        InMemoryFileSystem before = node.Disk.CrashClone();
+        (string, long)[] appends = [("ROTTEN", 4), ("five", 5), ("rival", 5), ("probe", long.MaxValue), ("six", 6)];
+        LogConsumerClaim claim = Assert.IsType<LogConsumerClaim>(await log.ClaimConsumerAsync("c", "i", Patience));
+        foreach ((string value, long position) in appends)
+        {
+            await log.AppendBatchAsync([new(Bytes(value))], new() { ExpectedPosition = position });
+        }
+
+        await log.CommitConsumerAsync(claim, (await log.ReadAsync(4).FirstAsync()).Cursor);
+        await log.TrimAsync(5);
+        await node.CrashAsync();
+
+        // The trim may have caused a checkpoint, which would make the lost entry unnecessary.
+        foreach (string path in Marker.Paths(before, FolderOf(Audit)))
+        {
+            AtomicFile.Replace(node.Disk, path, Marker.TryRead(before, path));
+        }
+
+        node.Rot("wal", "ROTTEN");
+
+        await node.SalvageAsync();
+
+        await node.StartAsync();
+        log = node.Host.ReplicatedLog(Audit);
+        claim = Assert.IsType<LogConsumerClaim>(await log.ClaimConsumerAsync("c", "other", Patience));
+        Assert.Equal(4, (await log.GetInfoAsync()).FirstPosition);
+        Assert.Equal(["five", "six"], (await log.ReadAsync(4).ToListAsync()).Select(record => Text(record.Value)));
+        Assert.Equal("five", Text((await log.ReadAfterAsync(claim.Cursor).FirstAsync()).Value));
+    }
+
+    [Fact]
+    public async Task Replicas_without_tables_keep_their_recent_writes_and_regain_their_format()
+    {
+        await using SalvageNode node = await FillAsync();
+        ReplicatedLog log = node.Host.ReplicatedLog(Audit);
+        await log.AppendAsync(Bytes("plain"));
+        long history = (await log.GetInfoAsync()).HistoryId;
+        await log.AppendBatchAsync([new(Bytes("produced"))], new() { ExpectedHistoryId = history });
+        await node.CrashAsync();
+        node.Disk.DeleteDirectory(FolderOf(Audit));
+        AtomicFile.Write(node.Disk, $"{FolderOf(Store)}/manifest", DropMark.Version, new byte[16]);
+
+        SalvageReport report = await node.SalvageAsync();
+
+        Assert.Equal([Audit, Store], report.Groups.Where(g => g.Losses.Count > 0).Select(g => g.Name));
+        Assert.Matches("had deleted its tables", Assert.Single(report.Warnings));
+        await node.StartAsync();
+        Assert.Equal("again", Assert.Single(await node.ReadKeysAsync()).Value);
+        Assert.Equal("produced", Text((await node.Host.ReplicatedLog(Audit).ReadAsync(2).SingleAsync()).Value));
+        await UntilAsync(() => node.Orders.Replica.Head!.IsRecorded);
+    }
+
+    [Theory]
+    [InlineData(FileOperation.Open)]
+    [InlineData(FileOperation.Read)]
+    public async Task An_unreadable_file_does_not_end_the_salvage(FileOperation operation)
+    {
+        await using SalvageNode node = await FillAsync();
+        await node.StopAsync();
+        InMemoryFileSystem original = node.Disk;
+        foreach (string path in Marker.Paths(original, FolderOf(Audit)).Concat(["wal/state", "kinds"]))
+        {
+            FaultyFileSystem failing = new(original);
+            for (int i = 0; i < 100; i++)
+            {
+                failing.FailOn(call => call.Operation == operation && call.Path == path, 0, DiskError.InputOutput);
+            }
+
+            Assert.NotEmpty((await new DirectorySalvage(failing, node.Disk = new()).RunAsync(default)).Warnings);
+            await node.StartAsync();
+            Assert.Equal(201, (await node.ReadKeysAsync()).Count);
+            await node.StopAsync();
+        }
+    }
+
+    [Fact]
+    public async Task Damage_in_the_last_flush_is_not_silent()
+    {
+        await using SalvageNode node = await FillAsync();
+        await node.Orders.PutAsync("last", "ROTTEN");
+        await node.CrashAsync();
+        node.Rot("wal", "ROTTEN");
+
+        Assert.NotEmpty((await node.SalvageAsync()).Warnings);
+    }
+
+    [Fact]
     public async Task A_log_keeps_its_positions_around_a_lost_record()
     {
         await using SalvageNode node = await FillAsync();
@@ -140,7 +253,8 @@ public sealed class SalvageTests
         InMemoryFileSystem target = new();
         System.Collections.Concurrent.ConcurrentDictionary<string, bool> written = [];
 
-        await Assert.ThrowsAsync<EncryptionKeyException>(() => new DirectorySalvage(node.Disk, target).RunAsync(default));
+        await Assert.ThrowsAsync<EncryptionKeyException>(
+            () => new DirectorySalvage(node.Disk, target).RunAsync(default));
         await new DirectorySalvage(node.Disk, new Marker.Watch(target, written)) { Keys = keys }.RunAsync(default);
 
         Assert.DoesNotContain(true, written.Values);

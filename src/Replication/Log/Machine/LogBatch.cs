@@ -127,6 +127,15 @@ internal ref struct LogBatch
         return copy._rest.IsEmpty;
     }
 
+    /// <summary>Copies a valid command so that it appends at any position of any history.</summary>
+    public static byte[] WithoutCondition(ReadOnlySpan<byte> command)
+    {
+        byte[] copy = command.ToArray();
+        Span<byte> condition = copy.AsSpan(2);
+        LittleEndian.Write(ref condition, Any, Any);
+        return copy;
+    }
+
     /// <summary>Tells whether bytes are headers of a given size, followed by a value.</summary>
     public static bool IsRecord(ReadOnlySpan<byte> record, long headerBytes) =>
         headerBytes >= 0 && record.Length - headerBytes is >= 1 and <= LogCommandCodec.RecordBytesMax
