@@ -216,7 +216,7 @@ internal sealed class ReplicaGroup : IDisposable
         Resources.ReportDiskChange(Raft.Membership);
         Presence?.Update();
         ProposeWaiting();
-        Resources.AccountPending(Proposals.Pending.Bytes);
+        Proposals.Queue.Account();
         Reads.ConfirmByLease();
         while (Reads.TryBeginRound(out long readId))
         {
@@ -253,8 +253,8 @@ internal sealed class ReplicaGroup : IDisposable
         Reads.Serve(!Reads.IsEmpty && _duties?.HoldsReads(this, _turn) == true ? LogId.Zero : AppliedId);
         Proposals.Settle();
         Resources.Account(_applier.Worker.Usage, _applier.HasDiskWork);
-        Resources.AccountBuffers(Proposals.Queue.WaitingBytes, _log.CachedBytes, _log.PositionBytes);
-        Resources.AccountPending(Proposals.Pending.Bytes);
+        Resources.AccountBuffers(_log.CachedBytes, _log.PositionBytes);
+        Proposals.Queue.Account();
 
         // Disk work can begin only between two batches, so it comes before the next one.
         Checkpoints.Run();
@@ -351,8 +351,8 @@ internal sealed class ReplicaGroup : IDisposable
         Slot.Removal = removal;
         Lease.Stepped(default);
         Resources.Account(default, isWriting: false);
-        Resources.AccountPending(0);
-        Resources.AccountBuffers(0, 0, 0);
+        Resources.AccountProposals(0, 0, hasLeader: false);
+        Resources.AccountBuffers(0, 0);
         Fail(removal);
     }
 

@@ -103,6 +103,39 @@ public sealed class OverloadTests
     }
 
     [Fact]
+    public void A_group_that_lost_its_quorum_counts_apart_and_sends_further_writes_elsewhere()
+    {
+        SteppedCluster cluster = Start(new(), waitingBytes: 100_000);
+        SteppedNode node = cluster.Leader;
+        var memory = node.Executor.Turn.Memory;
+        cluster.Isolate(node);
+        node.Propose(new string('x', 60_000));
+        cluster.RunFor(5);
+
+        TestProposal further = node.Propose(Kilobyte);
+        cluster.RunFor(0.01);
+
+        Assert.Equal(RejectReason.NotLeader, further.Result?.Reason);
+        Assert.Equal((0, 60_000), (memory.Pending.Bytes, memory.Leaderless.Bytes));
+        cluster.Heal();
+        cluster.RunFor(5);
+        Assert.Equal(0, memory.Leaderless.Bytes);
+    }
+
+    [Theory, InlineData(150_000, 3), InlineData(175_000, 3), InlineData(200_000, 0)]
+    public void Groups_without_a_quorum_leave_the_others_room_up_to_a_hard_limit(long held, int accepted)
+    {
+        SteppedCluster cluster = Start(new(), waitingBytes: 100_000);
+        long others = 0;
+        cluster.Leader.Executor.Turn.Memory.Leaderless.Update(ref others, held);
+
+        TestProposal[] writes = [.. new int[6].Select(_ => cluster.Leader.Propose(new string('x', 10_000)))];
+        cluster.RunFor(1);
+
+        Assert.Equal(accepted, writes.Count(write => write.IsCommitted));
+    }
+
+    [Fact]
     public void Reads_are_refused_when_they_pile_up_but_not_in_a_burst()
     {
         SteppedCluster cluster = Start(new());

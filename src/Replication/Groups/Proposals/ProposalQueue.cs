@@ -20,9 +20,6 @@ internal sealed class ProposalQueue(
 
     public bool IsEmpty => _waiting.IsEmpty;
 
-    /// <inheritdoc cref="QueueAdmission.HeldBytes"/>
-    public long WaitingBytes => admission.HeldBytes(_waiting);
-
     /// <summary>Gets when the oldest proposal may go ahead or times out.</summary>
     public Instant Deadline => _waiting.First is not { } first
         ? Instant.Never
@@ -40,11 +37,19 @@ internal sealed class ProposalQueue(
     public void Enqueue(Proposal proposal)
     {
         group.Slot.Wake();
-        if (!admission.TryAdd(proposal, _waiting))
+        if (admission.CannotAwaitLeader(proposal, _waiting))
+        {
+            // Unlike Overloaded, this sends a client to another node.
+            proposal.Reject(RejectReason.NotLeader, group);
+        }
+        else if (!admission.TryAdd(proposal, _waiting))
         {
             proposal.Reject(RejectReason.Overloaded, group);
         }
     }
+
+    /// <inheritdoc cref="QueueAdmission.Account"/>
+    public void Account() => admission.Account(_waiting);
 
     /// <summary>Takes back a forwarded proposal that the leader refused.</summary>
     public void Requeue(Proposal proposal) => _waiting.Add(proposal);

@@ -17,12 +17,15 @@ internal sealed class QueueAdmission(
     // of a shared counter.
     private const int UnitBytes = 4096;
 
-    /// <summary>Gets the memory of the group's proposals, without the payloads that are in its log.</summary>
-    public long HeldBytes(WaitingProposals waiting)
-    {
-        long callers = waiting.Count + forwarder.Count + pending.Callers;
-        return (waiting.Bytes + forwarder.Bytes + (callers * OverheadBytes)) & -UnitBytes;
-    }
+    private bool HasLeader => !group.Raft.Status.Leader.IsNone;
+
+    /// <summary>Counts the group's proposals in the node's total.</summary>
+    public void Account(WaitingProposals waiting) =>
+        resources.AccountProposals(HeldBytes(waiting), pending.Bytes, HasLeader);
+
+    /// <summary>Tells whether the group has no leader, and such groups have used up their half of the budget.</summary>
+    public bool CannotAwaitLeader(Proposal proposal, WaitingProposals waiting) => !HasLeader
+        && group.Turn.Memory.Leaderless.Bytes > group.Turn.Memory.Waiting.MaxBytes / 2 && !FitsUnit(proposal, waiting);
 
     /// <summary>Adds a proposal to the waiting ones if there is room.</summary>
     public bool TryAdd(Proposal proposal, WaitingProposals waiting)
@@ -46,11 +49,21 @@ internal sealed class QueueAdmission(
         // One turn can deliver a large write to each of a thousand groups.
         if (proposal.LentPayload.Length >= UnitBytes)
         {
-            resources.AccountWaiting(HeldBytes(waiting));
+            Account(waiting);
         }
 
         return true;
     }
+
+    /// <summary>Gets the memory of the group's proposals, without the payloads that are in its log.</summary>
+    private long HeldBytes(WaitingProposals waiting)
+    {
+        long callers = waiting.Count + forwarder.Count + pending.Callers;
+        return (waiting.Bytes + forwarder.Bytes + (callers * OverheadBytes)) & -UnitBytes;
+    }
+
+    private bool FitsUnit(Proposal proposal, WaitingProposals waiting) =>
+        HeldBytes(waiting) + pending.Bytes + proposal.LentPayload.Length < UnitBytes;
 
     private bool HasRoom(Proposal proposal, WaitingProposals waiting)
     {
@@ -62,12 +75,16 @@ internal sealed class QueueAdmission(
         }
 
         SharedMemory node = group.Turn.Memory.Waiting;
-        long total = node.Bytes + group.Turn.Memory.Pending.Bytes;
-        if (total <= node.MaxBytes || HeldBytes(waiting) + pending.Bytes + proposal.LentPayload.Length < UnitBytes)
+        long leaderless = group.Turn.Memory.Leaderless.Bytes;
+        long total = node.Bytes + group.Turn.Memory.Pending.Bytes + leaderless;
+        if (total <= node.MaxBytes || FitsUnit(proposal, waiting))
         {
             return true;
         }
 
+        // What leaders took before they lost their quorum stays until it returns. The other groups still get a quarter
+        // of the budget, for which the limits rise by at most half of it.
+        total -= Math.Clamp(leaderless - (node.MaxBytes / 4 * 5), 0, node.MaxBytes / 2);
         return proposal.IsUrgent
             ? total / 2 < node.MaxBytes
             : total / 3 < node.MaxBytes / 2 && !node.IsExceededBy(HeldBytes(waiting));

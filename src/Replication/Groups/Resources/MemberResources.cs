@@ -25,6 +25,7 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
     private long _sessionBytes;
     private Instant _nextSessionAt;
     private long _waitingBytes;
+    private long _leaderlessBytes;
     private long _entryBytes;
     private long _positionBytes;
     private long _polledIndexBytes;
@@ -91,13 +92,15 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
         return isDue;
     }
 
-    public void AccountPending(long bytes) => turn.Memory.Pending.Update(ref _pendingBytes, bytes);
-
-    public void AccountWaiting(long bytes) => turn.Memory.Waiting.Update(ref _waitingBytes, bytes);
-
-    public void AccountBuffers(long waitingBytes, long entryBytes, long positionBytes)
+    public void AccountProposals(long waitingBytes, long pendingBytes, bool hasLeader)
     {
-        AccountWaiting(waitingBytes);
+        turn.Memory.Leaderless.Update(ref _leaderlessBytes, hasLeader ? 0 : waitingBytes + pendingBytes);
+        turn.Memory.Waiting.Update(ref _waitingBytes, hasLeader ? waitingBytes : 0);
+        turn.Memory.Pending.Update(ref _pendingBytes, hasLeader ? pendingBytes : 0);
+    }
+
+    public void AccountBuffers(long entryBytes, long positionBytes)
+    {
         turn.Memory.Entries.Update(ref _entryBytes, entryBytes);
         turn.Memory.Positions.Update(ref _positionBytes, positionBytes);
     }

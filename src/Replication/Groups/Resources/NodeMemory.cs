@@ -18,6 +18,9 @@ internal sealed class NodeMemory(long indexBytesMax = long.MaxValue, long unwrit
     /// <summary>Gets the payloads that wait to be proposed.</summary>
     public SharedMemory Waiting { get; init; } = new();
 
+    /// <summary>Gets the pending and waiting payloads of groups that have no leader, which count only here.</summary>
+    public SharedMemory Leaderless { get; } = new();
+
     /// <summary>Gets the log entries that are in memory.</summary>
     public SharedMemory Entries { get; init; } = new();
 
