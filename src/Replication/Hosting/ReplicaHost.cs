@@ -393,6 +393,8 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     internal HostVitals Vitals => _runtime.Vitals;
 
+    internal ReplicationMetrics Metrics => _runtime.Metrics;
+
     internal HostScrub Scrub => _runtime.Scrub!;
 
     internal Transport.ITransport Network => _definition.Transport;

@@ -35,7 +35,7 @@ public abstract class RepairTest : IAsyncLifetime
 
     protected static string FolderOf(string group) => DirectoryLayout.StateOf(GroupId.FromName(group));
 
-    protected async Task StartAsync(int nodes)
+    protected async Task StartAsync(int nodes, int witness = 0)
     {
         Cluster = new()
         {
@@ -43,7 +43,8 @@ public abstract class RepairTest : IAsyncLifetime
             Define = Define,
             WrapTransport = WrapTransport,
         };
-        ClusterMember[] members = [.. Enumerable.Range(1, nodes).Select(Member)];
+        ClusterMember[] members =
+            [.. Enumerable.Range(1, nodes).Select(id => Member(id) with { IsWitness = id == witness })];
         foreach (NodeId id in members.Select(member => member.NodeId))
         {
             DataDirectory.Initialize(_disks[id.Value] = new(), ClusterId, id, members, Guid.NewGuid());
@@ -51,7 +52,7 @@ public abstract class RepairTest : IAsyncLifetime
         }
 
         await PutAsync(1, "key", Value);
-        await Task.WhenAll(_disks.Keys.Select(CheckpointAsync));
+        await Task.WhenAll(_disks.Keys.Where(id => id != witness).Select(CheckpointAsync));
     }
 
     protected ReplicaHost Node(int id) => Cluster.Hosts.Single(host => host.NodeId.Value == id);

@@ -30,6 +30,25 @@ public sealed class StatusCommandTests : ToolTestBase
     }
 
     [Fact]
+    public async Task Status_names_a_missing_file_until_the_node_has_written_it_again()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync("--scrub-interval", "1s");
+        Connection = ["--endpoints", cluster.Nodes.Addresses[1].Authority];
+        string path = Path.Combine(cluster.Nodes.DataDirectory(3), "identity");
+
+        // A single loss could be repaired before the tool has started.
+        await using (new Timer(_ => File.Delete(path), null, 0, 100))
+        {
+            await TestCluster.EventuallyAsync("status names the file", async () =>
+                await RunAsync("status") is { ExitCode: 9 } result
+                && result.Error.Contains("'identity' of node 3 is damaged", StringComparison.Ordinal));
+        }
+
+        await TestCluster.EventuallyAsync(
+            "the file is back", async () => File.Exists(path) && (await RunAsync("status")).ExitCode == 0);
+    }
+
+    [Fact]
     public async Task Behind_a_load_balancer_status_tells_unchecked_partitions_from_unavailable_ones()
     {
         await using TestCluster cluster = await TestCluster.InitializeAsync();
