@@ -30,7 +30,7 @@ internal static class DeclaredGroups
 
             if (record.Kind != kind)
             {
-                throw GroupKindsFile.Read(definition.Directory.Files).ContainsKey(record.Id)
+                throw GroupKindsFile.Read(definition.Directory.View).ContainsKey(record.Id)
                     ? GroupKindCheck.Refusal(name, kind, [record.Kind!.Value])
                     : new ArgumentException(
                         $"The group '{name}' is defined as {kind}, but was created as {record.Kind}.",

@@ -139,7 +139,7 @@ internal sealed class GroupChanges
     /// <summary>Makes this node's vote on founding the replicated catalog durable.</summary>
     public Task WriteVoteAsync(CatalogVote vote) => Post(CatalogVote.FileName, () =>
     {
-        OrFail(() => vote.Write(_definition.Directory.Files, _definition.Directory.Incarnation));
+        OrFail(() => vote.Write(_definition.Directory.View, _definition.Directory.Incarnation));
         return Task.CompletedTask;
     });
 
@@ -148,7 +148,7 @@ internal sealed class GroupChanges
     {
         Change save = new(SavedRecord.FileName, () =>
         {
-            OrFail(() => record.Write(_definition.Directory.Files, _definition.Directory.Incarnation));
+            OrFail(() => record.Write(_definition.Directory.View, _definition.Directory.Incarnation));
             return Task.CompletedTask;
         })
         { RunsWhileStopping = true };
@@ -312,7 +312,7 @@ internal sealed class GroupChanges
         GroupPlace place = _runtime.PlaceOf(group.Id);
         GroupRecord record = _catalog.Find(group.Id) ?? group.Record;
         _freeing[group.Name] = ended;
-        place.Loop.Inbox.Post(new FreeCommand(place.Group, record, generation, removal, _definition.Directory.Files)
+        place.Loop.Inbox.Post(new FreeCommand(place.Group, record, generation, removal, _definition.Directory.View)
         {
             Save = _catalog.Write,
             Close = () =>
@@ -409,7 +409,7 @@ internal sealed class GroupChanges
 
     private void CheckRoom(string name)
     {
-        long free = _definition.Directory.Files.GetFreeBytes();
+        long free = _definition.Directory.View.GetFreeBytes();
         if (free < _definition.Options.DiskReserveBytes)
         {
             throw new ReplicationException(

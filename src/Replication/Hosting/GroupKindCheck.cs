@@ -19,7 +19,7 @@ internal sealed class GroupKindCheck
     /// <exception cref="DataDirectoryException">A group has another kind.</exception>
     public GroupKindCheck(ReplicaHostDefinition definition, IEnumerable<GroupRecord> groups)
     {
-        _files = definition.Directory.Files;
+        _files = definition.Directory.View;
         _kinds = GroupKindsFile.Read(_files);
         HashSet<string> existing = [.. _files.List(DirectoryLayout.Groups)];
         GroupKindEvidence? evidence = null;

@@ -37,7 +37,7 @@ internal sealed class GroupKindEvidence
         }
     }
 
-    private IFileSystem Files => _definition.Directory.Files;
+    private IFileSystem Files => _definition.Directory.View;
 
     /// <summary>Gets the kinds that may have written the group's data: none if it has no data, several if the data is
     /// ambiguous or an earlier release let several kinds write to it.</summary>
@@ -91,7 +91,8 @@ internal sealed class GroupKindEvidence
     private void ReadCustomEngine(string directory, KeyShapes keys)
     {
         using IKeyValueEngine engine = _definition.Engines.Open(
-            Files, new SegmentRecordLogFactory(), directory, _definition.Options.Engine);
+            _definition.Directory.FilesFor(isBuiltIn: false), new SegmentRecordLogFactory(), directory,
+            _definition.Options.Engine);
         using IKeyValueSnapshot state = engine.CaptureSnapshot();
         foreach (KeyValueRecord record in state.Scan(default, default))
         {

@@ -284,9 +284,9 @@ internal sealed class HostBackupSource(
         path = FilePath.Combine(folder, name);
         try
         {
-            return directory.Files.Open(path, FileOpenMode.Existing);
+            return directory.View.Open(path, FileOpenMode.Existing);
         }
-        catch (StorageFailedException) when (!directory.Files.List(folder).Contains(name))
+        catch (StorageFailedException) when (!directory.View.List(folder).Contains(name))
         {
             return null;
         }

@@ -23,7 +23,7 @@ internal sealed class HostCatalog
     /// <exception cref="Errors.StorageCorruptedException">A file is damaged.</exception>
     public HostCatalog(DataDirectory directory, bool isReadOnly = false)
     {
-        _files = directory.Files;
+        _files = directory.View;
         foreach (GroupRecord found in GroupCatalog.Read(_files))
         {
             GroupRecord record = found;

@@ -33,7 +33,7 @@ internal sealed class HostEncryption(ReplicaHostDefinition definition, Encrypted
         ReplicaHostDefinition definition, Func<Task> convert, CancellationToken token)
     {
         (DataDirectory directory, IKeyWrapper? keys) = (definition.Directory, definition.Options.Keys);
-        var files = await EncryptedDirectory.UnlockAsync(directory.Files, keys, token).ConfigureAwait(false)
+        var files = await EncryptedDirectory.UnlockAsync(directory.View, keys, token).ConfigureAwait(false)
             as EncryptedFileSystem;
         if (keys is null)
         {
@@ -45,7 +45,7 @@ internal sealed class HostEncryption(ReplicaHostDefinition definition, Encrypted
         if (files is null)
         {
             Func<EncryptedFileSystem> enable =
-                await EncryptedDirectory.PrepareAsync(directory.Files, keys, token).ConfigureAwait(false);
+                await EncryptedDirectory.PrepareAsync(directory.View, keys, token).ConfigureAwait(false);
             await convert().ConfigureAwait(false);
             RequireSpace(directory);
             files = enable();
@@ -95,7 +95,7 @@ internal sealed class HostEncryption(ReplicaHostDefinition definition, Encrypted
     private static void RequireSpace(DataDirectory directory)
     {
         long needed = new RecordGeometry(new() { Directory = DirectoryLayout.Log }).SegmentBytes + MarginBytes;
-        if (KeyRing.IsUsed(directory.Files) && directory.Files.GetFreeBytes() is var free && free < needed)
+        if (KeyRing.IsUsed(directory.View) && directory.View.GetFreeBytes() is var free && free < needed)
         {
             throw new DataDirectoryException(
                 $"Turning encryption on needs {needed >> 20} MiB of free disk space, but there are {free >> 20} MiB. "

@@ -23,7 +23,7 @@ internal static class HostLevel
     public static RecordSettings SettingsOf(ReplicaHostDefinition definition, CatalogVote vote, bool hasLog)
     {
         bool isWilling = Allowed(definition.Options, definition.Engines) == ClusterLevel.Record;
-        ClusterLevel founded = FoundingLevel.Read(definition.Directory.Files);
+        ClusterLevel founded = FoundingLevel.Read(definition.Directory.View);
         bool isNew = founded == ClusterLevel.None
             ? vote.IsFounding || !hasLog || definition.Directory.Boots.Count == 1
             : founded >= ClusterLevel.Record;

@@ -49,7 +49,9 @@ internal sealed class HostParts
 
     public required MemoryBudget Memory { get; init; }
 
-    public IFileSystem Files => Directory.Files;
+    public IFileSystem Files => Directory.View;
+
+    public IFileSystem LogFiles => Directory.FilesFor(Records is IBuiltInRecordLogFactory);
 
     /// <summary>Gets where the write-ahead log is and how it is cut into files.</summary>
     public RecordLogOptions LogOptions => new()

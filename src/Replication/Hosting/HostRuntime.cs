@@ -72,7 +72,7 @@ internal sealed class HostRuntime : IAsyncDisposable
         WallClock = new HostClock(parts, _clock, Memberships, Failed, _logger);
         _seed = parts.Options.Seed != 0 ? parts.Options.Seed : (ulong)RandomNumberGenerator.GetInt32(1, int.MaxValue);
         parts.Directory.RequireLogOfLastStart(DirectoryLayout.Log);
-        _log = WriteAheadLog.Open(parts.Records, parts.Files, parts.LogOptions, parts.Catalog.Removed);
+        _log = WriteAheadLog.Open(parts.Records, parts.LogFiles, parts.LogOptions, parts.Catalog.Removed);
         try
         {
             if (_log.Report is { CutFile: { } cutFile } report)

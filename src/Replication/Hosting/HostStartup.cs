@@ -33,11 +33,11 @@ internal static class HostStartup
     /// <summary>Has all parts of the host reach the disk through one <see cref="NodeFiles"/>.</summary>
     public static NodeFiles WrapFiles(ReplicaHostDefinition definition)
     {
-        IFileSystem given = definition.Directory.Files;
+        IFileSystem given = definition.Directory.View;
         NodeFiles files = new(
             (given as EncryptedFileSystem)?.Stored ?? given, definition.LoggerFactory.CreateLogger("Replication"));
         files.Copies = definition.Options.ScrubInterval > TimeSpan.Zero ? new(files) : null;
-        definition.Directory.UseView(files);
+        definition.Directory.View = files;
         return files;
     }
 

@@ -37,7 +37,7 @@ internal sealed class HostedGroups : IDisposable
     public HostedGroups(ReplicaHostDefinition definition, HostCatalog catalog)
     {
         _definition = definition;
-        Floors = EpochFloors.Read(definition.Directory.Files);
+        Floors = EpochFloors.Read(definition.Directory.View);
         Upgraded = new UpgradedNodes(_groups.Select(named => named.Value), definition.Transport);
         _memory = new MemoryBudget(definition.Options);
         _engineOptions = _memory.CreateEngineOptions(definition.Engines);
@@ -155,7 +155,7 @@ internal sealed class HostedGroups : IDisposable
         string directory = DirectoryLayout.StateOf(record.Id);
         if (own is not null)
         {
-            SnapshotFileCheckpoints checkpoints = new(own, _definition.Directory.Files, directory)
+            SnapshotFileCheckpoints checkpoints = new(own, _definition.Directory.View, directory)
             {
                 DataRule = record.IsCatalog ? CatalogMachine.AddsData : null,
             };
@@ -170,10 +170,11 @@ internal sealed class HostedGroups : IDisposable
         // Values are written by checkpoints alone, on one thread: FasterLog's pages in memory, 8 MiB for each group,
         // would gain nothing. The bytes on the disk are the same.
         IKeyValueEngine engine = _definition.Engines.Open(
-            _definition.Directory.Files, _values, directory, _engineOptions);
+            _definition.Directory.FilesFor(_definition.Engines is LsmEngineFactory), _values, directory,
+            _engineOptions);
         if (record.Kind == GroupKind.KeyValueStore)
         {
-            KvStateMachine store = new(engine, _definition.Directory.Files, record.Partition)
+            KvStateMachine store = new(engine, _definition.Directory.View, record.Partition)
             {
                 IdBase = record.IdBase,
                 FirstEpoch = Math.Max(1, record.Epoch),
@@ -186,7 +187,7 @@ internal sealed class HostedGroups : IDisposable
         }
 
         ReplicaHostOptions options = _definition.Options;
-        LogStateMachine log = new(engine, _definition.Directory.Files);
+        LogStateMachine log = new(engine, _definition.Directory.View);
         return new HostedGroup(record, WithSessions(log, record))
         {
             Engine = engine,

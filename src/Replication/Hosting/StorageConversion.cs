@@ -18,7 +18,7 @@ internal sealed class StorageConversion(ReplicaHostDefinition definition, Cancel
     private readonly ILogger _logger = definition.LoggerFactory.CreateLogger("Replication");
     private long _reportedAt = definition.TimeProvider.GetTimestamp();
 
-    private IFileSystem Files => definition.Directory.Files;
+    private IFileSystem Files => definition.Directory.View;
 
     /// <summary>Tells whether the built-in engine of an earlier release wrote a group's folder. A custom engine may
     /// have wrapped that engine, or may only use the same file names.</summary>
@@ -27,7 +27,7 @@ internal sealed class StorageConversion(ReplicaHostDefinition definition, Cancel
         try
         {
             return definition.Engines is LsmEngineFactory
-                || LegacyState.Find(definition.Directory.Files, folder) is not null;
+                || LegacyState.Find(definition.Directory.View, folder) is not null;
         }
         catch (StorageCorruptedException)
         {

@@ -20,8 +20,8 @@ internal sealed class ReplacementSnapshot(DataDirectory directory, GroupRecord g
     // Versions and session ids are log indexes. Those of the lost group, or of an earlier replacement, must not return.
     private const long IndexGap = 1L << 41;
 
-    private readonly IFileSystem _files = directory.Files;
-    private readonly SnapshotFolder _folder = new(directory.Files, DirectoryLayout.SnapshotsOf(group.Id));
+    private readonly IFileSystem _files = directory.View;
+    private readonly SnapshotFolder _folder = new(directory.View, DirectoryLayout.SnapshotsOf(group.Id));
 
     // It lies within the group's own folder, so it is encrypted and deleted like the group's other files.
     private readonly string _scratch = FilePath.Combine(DirectoryLayout.SnapshotsOf(group.Id), "restoring");

@@ -42,7 +42,7 @@ internal sealed class RecoveryLoop : IRecoveryNode
         Func<string, Func<CancellationToken, Task>, Task> tryAsync)
     {
         (_host, _runtime, _placement, _try) = (host, runtime, placement, tryAsync);
-        _progress = RecoveryProgress.Read(Directory.Files, host.Incarnation);
+        _progress = RecoveryProgress.Read(Directory.View, host.Incarnation);
         Directory.Refuse(_progress.Refused);
         _agent = new RecoveryAgent(this, host.Definition.Options.ElectionTimeoutMax, host.Logger);
         runtime.Router.RecoveryReceived = Received;
@@ -117,7 +117,7 @@ internal sealed class RecoveryLoop : IRecoveryNode
 
     public void Save(RecoveryProgress progress)
     {
-        progress.Write(Directory.Files, _host.Incarnation);
+        progress.Write(Directory.View, _host.Incarnation);
         Directory.Refuse(progress.Refused);
         _progress = progress;
     }

@@ -30,7 +30,7 @@ public sealed class DataDirectory : IDisposable
 
     private DataDirectory(IFileSystem files, IdentityContent content, IDisposable heldLock)
     {
-        Files = files;
+        Files = View = files;
         _content = content;
         _lock = heldLock;
         _peers = IdentityFile.ReadPeers(files);
@@ -172,7 +172,7 @@ public sealed class DataDirectory : IDisposable
             if (!isKnown || known != shown)
             {
                 var peers = new SortedDictionary<NodeId, KnownPeer>(_peers) { [peer] = shown };
-                Persist(() => IdentityFile.WritePeers(Files, peers));
+                Persist(() => IdentityFile.WritePeers(View, peers));
                 _peers[peer] = shown;
             }
 
@@ -210,15 +210,19 @@ public sealed class DataDirectory : IDisposable
 
     internal bool IsEncrypted => Files is EncryptedFileSystem;
 
-    /// <summary>Continues with a host's view of the stored files. Call it before <see cref="Encrypt"/>.</summary>
-    internal void UseView(IFileSystem files) => Files = files;
+    /// <summary>Gets or sets the library's own way to the files, which a host wraps before <see cref="Encrypt"/>. The
+    /// scrub would undo a change to a small file that bypasses it.</summary>
+    internal IFileSystem View { get; set; }
+
+    /// <summary>Gets the files for an engine or a record log. A custom one may cast them to its own type.</summary>
+    internal IFileSystem FilesFor(bool isBuiltIn) => isBuiltIn ? View : Files;
 
     /// <summary>Continues with the encrypted view, and durably makes earlier releases refuse the directory.</summary>
     internal void Encrypt(EncryptedFileSystem files)
     {
         lock (_gate)
         {
-            Files = files;
+            Files = View = files;
             if (_content.Version != IdentityFile.EncryptedVersion)
             {
                 Rewrite(_content with { Version = IdentityFile.EncryptedVersion });
@@ -302,7 +306,7 @@ public sealed class DataDirectory : IDisposable
     {
         lock (_gate)
         {
-            if (_peers.Count > 0 && Files.List(logDirectory).Count == 0)
+            if (_peers.Count > 0 && View.List(logDirectory).Count == 0)
             {
                 throw new DataDirectoryException(
                     $"The data directory of node {Identity.NodeId} holds no write-ahead log: '{logDirectory}' is "
@@ -321,10 +325,10 @@ public sealed class DataDirectory : IDisposable
     /// would look as new as the directory.</remarks>
     internal void RequireLogOfLastStart(string logDirectory)
     {
-        using LogStateFile? log = LogStateFile.Open(Files, logDirectory);
+        using LogStateFile? log = LogStateFile.Open(View, logDirectory);
 
         // Other files without this one are a log of another make.
-        if (log is not null || Files.List(logDirectory).Count == 0)
+        if (log is not null || View.List(logDirectory).Count == 0)
         {
             RequireOpenings(log?.State.BootCount ?? 0);
         }
@@ -411,7 +415,7 @@ public sealed class DataDirectory : IDisposable
 
     private void Rewrite(IdentityContent content)
     {
-        Persist(() => IdentityFile.Write(Files, content));
+        Persist(() => IdentityFile.Write(View, content));
         _content = content;
     }
 

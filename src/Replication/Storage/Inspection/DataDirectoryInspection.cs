@@ -110,7 +110,7 @@ public sealed class DataDirectoryInspection
     internal static DataDirectoryInspection Read(DataDirectory directory, IEnumerable<string> groupNames)
     {
         directory.RequireLogOfKnownNode(DirectoryLayout.Log);
-        DirectoryReader reader = new(directory.Files);
+        DirectoryReader reader = new(directory.View);
         reader.ListLeftovers(string.Empty);
         reader.ListLeftovers(DirectoryLayout.Log);
         Dictionary<GroupId, GroupRecord> catalog = reader.ReadCatalog().ToDictionary(group => group.Id);
@@ -119,11 +119,11 @@ public sealed class DataDirectoryInspection
         bool isLogWhole = !reader.Findings.Any(finding => finding.Kind == FileFindingKind.Damage);
         Dictionary<GroupId, string> names = groupNames.Distinct().ToDictionary(GroupId.FromName);
         Membership founders = new(directory.Founders.Select(founder => founder.InGroup()));
-        reader.Collect(() => GroupKindsFile.Read(directory.Files));
-        reader.Collect(() => EpochFloors.Read(directory.Files));
+        reader.Collect(() => GroupKindsFile.Read(directory.View));
+        reader.Collect(() => EpochFloors.Read(directory.View));
         CatalogVote? vote = null;
-        reader.Collect(() => vote = CatalogVote.Read(directory.Files, directory.Incarnation));
-        reader.Collect(() => RecoveryFile.Read(directory.Files));
+        reader.Collect(() => vote = CatalogVote.Read(directory.View, directory.Incarnation));
+        reader.Collect(() => RecoveryFile.Read(directory.View));
         List<GroupInspection> groups = [];
         foreach (GroupId id in logs.Keys.Union(catalog.Keys).Union(reader.ListStates()).Except(removed).ToArray())
         {
@@ -136,7 +136,7 @@ public sealed class DataDirectoryInspection
 
         // Before the gate, only a call founds the catalog.
         if (vote is not { Level: ClusterLevel.None }
-            && !StoredCatalog.IsInUse(directory.Files, directory.Incarnation, catalog.Values))
+            && !StoredCatalog.IsInUse(directory.View, directory.Incarnation, catalog.Values))
         {
             groups.RemoveAll(group => catalog.GetValueOrDefault(group.Id) is { IsCatalog: true });
         }

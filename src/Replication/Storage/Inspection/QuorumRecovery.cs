@@ -178,7 +178,7 @@ public sealed class QuorumRecovery
         }
 
         return found.Groups.Any(group => group.Last != LogId.Zero)
-            ? new QuorumRecovery(found, directory.Files)
+            ? new QuorumRecovery(found, directory.View)
             : throw new DataDirectoryException(
                 "This directory holds no entry of any group: there is nothing to recover from it.");
     }

@@ -23,7 +23,7 @@ internal static class DirectoryConversion
         bool isResumed = !directory.HasOldFormat;
         if (isResumed)
         {
-            directory.Files.SyncDirectory(string.Empty);
+            directory.View.SyncDirectory(string.Empty);
             Array.ForEach(groups, group => group.CleanUp());
         }
 
@@ -46,7 +46,7 @@ internal static class DirectoryConversion
         // The extra quarter is for the sort's tables that the merge has only partly read.
         long needed = MarginBytes + groups.Select(group => group.NewBytes * 5 / 4).DefaultIfEmpty().Max()
             + groups.Sum(group => Math.Max(0, group.NewBytes - group.OldBytes));
-        long free = directory.Files.GetFreeBytes();
+        long free = directory.View.GetFreeBytes();
         if (free < needed)
         {
             throw new DataDirectoryException(

@@ -1,0 +1,53 @@
+using System.Collections.Concurrent;
+using Replication.Hosting;
+using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Storage.Records;
+using Replication.Transport.InMemory;
+
+namespace Replication.Tests.Hosting;
+
+public sealed class GivenFilesTests
+{
+    [Fact]
+    public async Task The_directory_and_custom_storage_keep_the_given_file_system()
+    {
+        (InMemoryFileSystem disk, CustomStorage custom, NodeId node) = (new(), new(), new(1));
+        DataDirectory.Initialize(disk, HostCluster.ClusterId, node, [HostCluster.Member(1)], Guid.NewGuid());
+        ReplicaHostDefinition definition = new()
+        {
+            Options = new() { ClusterId = HostCluster.ClusterId, NodeId = node },
+            Directory = DataDirectory.Open(disk, HostCluster.ClusterId, node),
+            Records = custom,
+            Engines = custom,
+            Transport = new InMemoryNetwork().CreateTransport(node),
+            KeyValueStores = { HostCluster.Store },
+        };
+
+        await using ReplicaHost host = await ReplicaHost.StartAsync(definition);
+
+        Assert.Same(disk, definition.Directory.Files);
+        Assert.Equal([disk, disk], custom.Seen.ToArray());
+    }
+
+    private sealed class CustomStorage : IKeyValueEngineFactory, IRecordLogFactory
+    {
+        public ConcurrentQueue<IFileSystem> Seen { get; } = [];
+
+        public IKeyValueEngine Open(
+            IFileSystem files, IRecordLogFactory records, string directory, KeyValueEngineOptions options)
+        {
+            Seen.Enqueue(files);
+            return new LsmEngineFactory().Open(files, records, directory, options);
+        }
+
+        public IRecordLog Open(
+            IFileSystem files, RecordLogOptions options, IRecordVisitor visitor, out RecordLogReport report)
+        {
+            Seen.Enqueue(files);
+            return new SegmentRecordLogFactory().Open(files, options, visitor, out report);
+        }
+    }
+}
