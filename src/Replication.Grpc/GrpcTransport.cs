@@ -433,7 +433,8 @@ public sealed class GrpcTransport
         }
 
         _host = host;
-        _keyValue.Host = _memory.Host = host;
+        _keyValue.Host = host;
+        _memory.FindStore = group => host.FindStore(group)?.Inner;
         _membership.Host = host;
         _health.IsServing = true;
         _faultWatch = faulted.UnsafeRegister(static health => ((HealthState)health!).IsServing = false, _health);

@@ -23,6 +23,9 @@ internal readonly record struct EtcdCall(string Store, string Operation, Caller?
 
     public bool IsJson { get; init; }
 
+    /// <summary>Gets whether a long response goes through <see cref="ListWriter"/>.</summary>
+    public bool IsSentInParts { get; init; }
+
     /// <summary>Gets the response of a unary call.</summary>
     public HttpResponse? Response { get; init; }
 
@@ -30,6 +33,7 @@ internal readonly record struct EtcdCall(string Store, string Operation, Caller?
     public AccessCheck? Access => Caller is null ? null : new(Caller.Access, Caller.Principal, Store, Operation);
 
     /// <summary>Gets the memory that it takes to send a result to this caller.</summary>
-    public long CostOf(ResultSize size) =>
-        (size.Bytes * (IsJson ? JsonCopies : GrpcCopies)) + (size.Items * ObjectBytesPerItem);
+    public long CostOf(ResultSize size) => (size.Items * ObjectBytesPerItem) + (IsSentInParts
+        ? size.Bytes + Math.Min(size.Bytes, ListWriter.MaxBufferedBytes)
+        : size.Bytes * (IsJson ? JsonCopies : GrpcCopies));
 }

@@ -18,6 +18,12 @@ internal sealed class EtcdStore(KeyValueStore store, TimeProvider time, ILogger 
 
     public RequestMemory Memory => Replica.Environment.Requests;
 
+    /// <summary>Gets the most that a lone list may cost. It may return a quarter of the node's memory limit, if that
+    /// is not much more than a third of the heap.</summary>
+    public long MaxListBytes => Math.Clamp(
+        (Replica.Environment.MemoryLimitBytes / 4) + (2 * ListWriter.MaxBufferedBytes),
+        Memory.LimitBytes, Memory.LimitBytes / 8 * 11);
+
     public TimeProvider Time => time;
 
     public ILogger Logger => logger;

@@ -6,9 +6,11 @@ namespace Replication.Etcd.Calls;
 /// <summary>The memory of one unary response. For one thread at a time.</summary>
 /// <remarks>A read learns its size while it runs. If that is not free, it drops what it has, waits, and starts again.
 /// </remarks>
-internal sealed class ResponseMemory(RequestMemory memory, EtcdCall call) : IDisposable
+internal sealed class ResponseMemory(EtcdStore store, EtcdCall call) : IDisposable
 {
-    private readonly MemoryReservation _reservation = new(memory);
+    private readonly MemoryReservation _reservation =
+        new(store.Memory) { MaxBytes = call.IsSentInParts ? store.MaxListBytes : store.Memory.LimitBytes };
+
     private bool _isKept;
 
     /// <summary>Gets the cost of the last size that was not granted.</summary>
@@ -27,7 +29,7 @@ internal sealed class ResponseMemory(RequestMemory memory, EtcdCall call) : IDis
     /// </summary>
     /// <exception cref="RequestMemoryException">The queue is full, or the first cost can never fit.</exception>
     public ValueTask WaitAsync(long minBytes, long likelyBytes) => _reservation.ResizeAsync(
-        Math.Max(minBytes, Math.Min(likelyBytes, memory.LimitBytes)),
+        Math.Max(minBytes, Math.Min(likelyBytes, _reservation.MaxBytes)),
         call.Grpc?.CancellationToken ?? call.Response!.HttpContext.RequestAborted);
 
     /// <summary>Holds the cost of the finished response until it has been sent.</summary>

@@ -7,7 +7,7 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.WebUtilities;
 using Replication.Etcd.Calls;
-using Replication.Grpc.Serving;
+using Replication.Grpc.Buffering;
 
 namespace Replication.Etcd.Json;
 

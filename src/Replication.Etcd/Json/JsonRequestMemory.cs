@@ -8,13 +8,16 @@ internal sealed class JsonRequestMemory : IAsyncDisposable
 {
     private const int MinProgressBytes = 64 << 10;
 
+    // A request reserves five times its length, so it arrives within five intervals.
+    private const int ReservedPerProgressByte = 25;
+
     private static readonly TimeSpan StallLimit = TimeSpan.FromSeconds(2);
 
     private readonly RequestMemory _memory;
     private readonly MemoryReservation _reservation;
     private readonly CancellationTokenSource _ended;
     private readonly ITimer _stallCheck;
-    private int _nextGoal;
+    private long _nextGoal;
 
     public JsonRequestMemory(RequestMemory memory, TimeProvider time, CancellationToken cancellationToken)
     {
@@ -51,7 +54,7 @@ internal sealed class JsonRequestMemory : IAsyncDisposable
     {
         if (receivedBytes >= _nextGoal)
         {
-            _nextGoal = receivedBytes + MinProgressBytes;
+            _nextGoal = receivedBytes + Math.Max(MinProgressBytes, _reservation.Bytes / ReservedPerProgressByte);
             _stallCheck.Change(StallLimit, StallLimit);
         }
     }

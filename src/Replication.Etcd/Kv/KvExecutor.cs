@@ -24,7 +24,7 @@ internal sealed class KvExecutor(EtcdStore store)
             return true;
         }
 
-        using ResponseMemory memory = new(store.Memory, call);
+        using ResponseMemory memory = new(store, call);
         bool isHeld = memory.TryHold(size);
         memory.KeepUntilSent(isHeld ? size : default);
         return isHeld;
@@ -34,7 +34,7 @@ internal sealed class KvExecutor(EtcdStore store)
     {
         // A call starts on a socket thread, which must not scan or wait for the disk.
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        using ResponseMemory memory = new(store.Memory, call);
+        using ResponseMemory memory = new(store, call);
         ResultSize parts = new(0, read.CountParts());
         for (int attempt = 0; ; attempt++)
         {
@@ -47,7 +47,7 @@ internal sealed class KvExecutor(EtcdStore store)
             }
 
             await StepLoop.LeaveAsync();
-            long estimate = call.CostOf(parts + ResultEstimate.Of(store.Replica, read, store.Memory.LimitBytes / 2));
+            long estimate = call.CostOf(parts + ResultEstimate.Of(store.Replica, read, store.MaxListBytes));
 
             // The keys may grow during the wait. A second failure shows that the estimate is too low.
             await memory.WaitAsync(
@@ -71,7 +71,7 @@ internal sealed class KvExecutor(EtcdStore store)
             size += ResultEstimate.Of(store.Replica, write, KeyValueFormat.ResultBytesMax);
         }
 
-        using ResponseMemory memory = new(store.Memory, call);
+        using ResponseMemory memory = new(store, call);
         if (!memory.TryHold(size))
         {
             await memory.WaitAsync(0, memory.WantedBytes).ConfigureAwait(false);

@@ -66,7 +66,7 @@ internal sealed class LeaseService(EtcdStore store)
                 .ConfigureAwait(false);
         }
 
-        using ResponseMemory memory = new(store.Memory, call);
+        using ResponseMemory memory = new(store, call);
         while (true)
         {
             if (await Reader.InspectAsync(request.ID, request.Keys, memory.TryHold, call.Token).ConfigureAwait(false)
@@ -91,7 +91,7 @@ internal sealed class LeaseService(EtcdStore store)
     public async ValueTask<LeaseLeasesResponse> LeasesAsync(LeaseLeasesRequest _, EtcdCall call)
     {
         call.Access?.All(AccessRights.Read, KeyRange.All);
-        using ResponseMemory memory = new(store.Memory, call);
+        using ResponseMemory memory = new(store, call);
         while (true)
         {
             if (await Reader.ListIdsAsync(memory.TryHold, call.Token).ConfigureAwait(false)

@@ -11,6 +11,7 @@ using Replication.Etcd.Members;
 using Replication.Etcd.Protocol;
 using Replication.Groups.Resources;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Buffering;
 using Replication.Grpc.Serving;
 
 namespace Replication.Etcd.Serving;
@@ -32,6 +33,10 @@ internal sealed class CallPipeline(
 
     private readonly Histogram<double> _duration =
         meter.CreateDuration(MetricNames.EtcdRequestDuration, "Duration of the unary calls of etcd clients.");
+
+    /// <summary>Tells whether a request only reads keys, and may return any number of them.</summary>
+    public static bool IsList(IMessage request) =>
+        request is RangeRequest { RangeEnd.IsEmpty: false } || (request is TxnRequest && !Writes(request));
 
     /// <summary>Runs a unary call. One from the JSON gateway has no gRPC context.</summary>
     public async Task<TResponse> UnaryAsync<TRequest, TResponse>(
@@ -66,6 +71,7 @@ internal sealed class CallPipeline(
                 Response = http.Response,
                 Grpc = grpc,
                 IsJson = grpc is null,
+                IsSentInParts = grpc is not null && !writes && IsList(request),
             };
             DateTime? deadline = grpc?.Deadline;
             while (true)

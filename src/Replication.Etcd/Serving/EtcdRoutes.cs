@@ -127,8 +127,11 @@ internal sealed class EtcdRoutes
         where TResponse : class, IMessage, new()
     {
         UnaryRoute<TRequest, TResponse> route = new(Package + method, handler, isPublic);
-        _grpc.AddUnary<TRequest, TResponse>(
-            route.Operation, (request, call) => _pipeline.UnaryAsync(route, request, call.GetHttpContext(), call));
+        _grpc.AddUnary<TRequest, TResponse>(route.Operation, (request, call) =>
+        {
+            Task<TResponse> response = _pipeline.UnaryAsync(route, request, call.GetHttpContext(), call);
+            return CallPipeline.IsList(request) ? ListWriter.SendIfLongAsync(response, call) : response;
+        });
         MapJson(paths, ServeJsonAsync);
 
         Task ServeJsonAsync(HttpContext http) => JsonGateway.UnaryAsync<TRequest, TResponse>(

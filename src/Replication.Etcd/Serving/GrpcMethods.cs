@@ -98,6 +98,11 @@ internal sealed class GrpcMethods
         where T : IMessage, new() => new(
         static (message, context) =>
         {
+            if (ListWriter.IsSent(message))
+            {
+                return;
+            }
+
             context.SetPayloadLength(message.CalculateSize());
             message.WriteTo(context.GetBufferWriter());
             context.Complete();

@@ -79,6 +79,8 @@ internal sealed class ChangeSender(
 
     private async Task WaitAsync(long cost)
     {
+        // A batch may have outgrown what it waited for, and the client may never ask again.
+        memory.Dispose();
         await WaitForClient().ConfigureAwait(false);
         await memory.WaitAsync(cost, timeLeft: null, token).ConfigureAwait(false);
     }

@@ -4,9 +4,8 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Replication.Groups.Resources;
-using Replication.Grpc.Api;
+using Replication.Grpc.Buffering;
 using Replication.Grpc.Calls;
-using Replication.Grpc.Serving;
 
 namespace Replication.Grpc.Budgeting;
 
@@ -22,6 +21,7 @@ internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, 
     private const int InternalError = 2, RefusedStream = 7;
     private const int MaxBackupChecks = 60;
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ReopenPause = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _lock = new();
     private MemoryReservation? _response;
@@ -31,10 +31,11 @@ internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, 
     private StallMeter _receiving;
     private long _fixedBytes;
     private long _startedAt;
+    private bool _usesRenewalReserve;
 
     public RequestMemory Budget { get; private set; } = null!;
 
-    public IServedHost? Host => connection.Port.Host;
+    public PortMemory Port => connection.Port;
 
     public string Path { get; private set; } = "";
 
@@ -53,7 +54,7 @@ internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, 
     private bool IsForwarded => http.Request.Headers.ContainsKey(RoutingHeaders.Forwarded);
 
     public static CallMemory Of(ServerCallContext context) =>
-        ((ServedRequest)context.GetHttpContext().Features.Get<IServiceProvidersFeature>()!).Memory;
+        ((ICallMemoryOwner)context.GetHttpContext().Features.Get<IServiceProvidersFeature>()!).Memory;
 
     /// <summary>Admits a call, unless too many are open.</summary>
     public bool TryBegin(RequestCosts costs)
@@ -65,7 +66,14 @@ internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, 
             (_reader ??= new(this, costs)).Begin(http.Features);
         }
 
-        return TryCharge(CallBytes, Budget.Calls.IsHalfFull ? CallTraits.PriorityOf(Path) : CallPriority.Ordinary);
+        if (Budget.Calls.UsedBytes + CallBytes <= Budget.Calls.LimitOf(CallPriority.Stream))
+        {
+            return TryCharge(CallBytes, CallPriority.Ordinary);
+        }
+
+        _usesRenewalReserve =
+            CallTraits.IsRenewalStream(Path) && Budget.RenewalStreams.TryAdd(CallBytes, CallPriority.Essential);
+        return TryCharge(CallBytes, _usesRenewalReserve ? CallPriority.Essential : CallTraits.PriorityOf(Path));
     }
 
     /// <summary>Refuses a call that was not admitted.</summary>
@@ -75,8 +83,14 @@ internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, 
         {
             await _reader!.DiscardAsync().ConfigureAwait(false);
         }
+        else if (CallTraits.IsEtcdWatch(Path) && connection.TryAbandonStream())
+        {
+            // Older Go clients reopen a refused stream at once. Nothing counts this wait, so only a few streams get it.
+            await Task.Delay(ReopenPause).ConfigureAwait(false);
+        }
 
-        await MemoryRefusals.WriteAsync(http.Response, IsGrpc).ConfigureAwait(false);
+        RpcException refusal = MemoryRefusals.For(Path, MemoryRefusals.TooManyCalls());
+        await MemoryRefusals.WriteAsync(http.Response, refusal, IsGrpc).ConfigureAwait(false);
     }
 
     /// <summary>Decides whether a refused request is read to its end first.</summary>
@@ -113,6 +127,9 @@ internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, 
         }
     }
 
+    /// <summary>Announces the length of a response that is written in parts, so that it is timed as a whole.</summary>
+    public void ExpectResponse(long bytes) => drain.ExpectedBytes = bytes;
+
     /// <summary>Has the call checked for stalls from now on.</summary>
     public void Watch()
     {
@@ -127,7 +144,7 @@ internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, 
     }
 
     /// <summary>Measures the client's progress, and resets a stalled stream if memory is short.</summary>
-    public bool EndIfStalled(bool isShort)
+    public bool EndIfStalled(bool isShort, bool othersWait)
     {
         // The lock keeps the stream from being reused for another call.
         lock (_lock)
@@ -140,14 +157,15 @@ internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, 
             (long sent, long unsent) = drain.Progress;
             (long received, long awaited) = _reader?.Progress ?? default;
             int checks = Math.Max(
-                _sending.Check(sent, unsent < ConnectionMemory.BlockBytes ? 0 : unsent),
-                _receiving.Check(received, awaited));
+                _sending.Check(sent, unsent < ConnectionMemory.BlockBytes ? 0 : unsent, othersWait),
+                _receiving.Check(received, awaited, othersWait));
 
             // Otherwise each of a client's many stalled streams would take a full turn.
             int allowed = CallTraits.IsBackup(Path) ? MaxBackupChecks
                 : connection.Stalled.IsWithin(3 * PortMemory.CheckInterval) ? 1
                 : StallMeter.MaxChecks;
-            if (!isShort || checks < allowed)
+            bool isOverdue = (_sending.IsOverdue || _receiving.IsOverdue) && !CallTraits.IsBackup(Path);
+            if (!isShort || (checks < allowed && !isOverdue))
             {
                 return false;
             }
@@ -170,6 +188,12 @@ internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, 
                 _watched = null;
                 connection.Port.Forget(this);
             }
+        }
+
+        if (_usesRenewalReserve)
+        {
+            _usesRenewalReserve = false;
+            Budget.RenewalStreams.Remove(CallBytes);
         }
 
         EndRequest();

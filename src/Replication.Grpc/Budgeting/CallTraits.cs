@@ -5,8 +5,15 @@ namespace Replication.Grpc.Budgeting;
 /// <summary>What the path of a call tells about its use of memory, on the node's port and the etcd port.</summary>
 internal static class CallTraits
 {
+    public static bool IsEtcd(string path) =>
+        path.StartsWith("/etcdserverpb.", StringComparison.Ordinal) || path.StartsWith("/v3", StringComparison.Ordinal);
+
+    public static bool IsEtcdWatch(string path) => path is "/etcdserverpb.Watch/Watch";
+
+    public static bool IsRenewalStream(string path) => MethodOf(path) is "LeaseKeepAlive" or "keepalive";
+
     /// <summary>Tells whether the client sends any number of messages.</summary>
-    public static bool IsDuplex(string path) => path is "/etcdserverpb.Watch/Watch" || MethodOf(path)
+    public static bool IsDuplex(string path) => IsEtcdWatch(path) || MethodOf(path)
         is "PipelineMany" or "Pipeline" or "WatchMany" or "HashData" or "ServerReflectionInfo" or "LeaseKeepAlive";
 
     /// <summary>Tells whether a stream only reads, and its client can continue it with another call.</summary>
@@ -19,9 +26,8 @@ internal static class CallTraits
     public static CallPriority PriorityOf(string path) => MethodOf(path) switch
     {
         "KeepAlive" or "Revoke" or "CommitConsumer" or "Check" or "Status" or "GetMembers" or "GetReport"
-            or "LeaseKeepAlive" or "LeaseRevoke" or "keepalive" or "revoke" or "status" or "health" or "readyz"
-            or "livez" => CallPriority.Essential,
-        _ => IsResumable(path) ? CallPriority.Stream : CallPriority.Ordinary,
+            or "LeaseRevoke" or "revoke" or "status" or "health" or "readyz" or "livez" => CallPriority.Essential,
+        _ => IsResumable(path) || IsRenewalStream(path) ? CallPriority.Stream : CallPriority.Ordinary,
     };
 
     private static ReadOnlySpan<char> MethodOf(string path) => path.AsSpan(path.LastIndexOf('/') + 1);

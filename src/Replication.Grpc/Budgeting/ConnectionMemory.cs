@@ -1,6 +1,6 @@
 using System.Buffers;
 using Microsoft.AspNetCore.Connections;
-using Replication.Grpc.Serving;
+using Replication.Grpc.Buffering;
 
 namespace Replication.Grpc.Budgeting;
 
@@ -45,11 +45,11 @@ internal sealed class ConnectionMemory(PortMemory port, ConnectionContext connec
     public Task? PauseIfCrowded() =>
         Bytes < CrowdingBytes || port.BufferedBytes < port.MaxBufferedBytes / 2 ? null : Task.Delay(CrowdedPause);
 
-    /// <summary>Closes a connection whose socket takes no data. A reset of its streams could not be sent.</summary>
-    public bool EndIfStalled(bool isShort)
+    /// <summary>Closes a connection whose socket is too slow. A reset of its streams could not be sent.</summary>
+    public bool EndIfStalled(bool isShort, bool othersWait)
     {
-        if (Output is not { } output || _sending.Check(output.SentBytes, output.UnsentBytes) < StallMeter.MaxChecks
-            || !isShort)
+        int checks = Output is { } output ? _sending.Check(output.SentBytes, output.UnsentBytes, othersWait) : 0;
+        if (!isShort || (checks < StallMeter.MaxChecks && !_sending.IsOverdue))
         {
             return false;
         }

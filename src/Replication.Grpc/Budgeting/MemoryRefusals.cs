@@ -28,21 +28,37 @@ internal static class MemoryRefusals
         $"The call was executed, but the node has no memory free for its result ({bytes} bytes). Repeat it only with "
         + "the same request id.");
 
-    /// <summary>Refuses a call before it has a handler.</summary>
-    public static Task WriteAsync(HttpResponse response, bool isGrpc)
+    /// <summary>Puts a refusal into the words of a call's API. The clients of etcd compare the whole text.</summary>
+    public static RpcException For(string path, RpcException refusal)
     {
-        RpcException refusal = TooManyCalls();
+        if (refusal.StatusCode != StatusCode.ResourceExhausted || !CallTraits.IsEtcd(path))
+        {
+            return refusal;
+        }
+
+        // Go's client resumes a watch stream that is unavailable, but gives up one whose resources are exhausted.
+        StatusCode code = CallTraits.IsEtcdWatch(path) ? StatusCode.Unavailable : StatusCode.ResourceExhausted;
+        return new(new Status(code, "etcdserver: too many requests"));
+    }
+
+    /// <summary>Refuses a call before it has a handler.</summary>
+    public static Task WriteAsync(HttpResponse response, RpcException refusal, bool isGrpc)
+    {
+        (int code, string text) = ((int)refusal.StatusCode, refusal.Status.Detail);
         if (!isGrpc)
         {
             (response.StatusCode, response.ContentType) = (StatusCodes.Status429TooManyRequests, "application/json");
-            return response.WriteAsync(
-                $$"""{"code":{{(int)refusal.StatusCode}},"message":"{{refusal.Status.Detail}}"}""");
+            return response.WriteAsync($$"""{"error":"{{text}}","code":{{code}},"message":"{{text}}"}""");
         }
 
         response.ContentType = "application/grpc";
-        response.Headers.GrpcStatus = $"{(int)refusal.StatusCode}";
-        response.Headers.GrpcMessage = refusal.Status.Detail;
-        response.Headers[refusal.Trailers[0].Key] = Convert.ToBase64String(refusal.Trailers[0].ValueBytes);
+        response.Headers.GrpcStatus = $"{code}";
+        response.Headers.GrpcMessage = text;
+        foreach (Metadata.Entry trailer in refusal.Trailers)
+        {
+            response.Headers[trailer.Key] = Convert.ToBase64String(trailer.ValueBytes);
+        }
+
         return Task.CompletedTask;
     }
 }

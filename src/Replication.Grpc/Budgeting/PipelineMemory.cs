@@ -1,5 +1,4 @@
 using Replication.Groups.Resources;
-using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Budgeting;
@@ -28,7 +27,7 @@ internal sealed class PipelineMemory(RequestMemory budget) : IDisposable
     /// <summary>Gets their size at which it pauses. One client alone is slowed down, and not refused.</summary>
     public long MaxRequestBytes { get; } = Math.Min(32 << 20, budget.LimitBytes / 48);
 
-    private IServedHost? Host => _stream?.Host;
+    private PortMemory? Port => _stream?.Port;
 
     public static bool IsLarge(PipelinedCall call) => CostOf(call) > RequestMemory.FreeBytes;
 
@@ -54,7 +53,7 @@ internal sealed class PipelineMemory(RequestMemory budget) : IDisposable
     public async Task<MemoryReservation> ReserveResultAsync(PipelinedCall call, CancellationToken token)
     {
         MemoryReservation memory = new(budget, _responses);
-        long cost = await WriteResults.EstimateAsync(call.GroupRequest!, memory, Host).ConfigureAwait(false);
+        long cost = await WriteResults.EstimateAsync(call.GroupRequest!, memory, Port).ConfigureAwait(false);
         if (!memory.TryResize(cost))
         {
             await memory.WaitAsync(cost, call.Timeout, token).ConfigureAwait(false);

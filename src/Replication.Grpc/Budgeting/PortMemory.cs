@@ -4,10 +4,10 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Logging;
 using Replication.Groups.Resources;
-using Replication.Grpc.Api;
-using Replication.Grpc.Serving;
+using Replication.Grpc.Buffering;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
+using Replication.Kv;
 
 namespace Replication.Grpc.Budgeting;
 
@@ -32,8 +32,8 @@ internal sealed partial class PortMemory(ILogger logger)
     public RequestMemory Requests { get; set; } =
         MemoryBudget.RequestsFor(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
 
-    /// <summary>Gets or sets the host whose stores tell how large a result will be; null on a gateway.</summary>
-    public IServedHost? Host { get; set; }
+    /// <summary>Gets or sets what finds a local store, which tells how large a result will be.</summary>
+    public Func<string, IKeyValueStore?> FindStore { get; set; } = static _ => null;
 
     public ConcurrentQueue<ConnectionMemory.Block> FreeBlocks { get; } = new();
 
@@ -141,16 +141,17 @@ internal sealed partial class PortMemory(ILogger logger)
     {
         long refused = Requests.Refusals - _refusals;
         _refusals += refused;
-        bool isShort = refused > 0 || Requests.IsContended || BufferedBytes > MaxBufferedBytes / 2;
+        bool othersWait = Requests.IsContended;
+        bool isShort = refused > 0 || othersWait || BufferedBytes > MaxBufferedBytes / 2;
         int ended = 0;
         foreach ((ConnectionMemory connection, _) in _connections)
         {
-            ended += connection.EndIfStalled(isShort) ? 1 : 0;
+            ended += connection.EndIfStalled(isShort, othersWait) ? 1 : 0;
         }
 
         foreach ((CallMemory call, _) in _calls)
         {
-            ended += call.EndIfStalled(isShort) ? 1 : 0;
+            ended += call.EndIfStalled(isShort, othersWait) ? 1 : 0;
         }
 
         Warn(refused, ended);

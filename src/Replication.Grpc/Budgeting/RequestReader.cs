@@ -151,16 +151,16 @@ internal sealed class RequestReader(CallMemory call, RequestCosts costs) : PipeR
 
             return read;
         }
-        catch (RpcException) when (!read.IsCompleted && !_hasEnded)
+        catch (RpcException refusal)
         {
             memory.Dispose();
-            if (call.MustDiscardBody())
+            if (!read.IsCompleted && !_hasEnded && call.MustDiscardBody())
             {
                 _body.AdvanceTo(read.Buffer.End);
                 await DiscardAsync().ConfigureAwait(false);
             }
 
-            throw;
+            throw MemoryRefusals.For(path, refusal);
         }
         finally
         {

@@ -44,7 +44,7 @@ internal static class UnaryResponses
 
     private static async Task ReserveResultAsync(IGroupRequest request, CallMemory call)
     {
-        long cost = await WriteResults.EstimateAsync(request, call.Response, call.Host).ConfigureAwait(false);
+        long cost = await WriteResults.EstimateAsync(request, call.Response, call.Port).ConfigureAwait(false);
         await call.ReserveAsync(call.Response, cost).ConfigureAwait(false);
     }
 }

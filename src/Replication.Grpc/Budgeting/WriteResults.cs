@@ -25,7 +25,7 @@ internal static class WriteResults
     /// <summary>Gets what to reserve: the largest result while memory is plentiful, and else what the same reads
     /// return on this node now.</summary>
     public static async ValueTask<long> EstimateAsync(
-        IGroupRequest request, MemoryReservation memory, IServedHost? host)
+        IGroupRequest request, MemoryReservation memory, PortMemory? port)
     {
         MemoryLane lane = memory.Budget.LaneOf(memory.Use, MaxCost)!;
         if (lane.UsedBytes + MaxCost <= lane.LimitBytes / 4 && memory.TryResize(MaxCost))
@@ -33,7 +33,7 @@ internal static class WriteResults
             return MaxCost;
         }
 
-        if (host?.FindStore(request.Group)?.Inner is not KeyValueStore store)
+        if (port?.FindStore(request.Group) is not KeyValueStore store)
         {
             // The node that executes it bounds the results in flight. They only accumulate here for slow readers.
             return lane.UsedBytes > lane.LimitBytes ? MaxCost : MinCost;
@@ -46,7 +46,7 @@ internal static class WriteResults
             return Math.Max(MinCost, store.Replica.Read(request, (snapshot, write) =>
                 Measure(new(store.Replica, snapshot, new(Kv.ReadLevel.Eventual, null)), write)));
         }
-        catch (Exception e) when (e is ReplicationException or ObjectDisposedException)
+        catch (Exception e) when (e is ReplicationException or ObjectDisposedException or ArgumentException)
         {
             // The write reports what is wrong with it or with the store.
             return MinCost;

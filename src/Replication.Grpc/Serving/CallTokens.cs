@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Buffering;
 
 namespace Replication.Grpc.Serving;
 

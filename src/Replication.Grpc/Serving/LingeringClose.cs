@@ -1,5 +1,6 @@
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
+using Replication.Grpc.Buffering;
 
 namespace Replication.Grpc.Serving;
 

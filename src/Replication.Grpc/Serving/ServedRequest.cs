@@ -2,11 +2,12 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Replication.Grpc.Budgeting;
+using Replication.Grpc.Buffering;
 
 namespace Replication.Grpc.Serving;
 
 /// <summary>The state of one request. Kestrel reuses it for later requests of the same connection.</summary>
-internal sealed class ServedRequest : IServiceProvidersFeature
+internal sealed class ServedRequest : ICallMemoryOwner
 {
     private readonly DefaultHttpContext _http;
     private readonly GatheredOutput _connection;

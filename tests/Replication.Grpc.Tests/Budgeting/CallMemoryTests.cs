@@ -249,6 +249,36 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
         }
     }
 
+    [Fact]
+    public async Task A_batch_that_outgrows_its_reservation_holds_nothing_while_it_waits_for_the_client()
+    {
+        using MemoryReservation full = Fill(MemoryUse.Response), own = Memory.TryReserve(RequestMemory.SmallBytes)!;
+        long held = -1;
+        ChangeSender sender = new(_cluster[1].KeyValueStore(Group), own, _ => Task.CompletedTask, default)
+        {
+            WaitForClient = () =>
+            {
+                held = own.Bytes;
+                full.Dispose();
+                return Task.CompletedTask;
+            },
+        };
+
+        await sender.ReadAsync(new(KeyRange.All) { FromRevision = _revision });
+
+        Assert.Equal(0, held);
+    }
+
+    [Fact]
+    public async Task An_invalid_transaction_is_rejected_although_its_result_is_estimated_first()
+    {
+        TxnOp inverted = new() { GetRange = new() { Keys = new() { Start = Other, End = Key } } };
+
+        Task write = Kv.TxnAsync(new() { Group = Group, Then = { inverted } }).ResponseAsync;
+
+        await RejectedAsync(RejectReason.InvalidArgument, write);
+    }
+
     private static Task UntilAsync(Func<bool> holds) => LoopbackCluster.UntilAsync(() => Task.FromResult(holds()));
 
     private static async Task<string> RejectedAsync(RejectReason reason, Task call)

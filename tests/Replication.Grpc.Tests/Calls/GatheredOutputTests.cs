@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
-using Replication.Grpc.Serving;
+using Replication.Grpc.Buffering;
 
 namespace Replication.Grpc.Tests.Calls;
 

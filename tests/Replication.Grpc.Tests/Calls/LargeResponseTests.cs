@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Buffering;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Tests.Etcd;
 

@@ -1,4 +1,4 @@
-using Replication.Grpc.Serving;
+using Replication.Grpc.Buffering;
 
 namespace Replication.Grpc.Tests.Calls;
 

@@ -6,6 +6,7 @@ using Microsoft.Extensions.Time.Testing;
 using Replication.Etcd.Json;
 using Replication.Etcd.Protocol;
 using Replication.Groups.Resources;
+using Replication.Grpc.Tests.Calls;
 using static Replication.Grpc.Tests.Etcd.EtcdCluster;
 
 namespace Replication.Grpc.Tests.Etcd;
@@ -65,7 +66,7 @@ public sealed class EtcdMemoryTests : IAsyncLifetime
     {
         using MemoryReservation all = await FillAsync();
 
-        RpcException error = await Assert.ThrowsAsync<RpcException>(async () => await Cluster.Kv().TxnAsync(Lists(20)));
+        RpcException error = await Assert.ThrowsAsync<RpcException>(async () => await Cluster.Kv().TxnAsync(Lists(40)));
         string json =
             await PostAsync("kv/txn", $"{{\"compare\":[{string.Join(',', Enumerable.Repeat("{}", 200_000))}]}}");
 
@@ -95,8 +96,9 @@ public sealed class EtcdMemoryTests : IAsyncLifetime
         using var slow = StartUnread(Lists(12));
         await slow.ResponseHeadersAsync;
 
-        Assert.InRange(Memory.UsedBytes, 24 << 20, 25 << 20);
+        Assert.InRange(Memory.UsedBytes, 16 << 20, 17 << 20);
         Assert.True(await slow.ResponseStream.MoveNext());
+        Assert.False(await slow.ResponseStream.MoveNext());
     }
 
     [Fact]
@@ -182,7 +184,7 @@ public sealed class EtcdMemoryTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stalled_JSON_upload_keeps_its_memory_only_until_another_waits()
+    public async Task A_slow_JSON_upload_keeps_its_memory_only_until_another_waits()
     {
         FakeTimeProvider time = new();
         byte[] put = Encoding.ASCII.GetBytes(new PutRequest { Value = Bytes(Large) }.ToString());
@@ -196,11 +198,102 @@ public sealed class EtcdMemoryTests : IAsyncLifetime
         Task<PutRequest?> waiting = fast.ReadAsync<PutRequest>(default).AsTask();
         await UntilAsync(() => Memory.Waiting == 1);
         Assert.False(stalled.IsCompleted);
-        time.Advance(TimeSpan.FromSeconds(2));
+        time.Advance(TimeSpan.FromSeconds(1));
+        await slowBody.Writer.WriteAsync(put.AsMemory(5000, 70_000));
+        time.Advance(TimeSpan.FromSeconds(1));
 
         Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => stalled)).StatusCode);
         await slow.DisposeAsync();
         Assert.Equal(Large, (await waiting)!.Value.ToStringUtf8());
+    }
+
+    [Fact]
+    public async Task A_lone_list_may_return_a_quarter_of_the_memory_limit()
+    {
+        await Task.WhenAll(Enumerable.Range(0, 5).Select(i => Cluster.PutAsync($"a{i}", Large)));
+        RangeRequest range = new() { Key = Bytes("a"), RangeEnd = Bytes("b"), Limit = 5, KeysOnly = true };
+        TxnRequest txn = Txn(2, _ => new() { RequestTxn = Txn(3, _ => new() { RequestRange = range }) });
+        RangeResponse page = await Cluster.Kv().RangeAsync(range);
+        TxnResponse all = await Cluster.Kv().TxnAsync(txn);
+        ByteString value = Bytes(Large);
+        all.Responses.SelectMany(part => part.ResponseTxn.Responses).SelectMany(part => part.ResponseRange.Kvs)
+            .Concat(page.Kvs).ToList().ForEach(item => item.Value = value);
+
+        range.KeysOnly = false;
+
+        Assert.True(page.Equals(await Cluster.Kv().RangeAsync(range)));
+        Assert.True(all.Equals(await Cluster.Kv().TxnAsync(txn)));
+    }
+
+    [Fact]
+    public async Task A_slow_but_steady_reader_gives_way_to_a_waiting_call()
+    {
+        using RawHttp2Client slow = new();
+        await slow.ConnectAsync(Cluster.Address().Port);
+        byte[] list = Lists(20).ToByteArray();
+        await slow.CallAsync("/etcdserverpb.KV/Txn", [0, 0, 0, 0, checked((byte)list.Length), .. list]);
+        await slow.ReadAsync(RawHttp2Client.Window);
+
+        Task<TxnResponse> waiting = Cluster.Kv().TxnAsync(Lists(1)).ResponseAsync;
+        Exception? reset = await Record.ExceptionAsync(async () =>
+        {
+            for (int i = 0; i < 300; i++)
+            {
+                await Task.Delay(100);
+                await slow.GrantAndPingAsync(32 << 10);
+                await slow.ReadAsync(32 << 10);
+            }
+        });
+
+        Assert.Contains("frame of type 3", reset?.Message, StringComparison.Ordinal);
+        Assert.Single((await waiting).Responses);
+    }
+
+    [Fact]
+    public async Task Idle_renewal_streams_leave_room_for_ordinary_calls()
+    {
+        Memory.Calls.Add(Memory.Calls.LimitOf(CallPriority.Stream));
+        var leases = Cluster.Leases();
+        List<IDisposable> open = [];
+
+        await Assert.ThrowsAsync<RpcException>(async () =>
+        {
+            while (open.Count < 1000)
+            {
+                var stream = leases.LeaseKeepAlive();
+                open.Add(stream);
+                await stream.RequestStream.WriteAsync(new() { ID = 7 });
+                await stream.ResponseStream.MoveNext();
+            }
+        });
+
+        Assert.InRange(open.Count, 40, 60);
+        await Cluster.PutAsync("b");
+        open.ForEach(stream => stream.Dispose());
+        await UntilAsync(() => Memory.RenewalStreams.UsedBytes == 0);
+    }
+
+    [Fact]
+    public async Task Calls_that_are_refused_before_their_handler_get_the_text_of_etcd()
+    {
+        const string Text = "etcdserver: too many requests";
+        using MemoryReservation full = new(Memory, MemoryUse.Request), queue = new(Memory, MemoryUse.Receiving);
+        full.Force(Memory.LimitBytes);
+        queue.Force(Memory.LimitBytes);
+        await RefusedAsync(StatusCode.ResourceExhausted, Cluster.PutAsync("b", Large));
+
+        Memory.Calls.Add(Memory.Calls.LimitBytes);
+        await RefusedAsync(StatusCode.ResourceExhausted, Cluster.PutAsync("b"));
+        using var watch = Cluster.Watches().Watch();
+        await RefusedAsync(StatusCode.Unavailable, watch.ResponseStream.MoveNext());
+        Assert.Equal($$"""{"error":"{{Text}}","code":8,"message":"{{Text}}"}""", await PostAsync("kv/range", "{}"));
+
+        static async Task RefusedAsync(StatusCode code, Task call)
+        {
+            RpcException error = await Assert.ThrowsAsync<RpcException>(() => call);
+            Assert.Equal((code, Text), (error.StatusCode, error.Status.Detail));
+            Assert.Null(error.Trailers.Get("grpc-status-details-bin"));
+        }
     }
 
     private static Task UntilAsync(Func<bool> holds) => LoopbackCluster.UntilAsync(() => Task.FromResult(holds()));

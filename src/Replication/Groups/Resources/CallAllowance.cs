@@ -16,9 +16,11 @@ internal sealed class CallAllowance(long limitBytes)
     /// <summary>Gets whether so much is used that the priority of a call may matter.</summary>
     public bool IsHalfFull => UsedBytes > limitBytes / 2;
 
+    public long LimitOf(CallPriority priority) => limitBytes / 8 * (int)priority;
+
     public bool TryAdd(long bytes, CallPriority priority)
     {
-        if (Interlocked.Add(ref _usedBytes, bytes) <= limitBytes / 8 * (int)priority)
+        if (Interlocked.Add(ref _usedBytes, bytes) <= LimitOf(priority))
         {
             return true;
         }

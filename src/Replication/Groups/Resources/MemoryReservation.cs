@@ -10,6 +10,9 @@ internal sealed class MemoryReservation(RequestMemory memory, MemoryUse use = Me
 
     public MemoryUse Use => use;
 
+    /// <summary>Gets the most that it can have, when it is alone in its lane.</summary>
+    public long MaxBytes { get; init; } = memory.LimitBytes;
+
     public long Bytes { get; private set; }
 
     /// <summary>Changes the total without waiting. Shrinking always succeeds, and a failure changes nothing.</summary>
@@ -22,7 +25,7 @@ internal sealed class MemoryReservation(RequestMemory memory, MemoryUse use = Me
             return true;
         }
 
-        if (bytes > memory.LimitBytes || !lane.TryGrow(lane == _lane ? Bytes : 0, bytes))
+        if (bytes > MaxBytes || !lane.TryGrow(lane == _lane ? Bytes : 0, bytes))
         {
             return false;
         }
@@ -63,8 +66,8 @@ internal sealed class MemoryReservation(RequestMemory memory, MemoryUse use = Me
     public RequestMemoryException Refuse(long bytes)
     {
         RequestMemoryException busy = memory.LaneOf(use, bytes)!.Refuse(bytes);
-        return bytes <= memory.LimitBytes ? busy : new(
-            $"The call needs {bytes} bytes of memory, and the node has {memory.LimitBytes} for all calls. Send or "
+        return bytes <= MaxBytes ? busy : new(
+            $"The call needs {bytes} bytes of memory, and the node has {MaxBytes} for one call. Send or "
                 + "read fewer items in one call, or raise the node's memory limit.",
             canRetry: false);
     }
@@ -74,7 +77,7 @@ internal sealed class MemoryReservation(RequestMemory memory, MemoryUse use = Me
     private async ValueTask WaitAsync(long bytes, CancellationToken cancellationToken)
     {
         Force(0);
-        if (bytes > memory.LimitBytes)
+        if (bytes > MaxBytes)
         {
             throw Refuse(bytes);
         }

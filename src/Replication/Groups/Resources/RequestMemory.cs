@@ -26,15 +26,20 @@ internal sealed class RequestMemory
         _lanes = [.. Enum.GetValues<MemoryUse>().Select(PartsOf).SelectMany(parts =>
             new MemoryLane[] { new(parts.Small * part, maxWaiters), new(parts.Large * part, maxWaiters) })];
         Calls = new(limitBytes / 3);
+        RenewalStreams = new(Calls.LimitBytes / 16);
     }
 
     public static RequestMemory Unlimited => new(long.MaxValue / 4);
 
-    /// <summary>Gets the total of all lanes, which is also the most that one reservation can have.</summary>
+    /// <summary>Gets the total of all lanes, which is by default the most that one reservation can have.</summary>
     public long LimitBytes { get; }
 
     /// <summary>Gets the separate allowance for the fixed cost of open calls, streams and watches.</summary>
     public CallAllowance Calls { get; }
+
+    /// <summary>Gets how much of <see cref="Calls"/> the streams of lease renewals may take beyond the share of all
+    /// streams. They may stay for ever, so this is less than what that share leaves to ordinary calls.</summary>
+    public CallAllowance RenewalStreams { get; }
 
     public long UsedBytes => _lanes.Sum(lane => lane.UsedBytes);
 

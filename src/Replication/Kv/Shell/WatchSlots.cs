@@ -20,7 +20,7 @@ internal sealed class WatchSlots(LocalReplica replica)
 
     private CallAllowance Memory => replica.Environment.Requests.Calls;
 
-    private long FreeBytes => Math.Max(0, (Memory.LimitBytes / 8 * (int)CallPriority.Stream) - Memory.UsedBytes);
+    private long FreeBytes => Math.Max(0, Memory.LimitOf(CallPriority.Stream) - Memory.UsedBytes);
 
     /// <summary>Counts a watch, and returns the bytes to release when it ends.</summary>
     /// <exception cref="KeyValueStoreException">A limit is reached.</exception>

@@ -3,7 +3,7 @@ using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using System.Threading.Tasks.Sources;
 
-namespace Replication.Grpc.Serving;
+namespace Replication.Grpc.Buffering;
 
 /// <summary>The input of a connection, which tells when Kestrel has processed what it read.</summary>
 /// <remarks>Kestrel reads again only after it has processed every complete HTTP/2 frame of its last read.</remarks>

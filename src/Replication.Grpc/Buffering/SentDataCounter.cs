@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 
-namespace Replication.Grpc.Serving;
+namespace Replication.Grpc.Buffering;
 
 /// <summary>Counts the DATA bytes of chosen streams in the output of one HTTP/2 connection.</summary>
 internal sealed class SentDataCounter

@@ -2,7 +2,7 @@ using System.IO.Pipelines;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Replication.Grpc.Serving;
+namespace Replication.Grpc.Buffering;
 
 /// <summary>Counts the bytes of an HTTP/2 response, and delays the end of a large one until that is safe.</summary>
 /// <remarks>Kestrel applies a WINDOW_UPDATE and then schedules the stream that waited for it. If the response ends
@@ -26,8 +26,12 @@ internal sealed class ResponseDrain(GatheredOutput connection) : PipeWriter, IHt
     public Action? Flushing { get; set; }
 
     /// <summary>Gets how much of a flushed response was sent, and how much waits. For any thread.</summary>
-    public (long Sent, long Unsent) Progress =>
-        connection.SentData.SentBy(_streamId) is long sent ? (sent, Volatile.Read(ref _written) - sent) : default;
+    public (long Sent, long Unsent) Progress => connection.SentData.SentBy(_streamId) is long sent
+        ? (sent, Math.Max(ExpectedBytes, Volatile.Read(ref _written)) - sent)
+        : default;
+
+    /// <summary>Gets or sets the length of a response that is written in parts. Set it before the first.</summary>
+    public long ExpectedBytes { get; set; }
 
     public Stream Stream => AsStream(leaveOpen: true);
 
@@ -41,7 +45,7 @@ internal sealed class ResponseDrain(GatheredOutput connection) : PipeWriter, IHt
     public void Begin(IFeatureCollection features, int streamId)
     {
         _body = features.GetRequiredFeature<IHttpResponseBodyFeature>();
-        (_writer, _streamId, _written, _hasEnded) = (_body.Writer, streamId, 0, false);
+        (_writer, _streamId, _written, ExpectedBytes, _hasEnded) = (_body.Writer, streamId, 0, 0, false);
         features.Set<IHttpResponseBodyFeature>(this);
     }
 

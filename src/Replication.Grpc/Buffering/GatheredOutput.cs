@@ -3,7 +3,7 @@ using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 
-namespace Replication.Grpc.Serving;
+namespace Replication.Grpc.Buffering;
 
 /// <summary>What the server writes to one client: while several calls are under way, answers that are ready together
 /// leave in one write of the socket, and the answer of a lone call leaves at once.</summary>
@@ -49,7 +49,7 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe, IMemoryPoolFe
     /// <summary>Gets the bytes that the socket has taken.</summary>
     public long SentBytes { get; private set; }
 
-    /// <summary>Gets the bytes of the write that waits for the socket.</summary>
+    /// <summary>Gets the bytes that wait for the socket.</summary>
     public long UnsentBytes { get; private set; }
 
     /// <summary>Gets how many calls of this client are under way.</summary>
@@ -114,7 +114,8 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe, IMemoryPoolFe
                 ReadResult ready = await answers.ReadAsync().ConfigureAwait(false);
                 bool isAll = ready.Buffer.Length <= MaxWriteBytes;
                 ReadOnlySequence<byte> next = isAll ? ready.Buffer : ready.Buffer.Slice(0, MaxWriteBytes);
-                UnsentBytes = next.Length;
+                long length = next.Length;
+                UnsentBytes = ready.Buffer.Length;
                 foreach (ReadOnlyMemory<byte> part in next)
                 {
                     _socket.Write(part.Span);
@@ -124,7 +125,7 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe, IMemoryPoolFe
                 HasSent |= !ready.Buffer.IsEmpty;
                 answers.AdvanceTo(next.End);
                 FlushResult flushed = await _socket.FlushAsync().ConfigureAwait(false);
-                (SentBytes, UnsentBytes) = (SentBytes + UnsentBytes, 0);
+                (SentBytes, UnsentBytes) = (SentBytes + length, UnsentBytes - length);
                 isOpen = !(ready.IsCompleted && isAll) && !flushed.IsCompleted;
             }
         }
