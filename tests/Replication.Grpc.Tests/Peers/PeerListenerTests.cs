@@ -53,6 +53,25 @@ public class PeerListenerTests
     }
 
     [Fact]
+    public async Task A_full_host_gets_heartbeats_at_once_and_entries_when_it_has_room()
+    {
+        ClusterMember[] members = TestNode.Members(2);
+        await using TestNode full = await new TestNode(1, members) { IsFull = true }.StartAsync();
+        await using TestNode sender = await new TestNode(2, members).StartAsync();
+        await sender.ConnectedTo(1);
+
+        sender.Send(1, TestNode.Bulk(2, 1, index: 5, bytes: 100));
+        for (int round = 1; round <= 20; round++)
+        {
+            sender.Send(1, TestNode.Small(2, 1, round));
+            Assert.False((await full.NextAsync()).Message.IsBulk);
+        }
+
+        full.IsFull = false;
+        Assert.True((await full.NextAsync()).Message.IsBulk);
+    }
+
+    [Fact]
     public async Task The_host_hears_that_a_dialler_has_gone()
     {
         await using TestNode one = await new TestNode(1, _members).StartAsync();

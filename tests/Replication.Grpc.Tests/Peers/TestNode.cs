@@ -10,7 +10,7 @@ using Replication.Transport;
 namespace Replication.Grpc.Tests.Peers;
 
 /// <summary>A transport with its handler, on a port that is known before it starts.</summary>
-internal sealed class TestNode : ITransportHandler, IAsyncDisposable
+internal sealed class TestNode : IPacedHandler, IAsyncDisposable
 {
     private readonly ConcurrentQueue<(NodeId From, PeerMessage Message)> _received = new();
     private readonly SemaphoreSlim _arrivals = new(0);
@@ -44,6 +44,8 @@ internal sealed class TestNode : ITransportHandler, IAsyncDisposable
 
     /// <summary>Gets or sets what runs on the stream's own task when a message arrives.</summary>
     public Action<PeerMessage>? OnReceived { get; set; }
+
+    public bool IsFull { get; set; }
 
     public int ReceivedCount => _received.Count;
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Replication.Errors;
 using Replication.Hosting;
+using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.Raft.Messages;
@@ -63,6 +64,46 @@ public sealed class ManyStoresMemoryTests
         Assert.Equal(9, sent.Count);
         isStalled = false;
         await UntilAsync(() => names.All(IsCaughtUp));
+    }
+
+    [Fact]
+    public async Task A_huge_revision_is_read_change_by_change()
+    {
+        await using HostCluster cluster = await StartAsync(founders: [Member(1)]);
+        KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
+        KeyValueBatch overwrite = new();
+        for (char key = 'a'; key <= 'f'; key++)
+        {
+            await store.PutAsync(Bytes($"{key}"), Bytes(new string(key, 1_000_000)));
+            overwrite.Put(Bytes($"{key}"), Bytes($"new {key}"));
+        }
+
+        long revision = (await store.WriteAsync(overwrite)).Revision;
+        ChangeQuery query = new(KeyRange.Key(Bytes("e"))) { FromRevision = revision };
+
+        KeyValueChange change = Assert.Single((await store.ReadChangesAsync(query)).Changes);
+        Assert.Equal(("new e", 2L), (Text(change.Item.Value), change.Item.ChangeCount));
+        change = Assert.Single((await store.ReadChangesAsync(query with { IncludePrevious = true })).Changes);
+        Assert.Equal(new string('e', 1_000_000), Text(change.Previous!.Value.Value));
+    }
+
+    [Fact]
+    public async Task Sessions_beyond_their_budget_are_refused_and_writes_go_on()
+    {
+        await using HostCluster cluster =
+            await StartAsync(options => options.MemoryLimitBytes = 16 << 20, founders: [Member(1)]);
+        KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
+
+        SessionRefusedException refusal = await Assert.ThrowsAsync<SessionRefusedException>(async () =>
+        {
+            for (int opened = 0; opened < 4000; opened += 100)
+            {
+                await Task.WhenAll(Enumerable.Range(0, 100).Select(async _ => await store.OpenSessionAsync()));
+            }
+        });
+
+        Assert.Equal(RejectReason.Overloaded, refusal.Reason);
+        Assert.Equal(WriteOutcome.Committed, (await store.PutAsync(Bytes("key"), Bytes("value"))).Outcome);
     }
 
     [Fact]
