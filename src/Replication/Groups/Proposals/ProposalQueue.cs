@@ -82,7 +82,8 @@ internal sealed class ProposalQueue(
     public RaftInput? NextBatch()
     {
         RaftView raft = group.Raft;
-        while (Next() is { } proposal)
+        bool isWindowFull = false;
+        while ((isWindowFull ? _waiting.FirstUrgent : Next()) is { } proposal)
         {
             if (gate.Refusal(proposal) is var reason and not RejectReason.None)
             {
@@ -111,18 +112,14 @@ internal sealed class ProposalQueue(
             }
             else if (!raft.IsLeader && forwarder.CheckRoute())
             {
-                if (!forwarder.TryReserve(proposal))
+                if (forwarder.TryReserve(proposal))
                 {
-                    _lackedRoomAt = group.Turn.Now;
-                    if (_waiting.FirstUrgent is not { } urgent || !HasRoomFor(urgent))
-                    {
-                        break;
-                    }
-
-                    proposal = urgent;
+                    forwarder.Forward(_waiting.Remove(proposal));
                 }
-
-                forwarder.Forward(_waiting.Remove(proposal));
+                else
+                {
+                    (isWindowFull, _lackedRoomAt) = (true, group.Turn.Now);
+                }
             }
             else
             {
