@@ -1,5 +1,4 @@
 using Replication.Raft.Primitives;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
 
 namespace Replication.Salvage;
