@@ -1,5 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
+using Replication.Groups.Resources;
 using Replication.Grpc.Peers;
 using Replication.Grpc.Security;
 using Replication.Raft.Primitives;
@@ -11,6 +12,8 @@ namespace Replication.Grpc;
 /// <summary>Derives the settings of both ends of peer connections from a transport's options.</summary>
 internal sealed class PeerSettings(GrpcTransportOptions options, IPeerJudge judge, TlsSettings tls, TimeProvider time)
 {
+    private readonly PeerBacklog _control = new(2 * Math.Min(options.ControlQueueBytesMax, long.MaxValue / 2));
+
     public PeerListenerSettings ToListen(ITransportHandler handler, PeerLinks links, ILogger logger) => new()
     {
         Judge = judge,
@@ -40,6 +43,7 @@ internal sealed class PeerSettings(GrpcTransportOptions options, IPeerJudge judg
             KeepAliveTimeout = options.KeepAliveTimeout,
             QueueMessagesMax = options.QueueMessagesMax,
             ControlQueueBytesMax = options.ControlQueueBytesMax,
+            ControlBacklog = _control,
             BulkQueueBytesMax = options.BulkQueueBytesMax,
             Time = time,
         };

@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
+using Replication.Groups.Resources;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Dashboard;
 using Replication.Grpc.Surveys;
@@ -23,6 +24,23 @@ public sealed class DashboardModelTests : IDisposable
     {
         _counter.Dispose();
         _meter.Dispose();
+    }
+
+    [Fact]
+    public async Task Slow_viewers_take_turns_and_too_many_are_refused()
+    {
+        CountingSource source = new();
+        source.Released.SetResult();
+        await using DashboardFeed feed = new(source, _time, NullLogger.Instance);
+        TaskCompletionSource sent = new();
+        Task ServeAsync() => feed.ServeAsync(new DefaultHttpContext(), _ => sent.Task);
+        Task[] viewers = [.. new int[8 + 256].Select(_ => ServeAsync())];
+
+        Task refused = ServeAsync();
+        sent.SetResult();
+
+        await Assert.ThrowsAsync<RequestMemoryException>(() => refused);
+        await Task.WhenAll(viewers);
     }
 
     [Fact]

@@ -18,7 +18,16 @@ internal sealed class ReservingWriter<T>(IServerStreamWriter<T> inner, CallMemor
     private async Task WriteLargeAsync(T message, long cost, CancellationToken token)
     {
         using MemoryReservation memory = call.Response;
-        await memory.HoldAsync(cost, timeLeft: null, token).ConfigureAwait(false);
+        if (CallTraits.IsBackup(call.Path))
+        {
+            // Backups are few and have their own budget, so a full queue need not end one.
+            await memory.WaitAsync(cost, timeLeft: null, token).ConfigureAwait(false);
+        }
+        else
+        {
+            await memory.HoldAsync(cost, timeLeft: null, token).ConfigureAwait(false);
+        }
+
         await inner.WriteAsync(message, token).ConfigureAwait(false);
     }
 }

@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Replication.Access;
+using Replication.Groups.Resources;
 
 namespace Replication.Grpc.Dashboard;
 
@@ -70,10 +71,15 @@ internal static class DashboardEndpoints
         {
             if (feed is not null)
             {
-                DashboardState state = await feed.ReadAsync(http).ConfigureAwait(false);
-                await http.Response.WriteAsJsonAsync(state, DashboardJson.Web.DashboardState).ConfigureAwait(false);
+                await feed.ServeAsync(
+                    http, state => http.Response.WriteAsJsonAsync(state, DashboardJson.Web.DashboardState))
+                    .ConfigureAwait(false);
                 return;
             }
+        }
+        catch (RequestMemoryException)
+        {
+            error = "Too many dashboard requests are waiting. Retry later.";
         }
         catch (AccessDeniedException e)
         {

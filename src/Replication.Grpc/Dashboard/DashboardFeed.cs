@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using Replication.Access;
+using Replication.Groups.Resources;
 
 namespace Replication.Grpc.Dashboard;
 
@@ -10,7 +11,11 @@ internal sealed partial class DashboardFeed : IAsyncDisposable
 {
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
+    private const int MaxResponses = 8;
+    private const int MaxWaiting = 256;
+
     private readonly Lock _lock = new();
+    private readonly MemoryLane _responses = new(MaxResponses, MaxWaiting);
 
     // Has no timer or link, so it needs no disposal.
     private readonly CancellationTokenSource _stop = new();
@@ -31,6 +36,21 @@ internal sealed partial class DashboardFeed : IAsyncDisposable
     }
 
     private long Now => _time.GetUtcNow().ToUnixTimeMilliseconds();
+
+    /// <summary>Sends the state to a viewer. Each response holds a copy of it, so only a few run at once.</summary>
+    /// <exception cref="RequestMemoryException">Too many viewers wait.</exception>
+    public async Task ServeAsync(HttpContext http, Func<DashboardState, Task> send)
+    {
+        await _responses.TakeAsync(1, http.RequestAborted).ConfigureAwait(false);
+        try
+        {
+            await send(await ReadAsync(http).ConfigureAwait(false)).ConfigureAwait(false);
+        }
+        finally
+        {
+            _responses.Add(-1);
+        }
+    }
 
     /// <summary>Gets the state for the sender of a request.</summary>
     /// <exception cref="OperationCanceledException">The request was aborted, or the server is stopping.</exception>

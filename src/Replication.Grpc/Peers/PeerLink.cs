@@ -28,7 +28,8 @@ internal sealed class PeerLink : IAsyncDisposable
     public PeerLink(PeerLinkSettings settings, IPeerJudge judge, ITransportHandler handler, ILogger logger)
     {
         (_settings, _judge, _handler, _logger) = (settings, judge, handler, logger);
-        Control = new PeerQueue(PeerStream.Control, settings.QueueMessagesMax, settings.ControlQueueBytesMax);
+        Control = new PeerQueue(
+            PeerStream.Control, settings.QueueMessagesMax, settings.ControlQueueBytesMax, settings.ControlBacklog);
         Bulk = new PeerQueue(PeerStream.Bulk, settings.QueueMessagesMax, settings.BulkQueueBytesMax);
         _delay = new ReconnectDelay(settings.ReconnectDelayMin, settings.ReconnectDelayMax, settings.Time);
     }

@@ -1,4 +1,5 @@
 using System.Net.Security;
+using Replication.Groups.Resources;
 using Replication.Grpc.Wire;
 using Replication.Raft.Primitives;
 
@@ -33,6 +34,9 @@ internal sealed record PeerLinkSettings
     public required int QueueMessagesMax { get; init; }
 
     public required long ControlQueueBytesMax { get; init; }
+
+    /// <summary>Gets the limit that the control queues of all peers share.</summary>
+    public PeerBacklog? ControlBacklog { get; init; }
 
     public required long BulkQueueBytesMax { get; init; }
 

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using Replication.Groups.Resources;
 using Replication.Transport;
 
 namespace Replication.Grpc.Peers;
@@ -10,8 +11,11 @@ namespace Replication.Grpc.Peers;
 /// <param name="stream">Which messages it takes.</param>
 /// <param name="messagesMax">The most messages that wait.</param>
 /// <param name="bytesMax">The most bytes of them.</param>
-internal sealed class PeerQueue(PeerStream stream, int messagesMax, long bytesMax)
+/// <param name="shared">Limits what the queues of all peers hold beyond <see cref="OwnBytes"/> each.</param>
+internal sealed class PeerQueue(PeerStream stream, int messagesMax, long bytesMax, PeerBacklog? shared = null)
 {
+    public const int OwnBytes = 256 << 10;
+
     // What was added together is one item: the reader is woken once, and finds all of it.
     private readonly Channel<PeerMessage[]> _channel = Channel.CreateUnbounded<PeerMessage[]>(
         new UnboundedChannelOptions
@@ -152,7 +156,8 @@ internal sealed class PeerQueue(PeerStream stream, int messagesMax, long bytesMa
     // Counted before it is added, so that two writers can't both take the last place.
     private bool TryCount(PeerMessage message)
     {
-        bool fits = Interlocked.Add(ref _bytes, message.SizeBytes) <= bytesMax;
+        long limit = shared is { IsFull: true } ? Math.Min(OwnBytes, bytesMax) : bytesMax;
+        bool fits = AddBytes(message.SizeBytes) <= limit;
         fits &= Interlocked.Increment(ref _messages) <= messagesMax;
         if (!fits)
         {
@@ -162,9 +167,16 @@ internal sealed class PeerQueue(PeerStream stream, int messagesMax, long bytesMa
         return fits;
     }
 
+    private long AddBytes(int bytes)
+    {
+        long total = Interlocked.Add(ref _bytes, bytes);
+        shared?.Add(Math.Max(total, OwnBytes) - Math.Max(total - bytes, OwnBytes));
+        return total;
+    }
+
     private void Uncount(PeerMessage message)
     {
-        Interlocked.Add(ref _bytes, -message.SizeBytes);
+        AddBytes(-message.SizeBytes);
         Interlocked.Decrement(ref _messages);
     }
 }

@@ -1,3 +1,4 @@
+using Replication.Geo.Shell;
 using Replication.Groups.Resources;
 using Replication.Kv.History;
 using Replication.Storage.Engine;
@@ -17,7 +18,8 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
     private HistoryCacheBudget? _historyCaches;
     private RequestMemory? _requests;
     private RequestMemory? _backups;
-    private RequestMemory? _links;
+    private LinkBudget? _sending;
+    private LinkBudget? _receiving;
 
     public long LimitBytes { get; } =
         options.MemoryLimitBytes > 0 ? options.MemoryLimitBytes : GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
@@ -57,11 +59,14 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
         LazyInitializer.EnsureInitialized(ref _historyCaches, () => new(Math.Min(256 << 20, SharedBytes / 32)));
 
     /// <summary>Gets the budget for backups. They hold memory for hours, so no client's call may queue behind them.
-    /// Like links, they use only its part for responses, which is a third.</summary>
+    /// They use only its part for responses, which is a third.</summary>
     public RequestMemory Backups => LazyInitializer.EnsureInitialized(ref _backups, () => RequestsFor(SharedBytes));
 
-    /// <summary>Gets the budget for the batches that links are sending.</summary>
-    public RequestMemory Links => LazyInitializer.EnsureInitialized(ref _links, () => RequestsFor(SharedBytes));
+    public LinkBudget LinkSending =>
+        LazyInitializer.EnsureInitialized(ref _sending, () => new(PeerBytes, PeerBytes / 4));
+
+    public LinkBudget LinkReceiving =>
+        LazyInitializer.EnsureInitialized(ref _receiving, () => new(PeerBytes, PeerBytes / 2));
 
     public GroupCapacity Groups => new(LimitBytes);
 

@@ -389,6 +389,8 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     internal LeaderPoll Leaders => _runtime.Router.Leaders;
 
+    internal MemoryBudget Memory => _groups.Memory;
+
     internal RequestMemory RequestMemory => _groups.Memory.Requests;
 
     internal HostVitals Vitals => _runtime.Vitals;

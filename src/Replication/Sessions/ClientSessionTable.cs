@@ -16,6 +16,7 @@ internal sealed class ClientSessionTable
     private readonly SessionLimits _limits;
     private readonly Dictionary<long, OpenSession> _byId = [];
     private readonly ExpiryHeap _byExpiry = new();
+    private long _capacity;
 
     public ClientSessionTable(SessionLimits limits)
     {
@@ -31,7 +32,8 @@ internal sealed class ClientSessionTable
     public long LargeBytes { get; private set; }
 
     /// <summary>Gets about the memory that no checkpoint frees.</summary>
-    public long ResidentBytes => ((long)Count * SessionBytes) + Bytes - LargeBytes;
+    public long ResidentBytes =>
+        ((long)Count * SessionBytes) + Math.Max(Bytes - LargeBytes, _capacity * SessionLimits.ResultOverheadBytes);
 
     /// <summary>Tells whether a request's stored result would have to be read from the disk.</summary>
     public bool IsOnDisk(RequestId request) => _byId.TryGetValue(request.SessionId, out OpenSession? session)
@@ -103,7 +105,9 @@ internal sealed class ClientSessionTable
         _byExpiry.Postponed(session);
         Bytes -= session.Bytes;
         LargeBytes -= session.LargeBytes;
+        _capacity -= session.Capacity;
         session.RaiseFloor(request.AcknowledgedBelow);
+        _capacity += session.Capacity;
         Bytes += session.Bytes;
         LargeBytes += session.LargeBytes;
         if (request.Sequence < session.Floor || request.Sequence - session.Floor >= _limits.WindowSequences)
@@ -127,7 +131,10 @@ internal sealed class ClientSessionTable
     /// <summary>Keeps the result of a command that <see cref="Judge"/> had executed.</summary>
     public void Store(long sessionId, in StoredResult result)
     {
-        _byId[sessionId].Add(result);
+        OpenSession session = _byId[sessionId];
+        _capacity -= session.Capacity;
+        session.Add(result);
+        _capacity += session.Capacity;
         Bytes += result.ChargedBytes;
         LargeBytes += result.Large?.Length ?? 0;
     }
@@ -143,12 +150,14 @@ internal sealed class ClientSessionTable
     {
         _byId.Add(session.Id, session);
         _byExpiry.Add(session);
+        _capacity += session.Capacity;
         Bytes += session.Bytes;
         LargeBytes += session.LargeBytes;
     }
 
     private void Remove(OpenSession session)
     {
+        _capacity -= session.Capacity;
         _byId.Remove(session.Id);
         _byExpiry.Remove(session);
         Bytes -= session.Bytes;

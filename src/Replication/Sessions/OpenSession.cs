@@ -33,6 +33,9 @@ internal sealed class OpenSession
     /// <summary>Gets the part of <see cref="Bytes"/> that is in <see cref="LargeResult"/>s.</summary>
     public long LargeBytes { get; private set; }
 
+    /// <summary>Gets for how many results it has allocated room.</summary>
+    public int Capacity => _ring.Length;
+
     /// <summary>Gets or sets the place in the heap of expiries.</summary>
     public int HeapPlace { get; set; }
 
@@ -84,6 +87,12 @@ internal sealed class OpenSession
                 LargeBytes -= place.Large?.Length ?? 0;
                 place = default;
             }
+        }
+
+        // A client that is back to single writes no longer needs the room of its last burst.
+        if (Bytes == 0 && floor == Floor + 1 && _ring.Length > 4 * CapacityMin)
+        {
+            _ring = [];
         }
 
         Floor = floor;

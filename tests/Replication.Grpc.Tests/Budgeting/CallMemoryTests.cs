@@ -69,6 +69,29 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task A_backup_waits_for_its_budget_and_outlasts_a_full_queue()
+    {
+        byte[] value = new byte[1 << 20];
+        new Random(1).NextBytes(value);
+        await Store.CommitAsync(new KeyValueTransaction().Then(TxnOperation.Put(Key.Memory, value)));
+        RequestMemory backups = _cluster[1].Memory.Backups;
+        using MemoryReservation others = backups.TryReserve(backups.LimitBytes)!;
+        List<MemoryLane> lanes =
+            [Memory.LaneOf(MemoryUse.Response, 64 << 10)!, Memory.LaneOf(MemoryUse.Receiving, 64 << 10)!];
+        using var call = new Backups.BackupsClient(_channel).Export(new() { Group = Group });
+        Task<ExportGroupResponse[]> export = call.ResponseStream.ReadAllAsync().ToArrayAsync().AsTask();
+
+        await UntilAsync(() => backups.Waiting == 1);
+        lanes.ForEach(lane => lane.Add(lane.LimitBytes));
+        others.Dispose();
+        await UntilAsync(() => Memory.Waiting == 1 || export.IsCompleted);
+        Assert.False(export.IsCompleted, $"{export.Exception}");
+        lanes.ForEach(lane => lane.Add(-lane.LimitBytes));
+
+        Assert.InRange((await export).Sum(chunk => chunk.Data.Length), value.Length, int.MaxValue);
+    }
+
+    [Fact]
     public async Task Large_responses_of_every_kind_wait_for_room_while_small_calls_pass()
     {
         ChangeQuery changes = new(KeyRange.Key(Key.Memory)) { FromRevision = _revision };

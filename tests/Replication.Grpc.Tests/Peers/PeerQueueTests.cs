@@ -1,3 +1,4 @@
+using Replication.Groups.Resources;
 using Replication.Grpc.Peers;
 using Replication.Transport;
 
@@ -6,6 +7,19 @@ namespace Replication.Grpc.Tests.Peers;
 public class PeerQueueTests
 {
     private static readonly PeerMessage Message = TestNode.Small(1, 2, 7);
+
+    [Fact]
+    public void Stalled_peers_share_one_limit_and_each_keeps_room_for_heartbeats()
+    {
+        PeerBacklog shared = new(100_000);
+        PeerQueue[] queues = [.. new int[3].Select(_ => new PeerQueue(PeerStream.Control, 1 << 20, 16 << 20, shared))];
+        Array.ForEach(queues, queue => queue.Add([.. Enumerable.Repeat(Message, 1_000_000 / Message.SizeBytes)]));
+
+        Assert.InRange(queues[0].Bytes - PeerQueue.OwnBytes, 100_000, 100_000 + Message.SizeBytes);
+        Assert.InRange(PeerQueue.OwnBytes - queues[2].Bytes, 0, Message.SizeBytes);
+        queues[0].Clear();
+        Assert.False(shared.IsFull);
+    }
 
     [Fact]
     public void It_takes_messages_up_to_their_number_and_counts_what_it_drops()

@@ -13,6 +13,24 @@ public sealed class OverloadTests
     private static readonly string Kilobyte = new('x', 1000);
 
     [Fact]
+    public void A_renewal_passes_a_full_forward_window()
+    {
+        // So small that even a renewal would count.
+        SteppedCluster cluster = Start(new(), forwardedBytes: 32);
+        SteppedNode node = cluster.Follower;
+        var window = node.Executor.Turn.Memory.Forwards.Of(node.Group.Status.Raft.Leader);
+        window.Add(32);
+        TestProposal write = node.Propose(Kilobyte);
+
+        cluster.Commit(node, Renewal);
+
+        Assert.Equal([Renewal], cluster.Leader.Machine.Commands);
+        window.Add(-32);
+        cluster.RunFor(1);
+        Assert.Equal((true, 0L), (write.IsCommitted, window.Bytes));
+    }
+
+    [Fact]
     public void Without_a_backlog_all_writes_keep_their_order()
     {
         SteppedCluster cluster = Start(new());
@@ -161,10 +179,12 @@ public sealed class OverloadTests
         Assert.InRange(longest.TotalMilliseconds, min, max);
     }
 
-    private static SteppedCluster Start(GroupSettings settings, int nodes = 3, long waitingBytes = long.MaxValue)
+    private static SteppedCluster Start(
+        GroupSettings settings, int nodes = 3, long waitingBytes = long.MaxValue, long forwardedBytes = long.MaxValue)
     {
         SteppedCluster cluster =
             new(nodes: nodes, settings: _ => settings) { Duties = new Renewals(), MaxWaitingBytes = waitingBytes };
+        cluster.MaxForwardedBytes = forwardedBytes;
         foreach (SteppedNode node in cluster.Nodes)
         {
             node.Kill();

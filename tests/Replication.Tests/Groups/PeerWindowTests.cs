@@ -42,8 +42,8 @@ public sealed class PeerWindowTests
         Assert.True(Group().TryAdd(new NodeId(2), 100 << 10));
     }
 
-    [Fact]
-    public void Applying_waits_for_a_checkpoint_but_not_for_rows_that_nobody_writes()
+    [Theory, InlineData(0, false), InlineData(10, true)]
+    public void Applying_waits_only_for_a_checkpoint_that_can_complete(long flushingBytes, bool isBatchLong)
     {
         NodeMemory memory = new(unwrittenBytesMax: 100);
         ApplyMemory flushing = new(memory, ClaimOf(memory.Applying, 0));
@@ -56,7 +56,7 @@ public sealed class PeerWindowTests
         Deliver();
         Assert.True(other.IsWaiting);
 
-        flushing.Account(batchBytes: 0, flushingBytes: 0);
+        flushing.Account(batchBytes: 0, flushingBytes, isBatchLong);
         Deliver();
         Assert.False(other.IsWaiting);
     }

@@ -48,6 +48,8 @@ internal sealed class SteppedCluster
     /// <summary>Gets or sets the memory for proposals of the nodes that start from now on.</summary>
     public long MaxWaitingBytes { get; set; } = long.MaxValue;
 
+    public long MaxForwardedBytes { get; set; } = long.MaxValue;
+
     /// <summary>Gets or sets the duties of the nodes that start from now on.</summary>
     public IGroupDuties? Duties { get; set; }
 

@@ -194,7 +194,12 @@ internal sealed class SteppedNode : ITransport
             Home = _inbox,
             Metrics = _metrics,
             Logger = Logger,
-            Memory = new() { Positions = new(_cluster.MaxPositionBytes), Waiting = new(_cluster.MaxWaitingBytes) },
+            Memory = new()
+            {
+                Positions = new(_cluster.MaxPositionBytes),
+                Waiting = new(_cluster.MaxWaitingBytes),
+                Forwards = new(_cluster.MaxForwardedBytes),
+            },
         };
         Executor = new GroupExecutor(turn, _logInbox, _log, Files, SteppedCluster.DiskReserveBytes);
         GroupOrigin origin = Origin();

@@ -5,6 +5,7 @@ using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.Raft.Messages;
+using Replication.Sessions;
 using Replication.Tests.Placement;
 using Replication.Transport;
 using static Replication.Tests.Hosting.HostCluster;
@@ -104,6 +105,29 @@ public sealed class ManyStoresMemoryTests
 
         Assert.Equal(RejectReason.Overloaded, refusal.Reason);
         Assert.Equal(WriteOutcome.Committed, (await store.PutAsync(Bytes("key"), Bytes("value"))).Outcome);
+    }
+
+    [Fact]
+    public async Task Results_beyond_twice_their_budget_must_be_acknowledged_first()
+    {
+        await using HostCluster cluster =
+            await StartAsync(options => options.MemoryLimitBytes = 16 << 20, founders: [Member(1)]);
+        KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
+        long[] sessions = await Task.WhenAll(new int[40].Select(async _ => (await store.OpenSessionAsync()).Id));
+        async Task<WriteOutcome> PutAsync(long session, long acknowledged) =>
+            (await store.PutAsync(Bytes("k"), Bytes("v"), new RequestId(session, 1000, acknowledged))).Outcome;
+
+        // Each write makes room for 1,024 results.
+        List<long> refused = [];
+        foreach (long session in sessions)
+        {
+            refused.AddRange(await PutAsync(session, acknowledged: 1) == WriteOutcome.Rejected ? [session] : []);
+        }
+
+        Assert.InRange(refused.Count, 2, 20);
+        Assert.All(
+            await Task.WhenAll(refused.Select(session => PutAsync(session, acknowledged: 1000))),
+            outcome => Assert.Equal(WriteOutcome.Committed, outcome));
     }
 
     [Fact]

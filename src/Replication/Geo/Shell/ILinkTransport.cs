@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Replication.Errors;
-using Replication.Groups.Resources;
 using Replication.Kv;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -48,7 +47,9 @@ internal sealed record LinkEnvironment(Guid ClusterId, ILinkTransport? Transport
 
     public KeyValueLimits Limits { get; init; } = new();
 
-    public RequestMemory Memory { get; init; } = RequestMemory.Unlimited;
+    public LinkBudget Sending { get; init; } = LinkBudget.Unlimited;
+
+    public LinkBudget Receiving { get; init; } = LinkBudget.Unlimited;
 
     public double ClockDrift { get; init; } = 0.1;
 

@@ -16,6 +16,21 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
 
     public async Task RunRoundAsync(CancellationToken cancellationToken)
     {
+        using LinkReservation memory = replica.Environment.Receiving.For(replica.State.Source?.Peer.ClusterId);
+        CopyTurn turn = new(replica, memory);
+        await PullAsync(turn, cancellationToken).ConfigureAwait(false);
+        while (turn.WasRefused && HasWork)
+        {
+            await turn.WaitAsync(cancellationToken).ConfigureAwait(false);
+            if (HasWork)
+            {
+                await PullAsync(turn, cancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private async Task PullAsync(CopyTurn turn, CancellationToken cancellationToken)
+    {
         await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
         GroupHead head = replica.Head!;
         CopyPipeline pipeline = new(replica, head);
@@ -34,7 +49,12 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
         {
             if (IsCurrent(head))
             {
-                await CopyAsync(head, link, source, pipeline, cancellationToken).ConfigureAwait(false);
+                await CopyAsync(head, link, source, pipeline, turn, cancellationToken).ConfigureAwait(false);
+            }
+
+            if (turn.WasRefused)
+            {
+                await pipeline.DrainAsync().ConfigureAwait(false);
             }
         }
         catch (LinkException) when (!IsCurrent(head))
@@ -49,7 +69,8 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
     private bool IsCurrent(GroupHead head) => replica.State.Version == head.Geo.Version && replica.IsLeader;
 
     private async Task CopyAsync(
-        GroupHead head, Link link, PeerState source, CopyPipeline pipeline, CancellationToken cancellationToken)
+        GroupHead head, Link link, PeerState source, CopyPipeline pipeline, CopyTurn turn,
+        CancellationToken cancellationToken)
     {
         LinkPosition cursor = new(head.Epochs, head.Revision, head.Progress.Closed) { FirstKept = head.FirstKept };
         bool hasDiverged = head.HasData && LinkRules.HasDiverged(cursor, source);
@@ -76,16 +97,17 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
                 .ConfigureAwait(false);
         }
         else if (hasDiverged || head.Progress is not { IsSeeded: true, Seed: null }
-            || !await TryFollowAsync(head, link, cursor, pipeline, cancellationToken).ConfigureAwait(false))
+            || !await TryFollowAsync(head, link, cursor, pipeline, turn, cancellationToken).ConfigureAwait(false))
         {
-            await StageAsync(link, pipeline, cancellationToken).ConfigureAwait(false);
+            await StageAsync(link, pipeline, turn, cancellationToken).ConfigureAwait(false);
             await SwitchAsync(head, link, pipeline, cancellationToken).ConfigureAwait(false);
         }
     }
 
     // Returns false if the source no longer has the cursor.
     private async Task<bool> TryFollowAsync(
-        GroupHead head, Link link, LinkPosition cursor, CopyPipeline pipeline, CancellationToken cancellationToken)
+        GroupHead head, Link link, LinkPosition cursor, CopyPipeline pipeline, CopyTurn turn,
+        CancellationToken cancellationToken)
     {
         try
         {
@@ -114,6 +136,15 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
                 {
                     progressed();
                 }
+
+                if (batch.IsDone)
+                {
+                    turn.End();
+                }
+                else if (!batch.Payload.IsEmpty && !turn.TryContinue())
+                {
+                    break;
+                }
             }
 
             return true;
@@ -124,8 +155,13 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
         }
     }
 
-    private async Task StageAsync(Link link, CopyPipeline pipeline, CancellationToken cancellationToken)
+    private async Task StageAsync(Link link, CopyPipeline pipeline, CopyTurn turn, CancellationToken cancellationToken)
     {
+        if (!turn.TryContinue())
+        {
+            return;
+        }
+
         try
         {
             replica.Environment.Logger.LinkSeeds(replica.Group.Name, link.Name);
@@ -134,6 +170,8 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
             await foreach (var bytes in contacts.StreamAsync(link, request, cancellationToken).ConfigureAwait(false))
             {
                 LinkMessage page = LinkMessage.DecodeReply(bytes);
+                bool hasAdvanced =
+                    page.Seed?.Next is { } next && !next.AsSpan().SequenceEqual(pipeline.Progress.Seed?.Next);
                 contacts.Heard(link);
                 await pipeline.SendAsync(
                     pipeline.Command(LinkStep.Stage) with { Payload = page.Payload },
@@ -141,6 +179,12 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
                 if (replica.Head!.Progress.Stamp != stamp)
                 {
                     progressed();
+                }
+
+                // A page that only keeps the stream open must not cost it its place at the source.
+                if (hasAdvanced && !turn.TryContinue())
+                {
+                    break;
                 }
             }
 

@@ -207,7 +207,22 @@ internal sealed class LinkServer(
         await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
         if (request.Call == LinkCall.Pull)
         {
-            yield return await mesh.ServeAsync(request, cancellationToken).ConfigureAwait(false);
+            using LinkReservation memory = replica.Environment.Sending.For(request.From);
+            LinkMessage reply = await mesh.ServeAsync(request, cancellationToken).ConfigureAwait(false);
+            while (LinkReservation.CostOf(reply) is var cost && !memory.TryRenew(cost))
+            {
+                // The peer uses only the last message.
+                reply = LinkMessage.Reply;
+                await foreach (LinkMessage heartbeat in memory
+                    .WaitWithHeartbeatsAsync(cost, reply, replica, cancellationToken).ConfigureAwait(false))
+                {
+                    yield return heartbeat;
+                }
+
+                reply = await mesh.ServeAsync(request, cancellationToken).ConfigureAwait(false);
+            }
+
+            yield return reply;
             yield break;
         }
 

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using Replication.Geo.State;
-using Replication.Groups.Resources;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -49,7 +48,7 @@ internal sealed class LinkShipper(LinkedReplica replica)
             yield return LinkMessage.Reply with { Position = trimmed };
         }
 
-        using MemoryReservation memory = new(replica.Environment.Memory);
+        using LinkReservation memory = replica.Environment.Sending.For(link.Peer.ClusterId);
         BatchSize size = new(replica.BatchBytes);
         for (Instant confirmAt = replica.Group.Now + Heartbeat; ;)
         {
@@ -62,15 +61,27 @@ internal sealed class LinkShipper(LinkedReplica replica)
             }
 
             HybridTimestamp seen = replica.LogTime;
-            LinkMessage batch = await ReadWithinAsync(
-                memory, (state, head) => ReadBatch(state, head, link, cursor, size.Bytes), cancellationToken)
-                .ConfigureAwait(false);
+            LinkMessage batch = replica.Read((state, head) => ReadBatch(state, head, link, cursor, size.Bytes));
+            long cost = LinkReservation.CostOf(batch);
+            if (!memory.TryRenew(cost))
+            {
+                // A batch's size is known only once it is read. One that has to wait is dropped and read again.
+                batch = LinkMessage.Reply;
+                await foreach (LinkMessage heartbeat in memory
+                    .WaitWithHeartbeatsAsync(cost, batch, replica, cancellationToken).ConfigureAwait(false))
+                {
+                    yield return heartbeat;
+                }
+
+                continue;
+            }
+
             size.Grow();
             cursor = batch.Position ?? cursor;
             yield return batch;
-            (bool isDone, batch) = (batch.IsDone, LinkMessage.Reply);
-            memory.Force(0);
-            if (isDone)
+
+            // The batch stays in memory until the next message replaces it.
+            if (batch.IsDone && !memory.KeepsOthersWaiting)
             {
                 await replica.Group.DelayAsync(BatchDelay, cancellationToken).ConfigureAwait(false);
                 await replica.WaitAsync(() => replica.LogTime != seen, Heartbeat, cancellationToken)
@@ -87,12 +98,25 @@ internal sealed class LinkShipper(LinkedReplica replica)
             LinkedReplica.PositionOf(state, head) with { Settings = head.SettingsAt(head.Revision) }, []));
         await replica.Data.HoldAsync(link.Id, HoldForSeed(seed.At.Revision), cancellationToken).ConfigureAwait(false);
         await replica.Group.LeaveStepAsync();
-        using MemoryReservation memory = new(replica.Environment.Memory);
+        using LinkReservation memory = replica.Environment.Sending.For(link.Peer.ClusterId);
         BatchSize size = new(replica.BatchBytes);
         while (seed is { Next: { } start, At: var at })
         {
             cancellationToken.ThrowIfCancellationRequested();
-            LinkMessage page = await ReadWithinAsync(memory, ReadPage, cancellationToken).ConfigureAwait(false);
+            LinkMessage page = replica.Read(ReadPage);
+            long cost = LinkReservation.CostOf(page);
+            if (!memory.TryRenew(cost))
+            {
+                page = LinkMessage.Reply with { Seed = seed, Payload = ShippedChange.Encode([]) };
+                await foreach (LinkMessage heartbeat in memory
+                    .WaitWithHeartbeatsAsync(cost, page, replica, cancellationToken).ConfigureAwait(false))
+                {
+                    yield return heartbeat;
+                }
+
+                continue;
+            }
+
             size.Grow();
             seed = page.Seed;
             yield return page;
@@ -105,24 +129,6 @@ internal sealed class LinkShipper(LinkedReplica replica)
                 SeedProgress reached = seed! with { Next = next };
                 return LinkMessage.Reply with { Seed = reached, Payload = ShippedChange.Encode(rows) };
             }
-        }
-    }
-
-    // A batch's size is known only once it is read. One that has to wait for memory is dropped and read again.
-    private async ValueTask<LinkMessage> ReadWithinAsync(
-        MemoryReservation memory, Func<EngineSnapshot, GroupHead, LinkMessage> read, CancellationToken token)
-    {
-        while (true)
-        {
-            // The transport encodes a second copy. A huge revision must not wait until every other link is idle.
-            LinkMessage message = replica.Read(read);
-            long bytes = Math.Min(2L * message.Payload.Length, replica.Environment.Memory.LimitBytes / 8);
-            if (memory.TryResize(bytes))
-            {
-                return message;
-            }
-
-            await memory.ResizeAsync(bytes, token).ConfigureAwait(false);
         }
     }
 

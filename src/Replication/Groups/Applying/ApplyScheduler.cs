@@ -46,10 +46,10 @@ internal sealed class ApplyScheduler(GroupContext group, GroupLog log, GroupAppl
     public Instant Deadline => applier.Batch.Deadline;
 
     // A batch that waits for disk space, or has a huge effect, must not keep the other groups waiting.
+    private bool IsBatchLong => applier.Batch.IsRunning && group.Turn.Now >= _longBatchAt;
+
     private long BatchBytes =>
-        !applier.Batch.IsRunning ? 0
-        : group.Turn.Now < _longBatchAt ? ApplyMemory.BatchBytes
-        : applier.Batch.PayloadBytes;
+        IsBatchLong ? applier.Batch.PayloadBytes : applier.Batch.IsRunning ? ApplyMemory.BatchBytes : 0;
 
     // An entry that only other nodes have flushed is not visible here yet, even if it is committed.
     private LogIndex ApplicableIndex => LogIndex.Min(group.Raft.Status.CommitIndex, group.Raft.Status.DurableIndex);
@@ -115,7 +115,7 @@ internal sealed class ApplyScheduler(GroupContext group, GroupLog log, GroupAppl
         }
 
         bool isFlushing = applier is { HasDiskWork: true, IsInstalling: false, IsHalted: false };
-        _memory?.Account(BatchBytes, isFlushing ? applier.UnwrittenBytes : 0);
+        _memory?.Account(BatchBytes, isFlushing ? applier.UnwrittenBytes : 0, IsBatchLong);
     }
 
     public void ReleaseMemory() => _memory?.Close();

@@ -39,7 +39,7 @@ internal sealed class QueueAdmission(
             return false;
         }
 
-        if (!resources.TryAdmitSession(proposal.LentPayload))
+        if (!proposal.IsUrgent && !resources.TryAdmitSession(proposal.LentPayload))
         {
             return false;
         }

@@ -33,8 +33,10 @@ internal sealed class ApplyMemory(NodeMemory memory, MemoryClaim claim)
     public void BatchFinished() => claim.Set(0);
 
     /// <summary>Ends a turn, after the group's unwritten rows were counted.</summary>
-    public void Account(long batchBytes, long flushingBytes)
+    public void Account(long batchBytes, long flushingBytes, bool isBatchLong = false)
     {
+        // A checkpoint completes between batches, so nobody waits for one behind a batch that may need disk space.
+        flushingBytes = isBatchLong ? 0 : flushingBytes;
         claim.Set(batchBytes);
         bool hasFreed = flushingBytes < _flushingBytes;
         memory.Flushing.Update(ref _flushingBytes, flushingBytes);

@@ -15,6 +15,7 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
 {
     // The leader also asks again when the index has changed by this fraction of the allowance.
     private const int PollFraction = 32;
+    private const int MinSessionWindow = 4;
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan SessionInterval = TimeSpan.FromSeconds(1);
     private readonly List<PeerResources> _peers = [];
@@ -76,13 +77,21 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
         turn.Memory.Sessions.Update(ref _sessionBytes, usage.SessionBytes);
     }
 
-    /// <summary>Admits any command but the opening of a session for which the node has no memory. One a second still
-    /// passes, because only an entry removes expired sessions.</summary>
+    /// <summary>Refuses a new session for which the node has no memory, and at twice the budget also a write that is
+    /// far ahead of its session's acknowledgements. One a second still passes, because only an entry removes expired
+    /// sessions.</summary>
     public bool TryAdmitSession(ReadOnlyMemory<byte> payload)
     {
         if (!turn.Memory.Sessions.IsExceededBy(_sessionBytes)
-            || !CommandEnvelope.TryReadKnown(payload, out CommandEnvelope envelope, out _)
-            || envelope.Kind is not (CommandKind.OpenSession or CommandKind.OpenBoundSession))
+            || !CommandEnvelope.TryReadKnown(payload, out CommandEnvelope envelope, out _))
+        {
+            return true;
+        }
+
+        bool addsResult = envelope.Kind == CommandKind.SessionCommand
+            && envelope.Request.Sequence - envelope.Request.AcknowledgedBelow >= MinSessionWindow
+            && turn.Memory.Sessions.Bytes / 2 > turn.Memory.Sessions.MaxBytes;
+        if (!addsResult && envelope.Kind is not (CommandKind.OpenSession or CommandKind.OpenBoundSession))
         {
             return true;
         }

@@ -54,7 +54,12 @@ internal sealed class NodeMemory(long indexBytesMax = long.MaxValue, long unwrit
     {
         get
         {
-            Interlocked.CompareExchange(ref field, new(MaxApplyingBytes) { IsPaused = () => AwaitsCheckpoints }, null);
+            if (field is null)
+            {
+                MemoryQueue created = new(MaxApplyingBytes) { IsPaused = () => AwaitsCheckpoints };
+                Interlocked.CompareExchange(ref field, created, null);
+            }
+
             return field;
         }
     }

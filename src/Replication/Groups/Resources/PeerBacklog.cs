@@ -2,8 +2,8 @@ using Replication.Transport;
 
 namespace Replication.Groups.Resources;
 
-/// <summary>Counts the payloads from peers that wait for an executor or for the write-ahead log. The senders' windows
-/// do not bound them, because a peer may have more memory or an older release. Thread-safe.</summary>
+/// <summary>Counts waiting messages of all peers: those to be sent, or those received and not yet on disk. The senders'
+/// windows do not bound the latter, because a peer may have more memory or an older release. Thread-safe.</summary>
 internal sealed class PeerBacklog(long maxBytes = long.MaxValue)
 {
     private const int MinCountedBytes = 1 << 10;

@@ -20,6 +20,7 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
     private volatile Contact? _awaited;
     private volatile Contact? _reached;
     private long _loggedSkew;
+    private int _expectedBytes;
 
     public long Member => member;
 
@@ -29,6 +30,12 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
     /// <summary>Pulls one batch, and returns how long to wait before the next.</summary>
     public async Task<TimeSpan> RunRoundAsync(CancellationToken cancellationToken)
     {
+        // An idle link asks for little, so that its long polls hold no memory.
+        _size = Error is null && _size is not null ? _size : new(2 * replica.BatchBytes);
+        int maxBytes = Math.Min(_size.Bytes, Math.Max(_expectedBytes, LinkReservation.FreeBytes));
+        using LinkReservation memory = replica.Environment.Receiving.For(
+            replica.State.Mesh?.Peers.FirstOrDefault(each => each.Id == member)?.Address.ClusterId);
+        await memory.WaitAsync(maxBytes, cancellationToken).ConfigureAwait(false);
         await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
         if (replica.Head is not { Geo.Mesh: { } mesh } head || MergeProgress.Of(head).Find(member) is not { } peer)
         {
@@ -42,9 +49,7 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
 
         (_reached, _loggedSkew) = (Reached(peer), peer.AlarmSkew);
         bool merges = replica.IsLeader && !mesh.IsPaused && peer is { AlarmSkew: 0, IsExpired: false };
-        _size = Error is null && _size is not null ? _size : new(2 * replica.BatchBytes);
-        MergePull pull =
-            new(mesh.Self.Id, MergeProgress.Of(head).Origin, peer.Cursor, merges ? _size.Bytes : 0);
+        MergePull pull = new(mesh.Self.Id, MergeProgress.Of(head).Origin, peer.Cursor, merges ? maxBytes : 0);
         Instant sentAt = replica.Group.Now;
         LinkMessage reply = await contacts
             .DownloadAsync(AddressIn(mesh), new(LinkCall.Pull, mesh.Name) { Pull = pull }, cancellationToken)
@@ -52,6 +57,8 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
         MergeBatch batch = reply.Batch?.Member == member ? reply.Batch : throw MeshChecks.NotAMember();
         MeshChecks.RequireCurrent(head, member, batch.Merged);
         _size.Grow();
+        bool isBehind = merges && !batch.IsPaused && batch.Through < batch.End.Sequence;
+        _expectedBytes = isBehind ? _size.Bytes : 4 * reply.Payload.Length;
         _last = new Contact(sentAt, batch);
         _awaited = _awaited?.Batch.End.Origin != batch.End.Origin || _awaited.IsReachedBy(peer) ? _last : _awaited;
         if (!merges || batch.IsPaused)
