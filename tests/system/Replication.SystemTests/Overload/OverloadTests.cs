@@ -47,10 +47,6 @@ public sealed class OverloadTests(ITestOutputHelper output) : IDisposable
         return value;
     }
 
-    // An indeterminate write is UNKNOWN too.
-    private static bool IsServerError(Status status) => status.StatusCode == StatusCode.Internal
-        || (status.StatusCode == StatusCode.Unknown && !status.Detail.StartsWith("The outcome", StringComparison.Ordinal));
-
     private static void AssertAlive(NodeCluster nodes)
     {
         foreach (int id in nodes.NodeIds)
@@ -96,7 +92,7 @@ public sealed class OverloadTests(ITestOutputHelper output) : IDisposable
                 + $"{flood.Results.Count / duration.TotalSeconds:0}/s: "
                 + string.Join(", ", flood.Results.CountBy(result => result.Status.StatusCode)));
             AssertAlive(nodes);
-            Assert.All(flood.Results.Distinct(), each => Assert.False(IsServerError(each.Status), $"{each}"));
+            Assert.All(flood.Results.Distinct(), each => Assert.NotEqual(StatusCode.Internal, each.Status.StatusCode));
             var time = Stopwatch.StartNew();
             await WriteEachAsync(nodes, client, stores);
             output.WriteLine($"Every store took a write within {time.Elapsed.TotalSeconds:0.0} s.");

@@ -64,9 +64,19 @@ internal sealed class RequestSender(Uri node, Uri etcd) : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    private static Status? StatusOf(HttpHeaders headers) => !headers.TryGetValues("grpc-status", out var code) ? null : new(
-        (StatusCode)int.Parse(code.First(), CultureInfo.InvariantCulture),
-        headers.TryGetValues("grpc-message", out var text) ? Uri.UnescapeDataString(text.First()) : "");
+    private static Status? StatusOf(HttpHeaders headers)
+    {
+        if (!headers.TryGetValues("grpc-status", out var status))
+        {
+            return null;
+        }
+
+        // UNKNOWN with details is an indeterminate write, and without them an unhandled exception.
+        var code = (StatusCode)int.Parse(status.First(), CultureInfo.InvariantCulture);
+        return new(
+            code == StatusCode.Unknown && !headers.Contains("grpc-status-details-bin") ? StatusCode.Internal : code,
+            headers.TryGetValues("grpc-message", out var text) ? Uri.UnescapeDataString(text.First()) : "");
+    }
 
     private sealed class Body : HttpContent
     {
