@@ -382,8 +382,9 @@ public sealed class GrpcTransport
         _linkRoutes.To(cluster, group).CallAsync(request, cancellationToken);
 
     IAsyncEnumerable<ReadOnlyMemory<byte>> ILinkTransport.StreamAsync(
-        ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken) =>
-        _linkRoutes.To(cluster, group).StreamAsync(request, cancellationToken);
+        ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, Func<long, bool> admits,
+        CancellationToken cancellationToken) =>
+        _linkRoutes.To(cluster, group).StreamAsync(request, admits, cancellationToken);
 
     Task<NodeListing?> ILinkDirectory.ListAsync(
         ClusterAddress cluster, string group, CancellationToken cancellationToken) =>

@@ -89,7 +89,7 @@ internal sealed class LinkEndpoint : IDisposable
         UnaryAsync(LinkMethods.Exchange, request, new(_silence * SilencesPerCall, token));
 
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
-        LinkRequest request, [EnumeratorCancellation] CancellationToken token)
+        LinkRequest request, Func<long, bool> admits, [EnumeratorCancellation] CancellationToken token)
     {
         int generation = _generation;
         using StreamUse use = BeginStream();
@@ -100,7 +100,13 @@ internal sealed class LinkEndpoint : IDisposable
         LinkFragments fragments = new();
         while (await ReceiveAsync().ConfigureAwait(false))
         {
-            if (fragments.TryJoin(call.ResponseStream.Current, out ReadOnlyMemory<byte> message))
+            LinkFragment fragment = call.ResponseStream.Current;
+            if (!fragments.IsPartial && !admits((long)fragment.Data.Length + fragment.Remaining))
+            {
+                yield break;
+            }
+
+            if (fragments.TryJoin(fragment, out ReadOnlyMemory<byte> message))
             {
                 yield return message;
             }

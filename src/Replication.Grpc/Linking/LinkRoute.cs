@@ -61,10 +61,10 @@ internal sealed class LinkRoute(string group, LinkEndpoint[] endpoints, TimeProv
     }
 
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
-        ReadOnlyMemory<byte> message, [EnumeratorCancellation] CancellationToken token)
+        ReadOnlyMemory<byte> message, Func<long, bool> admits, [EnumeratorCancellation] CancellationToken token)
     {
         LinkEndpoint endpoint = _current ?? await ChooseAsync(token).ConfigureAwait(false);
-        var messages = endpoint.StreamAsync(RequestOf(message), token).GetAsyncEnumerator(token);
+        var messages = endpoint.StreamAsync(RequestOf(message), admits, token).GetAsyncEnumerator(token);
         await using var owner = messages.ConfigureAwait(false);
         while (true)
         {

@@ -27,6 +27,7 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
             Limits = parts.Options.KeyValue,
             Sending = parts.Memory.LinkSending,
             Receiving = parts.Memory.LinkReceiving,
+            Arriving = parts.Memory.LinkArriving,
             ClockDrift = parts.Options.ClockDriftMax,
             WriteTimeout = parts.Options.WriteTimeout,
             ReadTimeout = parts.Options.ReadTimeout,

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using Replication.Catalog;
 using Replication.Groups.Formats;
+using Replication.Groups.Resources;
 using Replication.Kv.Duties;
 using Replication.Kv.Machine;
 using Replication.Log.Machine;
@@ -23,7 +24,7 @@ internal sealed class HostedGroups : IDisposable
     private readonly SegmentRecordLogFactory _values = new();
     private readonly ConcurrentDictionary<string, HostedGroup> _groups = new(StringComparer.Ordinal);
     private readonly Lock _namesGate = new();
-    private readonly Lock _sessionsGate = new();
+    private readonly SessionTableTurn _sessionsTurn;
 
     // Includes the machines of removed groups, which are disposed and still hold their old state.
     private readonly ConditionalWeakTable<IStateMachine, string> _machineOwners = [];
@@ -40,6 +41,7 @@ internal sealed class HostedGroups : IDisposable
         Floors = EpochFloors.Read(definition.Directory.View);
         Upgraded = new UpgradedNodes(_groups.Select(named => named.Value), definition.Transport);
         _memory = new MemoryBudget(definition.Options);
+        _sessionsTurn = new(_memory.Sessions);
         _engineOptions = _memory.CreateEngineOptions(definition.Engines);
         _engineOptions.IsRepairedByOwner = definition.Engines is LsmEngineFactory;
         (Level.Promised, Level.Recorded) = (catalog.Vote.Level, catalog.Saved.Catalog.Level);
@@ -246,10 +248,23 @@ internal sealed class HostedGroups : IDisposable
     // Groups open in parallel, and each briefly reads up to 64 MiB of session results.
     private SessionedStateMachine WithSessions(ICheckpointedStateMachine machine, GroupRecord record)
     {
-        lock (_sessionsGate)
+        // A new group must not wait for another one's snapshot.
+        if (machine.CheckpointBytes <= RequestMemory.FreeBytes)
         {
-            return new(machine) { IdBase = record.IdBase };
+            return Read();
         }
+
+        SessionedStateMachine? opened = null;
+        _sessionsTurn.Run(() =>
+        {
+            _sessionsTurn.Count(machine.CheckpointBytes);
+            opened = Read();
+        });
+        return opened!;
+
+        // A custom engine's code must not hold up other groups.
+        SessionedStateMachine Read() =>
+            new(machine) { IdBase = record.IdBase, Turn = machine.Attachment is null ? null : _sessionsTurn };
     }
 
     private bool LacksCode(GroupRecord record) => record.Kind == GroupKind.StateMachine

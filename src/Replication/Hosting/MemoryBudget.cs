@@ -20,6 +20,8 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
     private RequestMemory? _backups;
     private LinkBudget? _sending;
     private LinkBudget? _receiving;
+    private LinkBudget? _arriving;
+    private SharedMemory? _sessions;
 
     public long LimitBytes { get; } =
         options.MemoryLimitBytes > 0 ? options.MemoryLimitBytes : GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
@@ -68,6 +70,11 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
     public LinkBudget LinkReceiving =>
         LazyInitializer.EnsureInitialized(ref _receiving, () => new(PeerBytes, PeerBytes / 2));
 
+    public LinkBudget LinkArriving =>
+        LazyInitializer.EnsureInitialized(ref _arriving, () => new(PeerBytes, PeerBytes / 2));
+
+    public SharedMemory Sessions => LazyInitializer.EnsureInitialized(ref _sessions, () => new(LimitBytes / 16));
+
     public GroupCapacity Groups => new(LimitBytes);
 
     private long PeerBytes => Math.Max(16 << 20, SharedBytes / 16);
@@ -87,7 +94,7 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
         Pending = new(SharedBytes / 32),
         Entries = new(SharedBytes / 32 * 3),
         Positions = new(LimitBytes / 32),
-        Sessions = new(LimitBytes / 16),
+        Sessions = Sessions,
         Appends = new(PeerBytes),
         Forwards = new(PeerBytes),
         Transfers = new(PeerBytes / 2),

@@ -12,4 +12,8 @@ internal interface IAttachmentStore
     /// <summary>Has the next checkpoint insert results into the attachment that it is given, at rising offsets. When
     /// that checkpoint completes, the results move there.</summary>
     void InsertIntoNext(IReadOnlyList<(int At, LargeResult Result)> results);
+
+    /// <summary>Pins results, and returns what inserts them into an attachment later: once, on any thread.</summary>
+    Func<ReadOnlyMemory<byte>> InsertLater(
+        ReadOnlyMemory<byte> rest, IReadOnlyList<(int At, LargeResult Result)> results);
 }

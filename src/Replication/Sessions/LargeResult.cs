@@ -12,5 +12,7 @@ internal sealed class LargeResult(IAttachmentStore store, int length)
 
     public int Offset { get; set; }
 
+    public LargeResult Copy() => new(store, length) { Bytes = Bytes, Offset = Offset };
+
     public byte[] Read() => Bytes ?? store.Read(Offset, length);
 }

@@ -89,6 +89,11 @@ public interface ICheckpointedStateMachine : IDisposable
     /// <summary>Gets the stored attachment, if it can be read and written in parts.</summary>
     internal IAttachmentStore? Attachment => null;
 
+    /// <summary>Captures an export whose attachment is made only when the work runs, if the machine can.</summary>
+    internal IBackgroundWork CaptureLazyExport(
+        LogId id, Func<ReadOnlyMemory<byte>> attachment, string path, long reserveBytes) =>
+        CaptureExport(id, attachment(), path, reserveBytes);
+
     /// <summary>Gets the memory of its client sessions that no checkpoint frees.</summary>
     internal long SessionBytes => 0;
 

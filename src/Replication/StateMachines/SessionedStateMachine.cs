@@ -51,6 +51,9 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     /// <summary>Gets what is added to the index of a session's entry to make its id. Equal on all replicas.</summary>
     public long IdBase { get; init; }
 
+    /// <summary>Gets the turn in which exports and installations run; null if they need none.</summary>
+    public ISessionTableTurn? Turn { get; init; }
+
     /// <inheritdoc/>
     public LogId CheckpointId => _machine.CheckpointId;
 
@@ -151,8 +154,25 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
 
     /// <inheritdoc/>
     public IBackgroundWork CaptureExport(
-        LogId id, ReadOnlyMemory<byte> attachment, string path, long reserveBytes) =>
-        _machine.CaptureExport(id, WithSessions(attachment), path, reserveBytes);
+        LogId id, ReadOnlyMemory<byte> attachment, string path, long reserveBytes)
+    {
+        if (_machine.Attachment is not { } store)
+        {
+            return _machine.CaptureExport(id, WithSessions(attachment), path, reserveBytes);
+        }
+
+        // Every group may have an export waiting, so large results are read only when it runs.
+        List<(int At, LargeResult Result)> large = [];
+        ReadOnlyMemory<byte> rest = WithSessions(attachment, _sessions, _grant, large);
+        long bytes = rest.Length + large.Sum(each => (long)each.Result.Length);
+        IBackgroundWork work = _machine.CaptureLazyExport(id, store.InsertLater(rest, large), path, reserveBytes);
+        Action run = InTurn(() =>
+        {
+            Turn?.Count(bytes);
+            work.Run();
+        });
+        return new StagedWork($"The export of entry {id}", run, work.Completed);
+    }
 
     /// <inheritdoc/>
     public IBackgroundWork CaptureInstall(string path, Action<LogId, ReadOnlyMemory<byte>>? check = null)
@@ -163,11 +183,12 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         DropGrant? grant = null;
         IBackgroundWork work = _machine.CaptureInstall(path, (id, stored) =>
         {
+            Turn?.Count(stored.Length);
             sessions = ReadAttachment(id, stored, _limits, out attachment);
             grant = ReadGrant(stored);
             check?.Invoke(id, attachment);
         });
-        return new StagedWork($"The installation of {path}", work.Run, () =>
+        return new StagedWork($"The installation of {path}", InTurn(work.Run), () =>
         {
             work.Completed();
             _sessions = sessions;
@@ -195,6 +216,8 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
 
         return null;
     }
+
+    private Action InTurn(Action work) => Turn is { } turn ? () => turn.Run(work) : work;
 
     private bool RepeatsResultOnDisk(ReadOnlyMemory<byte> command) => _sessions.LargeBytes > 0
         && CommandEnvelope.TryReadKnown(command, out CommandEnvelope envelope, out _)

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Replication.Geo;
+using Replication.Groups.Resources;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Stores;
 using Replication.Kv;
@@ -20,6 +21,25 @@ public sealed class LinkTransportTests : TwoSiteTest
 
         Assert.Equal(random, (await West.Store.GetAsync(Key, ReadConsistency.Eventual)).Value.ToArray());
         Assert.InRange(East.Relays[0].ForwardedBytes, 1 << 20, 5 << 19);
+    }
+
+    [Fact]
+    public async Task A_change_that_waits_for_memory_does_not_hold_up_the_other_links_of_its_connection()
+    {
+        await Task.WhenAll(new[] { East, West }.Select(at => at.Client.ReplicatedLog("log").GetInfoAsync().AsTask()));
+        await West.FollowAsync(East, "log");
+        await West.FollowAsync(East);
+        await West.ReachAsync((await East.Store.FillAsync("small")).Revision);
+        MemoryLane lane = West.Nodes[1].Memory.LinkArriving.Total;
+        lane.Add(lane.LimitBytes);
+
+        long large = (await East.Store.FillAsync("large", 1 << 20)).Revision;
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(lane.Waiting > 0));
+        await West.ReachAsync(await East.Client.ReplicatedLog("log").AppendStringAsync("a"), "log");
+        Assert.True((await West.Links.GetStatusAsync()).Revision < large);
+        lane.Add(-lane.LimitBytes);
+
+        await West.ReachAsync(large);
     }
 
     [Fact]

@@ -41,6 +41,24 @@ public sealed class LinkMemoryTests
         await UntilAsync(async () => (await west.DumpAsync()).Length == 5 && lane.UsedBytes == 0);
     }
 
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task A_link_that_has_caught_up_waits_for_memory_only_for_a_large_change(bool isActiveActive)
+    {
+        await using Sites sites = new();
+        (Site east, Site west) = (await sites.AddAsync("east"), await sites.AddAsync("west"));
+        await (isActiveActive ? ActiveActiveTests.JoinAsync(west, east) : west.FollowAsync(east));
+        MemoryLane lane = west.Host.Memory.LinkArriving.Total;
+
+        await WaitsAsync(lane, async () =>
+        {
+            await east.Store.PutAsync("r1", new byte[100]);
+            await UntilAsync(async () => (await west.DumpAsync()).Length == 1);
+            await east.Store.PutAsync("r2", new byte[500_000]);
+        });
+
+        await UntilAsync(async () => (await west.DumpAsync()).Length == 2 && lane.UsedBytes == 0);
+    }
+
     [Fact]
     public async Task A_long_copy_yields_its_turn_and_then_completes()
     {

@@ -73,13 +73,18 @@ internal sealed class Sites : IAsyncDisposable
         }
 
         public async IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
-            ClusterAddress cluster, string group, ReadOnlyMemory<byte> request,
+            ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, Func<long, bool> admits,
             [EnumeratorCancellation] CancellationToken cancellationToken)
         {
             await foreach (var message in Reach(cluster, group).StreamAsync(request, Caller, cancellationToken))
             {
                 await sites._sites[from].OnMessage(message);
                 Reach(cluster, group);
+                if (!admits(message.Length))
+                {
+                    yield break;
+                }
+
                 yield return message;
             }
         }

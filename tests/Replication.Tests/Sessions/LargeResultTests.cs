@@ -1,6 +1,9 @@
+using Replication.Groups.Resources;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Sessions;
 using Replication.StateMachines;
+using Replication.Storage.Files;
 using Replication.Tests.StateMachines;
 using static Replication.Tests.StateMachines.TestReplica;
 
@@ -73,6 +76,40 @@ public sealed class LargeResultTests
         copy.Install();
         Assert.True(copy.Machine.Sessions.LargeBytes > 0);
         Assert.Equal(inMemory.StateHash(), copy.StateHash());
+    }
+
+    [Fact]
+    public void A_waiting_export_holds_no_large_result_and_an_installation_counts_them()
+    {
+        SharedMemory sessions = new();
+        InMemoryFileSystem files = new();
+        using TestReplica replica = new(files: files);
+        using TestReplica copy = new(turn: new SessionTableTurn(sessions));
+        long session = replica.OpenSession(1, TimeSpan.FromHours(1));
+        replica.Apply(1, Command(Put("key", new string('a', 500_000))));
+        replica.Apply(1, Command(new RequestId(session, 1, 0), Read("key")));
+        replica.Checkpoint();
+        byte[] expected = replica.SessionBytes();
+
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        IBackgroundWork export = replica.Machine.CaptureExport(replica.AppliedId, Bytes("own"), "sent", 0);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 100_000);
+        replica.Apply(1, Command(Put("key", "short")));
+        replica.Checkpoint(new byte[1000]);
+        export.Run();
+        export.Completed();
+
+        using IFile sent = files.Open("sent", FileOpenMode.Existing);
+        byte[] bytes = new byte[sent.Length];
+        sent.Read(0, bytes);
+        copy.Receive(bytes);
+        long counted = 0;
+        IBackgroundWork install = copy.Machine.CaptureInstall(ReceivedPath, (_, _) => counted = sessions.Bytes);
+        install.Run();
+        install.Completed();
+        Assert.InRange(counted, 500_000, 501_000);
+        Assert.Equal(0, sessions.Bytes);
+        Assert.Equal(expected, copy.SessionBytes());
     }
 
     private static KeyValueOperation Read(string key) => Get(KeyValueOperationKind.Get, key);

@@ -27,11 +27,14 @@ internal sealed class TestReplica : IDisposable
     private readonly bool _isLog;
     private readonly LsmEngineFactory _engines = new();
     private readonly SessionLimits? _limits;
+    private readonly ISessionTableTurn? _turn;
     private readonly IFileSystem _files = new InMemoryFileSystem();
 
     public TestReplica(
-        bool isLog = false, SessionLimits? limits = null, IFileSystem? files = null, LsmEngineFactory? engines = null)
+        bool isLog = false, SessionLimits? limits = null, IFileSystem? files = null, LsmEngineFactory? engines = null,
+        ISessionTableTurn? turn = null)
     {
+        _turn = turn;
         _engines = engines ?? _engines;
         _files = files ?? _files;
         _isLog = isLog;
@@ -199,8 +202,7 @@ internal sealed class TestReplica : IDisposable
         Engine = _engines
             .Open(_files, new SegmentRecordLogFactory(), "group", new KeyValueEngineOptions());
         Log = _isLog ? new LogStateMachine(Engine, _files) : null;
-        Machine = new SessionedStateMachine((ICheckpointedStateMachine?)Log ?? new KvStateMachine(Engine, _files),
-            _limits);
+        Machine = new((ICheckpointedStateMachine?)Log ?? new KvStateMachine(Engine, _files), _limits) { Turn = _turn };
         AppliedId = Machine.CheckpointId;
         Machine.Publish();
     }

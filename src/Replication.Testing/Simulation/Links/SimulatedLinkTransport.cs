@@ -35,12 +35,14 @@ internal sealed class SimulatedLinkTransport(GeoWorld world, Site home, NodeProc
         ClusterAddress cluster,
         string group,
         ReadOnlyMemory<byte> request,
+        Func<long, bool> admits,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         Exchange stream = Open(cluster, 0, (server, exchange) => ServeStreamAsync(server, exchange, request));
         try
         {
-            while (await ReceiveAsync(stream).ConfigureAwait(false) is { IsEmpty: false } message)
+            while (await ReceiveAsync(stream).ConfigureAwait(false) is { IsEmpty: false } message
+                && admits(message.Length))
             {
                 yield return message;
             }

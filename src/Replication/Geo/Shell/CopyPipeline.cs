@@ -20,6 +20,9 @@ internal sealed class CopyPipeline(LinkedReplica replica, GroupHead start)
     /// <summary>Gets the progress after the commands sent so far.</summary>
     public CopyProgress Progress { get; private set; } = start.Progress;
 
+    /// <summary>Gets the size of the payloads in flight.</summary>
+    public long Bytes => _bytes;
+
     public LinkCommand Command(LinkStep step) => new(step, start.Geo.Version);
 
     /// <summary>Sends a command, in parts if its payload is large.</summary>

@@ -15,8 +15,10 @@ internal interface ILinkTransport
     ValueTask<ReadOnlyMemory<byte>> CallAsync(
         ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken);
 
+    /// <summary>Streams until <paramref name="admits"/> refuses the size of a message that begins to arrive.</summary>
     IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
-        ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken);
+        ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, Func<long, bool> admits,
+        CancellationToken cancellationToken);
 }
 
 /// <summary>Who sent a link message, as the transport has authenticated it.</summary>
@@ -50,6 +52,9 @@ internal sealed record LinkEnvironment(Guid ClusterId, ILinkTransport? Transport
     public LinkBudget Sending { get; init; } = LinkBudget.Unlimited;
 
     public LinkBudget Receiving { get; init; } = LinkBudget.Unlimited;
+
+    /// <summary>Gets the budget for new changes, which must not wait behind long copies.</summary>
+    public LinkBudget Arriving { get; init; } = LinkBudget.Unlimited;
 
     public double ClockDrift { get; init; } = 0.1;
 

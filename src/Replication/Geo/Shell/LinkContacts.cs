@@ -154,14 +154,18 @@ internal sealed class LinkContacts(LinkedReplica replica)
     }
 
     public IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
-        Link link, LinkMessage request, CancellationToken cancellationToken) => Transport.StreamAsync(
-        link.Peer, replica.Group.Name, Addressed(Signed(request, link), link.Peer), cancellationToken);
+        Link link, LinkMessage request, Func<long, bool> admits, CancellationToken cancellationToken) =>
+        StreamAsync(link.Peer, Signed(request, link), admits, cancellationToken);
+
+    public IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
+        ClusterAddress cluster, LinkMessage request, Func<long, bool> admits, CancellationToken cancellationToken) =>
+        Transport.StreamAsync(cluster, replica.Group.Name, Addressed(request, cluster), admits, cancellationToken);
 
     /// <summary>Gets one large reply as a stream, which is compressed and has no deadline while data arrives.
     /// </summary>
     public async ValueTask<LinkMessage> DownloadAsync(
         ClusterAddress cluster, LinkMessage request, CancellationToken cancellationToken) => LinkMessage.DecodeReply(
-        await Transport.StreamAsync(cluster, replica.Group.Name, Addressed(request, cluster), cancellationToken)
+        await StreamAsync(cluster, request, _ => true, cancellationToken)
             .LastOrDefaultAsync(cancellationToken).ConfigureAwait(false));
 
     /// <summary>Acts on the state in a request. Its recovery point is ignored, because its age is unknown.</summary>

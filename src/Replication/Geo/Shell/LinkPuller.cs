@@ -17,7 +17,8 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
     public async Task RunRoundAsync(CancellationToken cancellationToken)
     {
         using LinkReservation memory = replica.Environment.Receiving.For(replica.State.Source?.Peer.ClusterId);
-        CopyTurn turn = new(replica, memory);
+        using LinkReservation arriving = replica.Environment.Arriving.For(replica.State.Source?.Peer.ClusterId);
+        CopyTurn turn = new(replica, memory, arriving);
         await PullAsync(turn, cancellationToken).ConfigureAwait(false);
         while (turn.WasRefused && HasWork)
         {
@@ -112,7 +113,9 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
         try
         {
             LinkMessage request = new(LinkCall.StreamChanges, link.Name) { Position = cursor };
-            await foreach (var bytes in contacts.StreamAsync(link, request, cancellationToken).ConfigureAwait(false))
+            var batches =
+                contacts.StreamAsync(link, request, size => turn.TryAdmit(size, pipeline.Bytes), cancellationToken);
+            await foreach (var bytes in batches.ConfigureAwait(false))
             {
                 if (!IsCurrent(head))
                 {
@@ -137,11 +140,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
                     progressed();
                 }
 
-                if (batch.IsDone)
-                {
-                    turn.End();
-                }
-                else if (!batch.Payload.IsEmpty && !turn.TryContinue())
+                if (!turn.TryContinueAfter(batch, Math.Max(bytes.Length, pipeline.Bytes)))
                 {
                     break;
                 }
@@ -167,7 +166,8 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
             replica.Environment.Logger.LinkSeeds(replica.Group.Name, link.Name);
             long stamp = pipeline.Progress.Stamp;
             LinkMessage request = new(LinkCall.StreamSnapshot, link.Name) { Seed = pipeline.Progress.Seed };
-            await foreach (var bytes in contacts.StreamAsync(link, request, cancellationToken).ConfigureAwait(false))
+            var pages = contacts.StreamAsync(link, request, _ => true, cancellationToken);
+            await foreach (var bytes in pages.ConfigureAwait(false))
             {
                 LinkMessage page = LinkMessage.DecodeReply(bytes);
                 bool hasAdvanced =

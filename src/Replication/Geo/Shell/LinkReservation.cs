@@ -15,6 +15,8 @@ internal sealed class LinkReservation(MemoryLane cluster, MemoryLane total) : ID
     private long _bytes;
     private bool _hasTurn;
 
+    public long Bytes => _bytes;
+
     public bool KeepsOthersWaiting => _bytes > 0 && cluster.Waiting + total.Waiting > 0;
 
     /// <summary>Gets the memory for sending a message, of which the transport encodes a second copy.</summary>
@@ -94,6 +96,8 @@ internal sealed class LinkReservation(MemoryLane cluster, MemoryLane total) : ID
             await granted.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
+
+    public void ShrinkTo(long bytes) => Set(Math.Min(_bytes, Counted(bytes)));
 
     public void Dispose() => Set(0);
 

@@ -206,7 +206,11 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
 
     /// <inheritdoc/>
     public IBackgroundWork CaptureExport(
-        LogId id, ReadOnlyMemory<byte> attachment, string path, long reserveBytes)
+        LogId id, ReadOnlyMemory<byte> attachment, string path, long reserveBytes) =>
+        CaptureLazyExport(id, () => attachment, path, reserveBytes);
+
+    public IBackgroundWork CaptureLazyExport(
+        LogId id, Func<ReadOnlyMemory<byte>> attachment, string path, long reserveBytes)
     {
         Publish();
         return _states.CaptureExport(id, attachment, path, reserveBytes);

@@ -224,7 +224,11 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
 
     /// <inheritdoc/>
     public IBackgroundWork CaptureExport(
-        LogId id, ReadOnlyMemory<byte> attachment, string path, long reserveBytes)
+        LogId id, ReadOnlyMemory<byte> attachment, string path, long reserveBytes) =>
+        CaptureLazyExport(id, () => attachment, path, reserveBytes);
+
+    public IBackgroundWork CaptureLazyExport(
+        LogId id, Func<ReadOnlyMemory<byte>> attachment, string path, long reserveBytes)
     {
         Publish();
         return _states.CaptureExport(id, attachment, path, reserveBytes);

@@ -281,7 +281,7 @@ internal sealed class LsmEngine : IRevisionEngine
             (_rows, _isInstalling) = (new AppliedRows(Store.Pin()) { Budget = _rows.Budget }, false);
             Metadata = installed.Metadata;
             (IsTorn, _checkpointFailure) = (false, null);
-            Attachment.Reset(installed.Attachment.Length);
+            Attachment.Reset(installed.AttachmentBytes);
             Checkpointed();
             Publish();
         });

@@ -1,3 +1,4 @@
+using System.Buffers;
 using Replication.Sessions;
 using Replication.Storage.Tables;
 
@@ -23,6 +24,28 @@ internal sealed class StoredAttachment(ManifestStore store) : IAttachmentStore
 
     public void InsertIntoNext(IReadOnlyList<(int At, LargeResult Result)> results) => _next = results;
 
+    public Func<ReadOnlyMemory<byte>> InsertLater(
+        ReadOnlyMemory<byte> rest, IReadOnlyList<(int At, LargeResult Result)> results)
+    {
+        if (results.Count == 0)
+        {
+            return () => rest;
+        }
+
+        // A checkpoint may move the originals meanwhile.
+        (int At, LargeResult Result)[] copies = [.. results.Select(each => (each.At, each.Result.Copy()))];
+        PinnedManifest pinned = _previous?.Retain() ?? store.Pin();
+        return () =>
+        {
+            using (pinned)
+            {
+                ArrayBufferWriter<byte> whole = new(rest.Length + copies.Sum(each => each.Result.Length));
+                Join(rest.Span, copies, pinned.Manifest.Attachment, bytes => whole.Write(bytes));
+                return whole.WrittenMemory;
+            }
+        };
+    }
+
     /// <summary>Begins a checkpoint.</summary>
     /// <returns>What writes its attachment on any thread, and what the owner calls once that is committed.</returns>
     public (Func<Table[]> Write, Action Complete) Capture(byte[] rest)
@@ -44,22 +67,29 @@ internal sealed class StoredAttachment(ManifestStore store) : IAttachmentStore
     {
         int length = rest.Length + results.Sum(each => each.Result.Length);
         using AttachmentTables.Writer writer = new(store.Folder, store.Folder.Generation, length);
+        Join(rest, results, previous, writer.Add);
+        return writer.Finish();
+    }
+
+    private static void Join(
+        ReadOnlySpan<byte> rest, IReadOnlyList<(int At, LargeResult Result)> results, Table[] previous,
+        Action<ReadOnlySpan<byte>> add)
+    {
         using AttachmentTables.Reader reader = new(previous);
         int from = 0;
         foreach ((int at, LargeResult result) in results)
         {
-            writer.Add(rest.AsSpan(from..at));
+            add(rest[from..at]);
             from = at;
             for (int done = 0; done < result.Length;)
             {
                 ReadOnlySpan<byte> some = result.Bytes ?? reader.ReadSome(result.Offset + done, result.Length - done);
-                writer.Add(some);
+                add(some);
                 done += some.Length;
             }
         }
 
-        writer.Add(rest.AsSpan(from));
-        return writer.Finish();
+        add(rest[from..]);
     }
 
     private void Complete(int restBytes, IReadOnlyList<(int At, LargeResult Result)> results)

@@ -174,7 +174,8 @@ public sealed class FileShippingTests
         }
         else if (how == "exported")
         {
-            _leader.Node.Exporter = path => _leader.States.CaptureExport(_leader.Node.AppliedId, default, path, 0);
+            _leader.Node.Exporter = path => _leader.States.CaptureExport(
+                _leader.Node.AppliedId, () => default, path, 0);
         }
 
         _leader.SendTo(_follower);

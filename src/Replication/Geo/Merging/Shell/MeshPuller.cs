@@ -21,6 +21,7 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
     private volatile Contact? _reached;
     private long _loggedSkew;
     private int _expectedBytes;
+    private long _refusedBytes;
 
     public long Member => member;
 
@@ -33,9 +34,16 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
         // An idle link asks for little, so that its long polls hold no memory.
         _size = Error is null && _size is not null ? _size : new(2 * replica.BatchBytes);
         int maxBytes = Math.Min(_size.Bytes, Math.Max(_expectedBytes, LinkReservation.FreeBytes));
-        using LinkReservation memory = replica.Environment.Receiving.For(
-            replica.State.Mesh?.Peers.FirstOrDefault(each => each.Id == member)?.Address.ClusterId);
+        Guid? cluster = replica.State.Mesh?.Peers.FirstOrDefault(each => each.Id == member)?.Address.ClusterId;
+        using LinkReservation memory = replica.Environment.Receiving.For(cluster);
+        using LinkReservation arriving = replica.Environment.Arriving.For(cluster);
         await memory.WaitAsync(maxBytes, cancellationToken).ConfigureAwait(false);
+        if (_refusedBytes > 0)
+        {
+            await arriving.WaitAsync(_refusedBytes, cancellationToken).ConfigureAwait(false);
+            _refusedBytes = 0;
+        }
+
         await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
         if (replica.Head is not { Geo.Mesh: { } mesh } head || MergeProgress.Of(head).Find(member) is not { } peer)
         {
@@ -51,9 +59,15 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
         bool merges = replica.IsLeader && !mesh.IsPaused && peer is { AlarmSkew: 0, IsExpired: false };
         MergePull pull = new(mesh.Self.Id, MergeProgress.Of(head).Origin, peer.Cursor, merges ? maxBytes : 0);
         Instant sentAt = replica.Group.Now;
-        LinkMessage reply = await contacts
-            .DownloadAsync(AddressIn(mesh), new(LinkCall.Pull, mesh.Name) { Pull = pull }, cancellationToken)
-            .ConfigureAwait(false);
+        ReadOnlyMemory<byte> bytes = await contacts
+            .StreamAsync(AddressIn(mesh), new(LinkCall.Pull, mesh.Name) { Pull = pull }, Admits, cancellationToken)
+            .LastOrDefaultAsync(cancellationToken).ConfigureAwait(false);
+        if (_refusedBytes > 0)
+        {
+            return BatchDelay;
+        }
+
+        LinkMessage reply = LinkMessage.DecodeReply(bytes);
         MergeBatch batch = reply.Batch?.Member == member ? reply.Batch : throw MeshChecks.NotAMember();
         MeshChecks.RequireCurrent(head, member, batch.Merged);
         _size.Grow();
@@ -77,6 +91,13 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
             || replica.TookEffect(await replica.ProposeAsync(command).ConfigureAwait(false))
                 ? BatchDelay
                 : ProbeInterval;
+
+        // A reply has at least one key, however little was asked for.
+        bool Admits(long size)
+        {
+            _refusedBytes = size <= maxBytes + LinkReservation.FreeBytes || arriving.TryRenew(size) ? 0 : size;
+            return _refusedBytes == 0;
+        }
     }
 
     public LinkStatus StatusOf(Mesh mesh, PeerProgress peer)

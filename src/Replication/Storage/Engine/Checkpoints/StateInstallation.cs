@@ -24,7 +24,7 @@ internal sealed class StateInstallation(
 
     public long Generation { get; } = store.Current.Generation + 1;
 
-    public ReadOnlyMemory<byte> Attachment { get; private set; }
+    public int AttachmentBytes { get; private set; }
 
     public void Run(
         LogId id, HybridTimestamp timestamp, ReadOnlyMemory<byte> attachment, IEnumerable<KeyValueRecord> records)
@@ -47,7 +47,7 @@ internal sealed class StateInstallation(
     {
         CheckOrder(manifest.Id, manifest.Timestamp);
         Invariant.Check(manifest.Generation == Generation, "an installed state has the next generation");
-        Attachment = AttachmentTables.Read(manifest.Attachment);
+        AttachmentBytes = AttachmentTables.Measure(manifest.Attachment);
         store.Commit(_ => manifest);
         _isDurable = true;
     }
@@ -56,7 +56,7 @@ internal sealed class StateInstallation(
     public Manifest Reload()
     {
         store.Folder.ForgetDamage();
-        Attachment = AttachmentTables.Read(store.Current.Attachment);
+        AttachmentBytes = AttachmentTables.Measure(store.Current.Attachment);
         _isDurable = true;
         return store.Current;
     }

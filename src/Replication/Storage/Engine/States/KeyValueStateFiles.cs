@@ -25,7 +25,7 @@ internal sealed class KeyValueStateFiles(IKeyValueEngine engine, IFileSystem fil
     /// <summary>Captures what is applied, to be written as a snapshot file.</summary>
     /// <exception cref="ArgumentException">A later entry is applied.</exception>
     public IBackgroundWork CaptureExport(
-        LogId id, ReadOnlyMemory<byte> attachment, string path, long reserveBytes)
+        LogId id, Func<ReadOnlyMemory<byte>> attachment, string path, long reserveBytes)
     {
         IKeyValueSnapshot state = engine.CaptureLastingSnapshot();
         if (state.Id.Index > id.Index)
@@ -42,7 +42,8 @@ internal sealed class KeyValueStateFiles(IKeyValueEngine engine, IFileSystem fil
                 using (state)
                 {
                     SnapshotFile.TryWrite(
-                        files, path, id, attachment, reserveBytes, file => KeyValueStateForm.Write(file, kind, state));
+                        files, path, id, attachment(), reserveBytes,
+                        file => KeyValueStateForm.Write(file, kind, state));
                 }
             },
             () => { });
@@ -97,7 +98,7 @@ internal sealed class KeyValueStateFiles(IKeyValueEngine engine, IFileSystem fil
         {
             Manifest own = installation.Reload();
             installation.Metadata = own.Metadata.IsEmpty ? null : DecodeMetadata!(own.Metadata);
-            check?.Invoke(own.Id, installation.Attachment);
+            check?.Invoke(own.Id, AttachmentTables.Read(own.Attachment));
         },
         installation.Completed + completed);
 
