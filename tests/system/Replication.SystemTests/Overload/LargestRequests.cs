@@ -77,8 +77,11 @@ internal sealed class LargestRequests(Random random)
         return bytes.ToArray();
     }
 
-    private static BatchRequest Batch(int count, Operation.Types.Kind kind, Func<int, ByteString> key, ByteString value) =>
-        new() { Group = Store, Operations = { Many(count, i => new Operation { Kind = kind, Key = key(i), Value = value }) } };
+    private static BatchRequest Batch(int count, Operation.Types.Kind kind, Func<int, ByteString> key, ByteString value)
+    {
+        IEnumerable<Operation> all = Many(count, i => new Operation { Kind = kind, Key = key(i), Value = value });
+        return new() { Group = Store, Operations = { all } };
+    }
 
     private static ChangesRequest Changes(long from) =>
         new() { Group = Store, Keys = Everything, FromRevision = from, IncludePrevious = true, MaxBytes = 3 * MiB };
@@ -181,6 +184,9 @@ internal sealed class LargestRequests(Random random)
         ];
 
         static RequestShape Json(string method, string path, IMessage request) =>
-            new(E.KV.Descriptor.FindMethodByName(method), Encoding.UTF8.GetBytes($"{request}")) { JsonPath = $"v3/{path}" };
+            new(E.KV.Descriptor.FindMethodByName(method), Encoding.UTF8.GetBytes($"{request}"))
+            {
+                JsonPath = $"v3/{path}",
+            };
     }
 }

@@ -70,7 +70,8 @@ public sealed class OverloadTests(ITestOutputHelper output) : IDisposable
 
     private async Task RunAsync(int storeCount, int mixes, TimeSpan duration)
     {
-        Random random = new(int.Parse(Environment.GetEnvironmentVariable("OVERLOAD_SEED") ?? "1", CultureInfo.InvariantCulture));
+        string seed = Environment.GetEnvironmentVariable("OVERLOAD_SEED") ?? "1";
+        Random random = new(int.Parse(seed, CultureInfo.InvariantCulture));
         string[] stores = [LargestRequests.Store, .. Enumerable.Range(2, storeCount - 2).Select(i => $"s{i}")];
         await using NodeCluster nodes = await StartAsync(stores);
         ReplicationClientOptions options = new();
@@ -86,7 +87,8 @@ public sealed class OverloadTests(ITestOutputHelper output) : IDisposable
             Flood flood = new(random.Next(), [.. _senders], shapes, stores);
             double rate = await flood.MeasureAsync(duration / 3);
             Task running = flood.RunAsync(10 * rate, duration);
-            await Task.WhenAll([running, .. Enumerable.Range(0, 8).Select(_ => WriteDuringAsync(running, client, stores))]);
+            await Task.WhenAll(
+                [running, .. Enumerable.Range(0, 8).Select(_ => WriteDuringAsync(running, client, stores))]);
             output.WriteLine(
                 $"Mostly {string.Join<RequestShape>(", ", flood.Favorites)}; capacity {rate:0}/s; sent "
                 + $"{flood.Results.Count / duration.TotalSeconds:0}/s: "
@@ -115,7 +117,8 @@ public sealed class OverloadTests(ITestOutputHelper output) : IDisposable
             Directory = _directory.Path,
             Assembly = ToolProgram.Location,
             Wrapper = ["env", $"DOTNET_GCHeapHardLimit={384 << 20:x}"],
-            Options = ["--stores", $"kv,{string.Join(',', stores)}", "--logs", LargestRequests.Log, "--etcd-store", "kv"],
+            Options =
+                ["--stores", $"kv,{string.Join(',', stores)}", "--logs", LargestRequests.Log, "--etcd-store", "kv"],
             OptionsOf = node => ["--etcd", $"127.0.0.1:{ports[node - 1]}"],
         });
         await nodes.StartAllAsync();
@@ -155,7 +158,8 @@ public sealed class OverloadTests(ITestOutputHelper output) : IDisposable
         int number = Interlocked.Increment(ref _lastWrite);
         try
         {
-            _writes[(store, number)] = (await client.KeyValueStore(store).PutAsync(KeyOf(number), ValueOf(number))).Outcome;
+            _writes[(store, number)] =
+                (await client.KeyValueStore(store).PutAsync(KeyOf(number), ValueOf(number))).Outcome;
             return _writes[(store, number)] == WriteOutcome.Committed;
         }
         catch (ReplicationException error) when (error.IsSafeToRetry)
@@ -167,7 +171,8 @@ public sealed class OverloadTests(ITestOutputHelper output) : IDisposable
     private Task VerifyAsync(ReplicationClient client)
     {
         output.WriteLine($"Checked writes: {string.Join(", ", _writes.Values.CountBy(outcome => outcome))}");
-        return Parallel.ForEachAsync(_writes, new ParallelOptions { MaxDegreeOfParallelism = 8 }, async (write, token) =>
+        ParallelOptions readers = new() { MaxDegreeOfParallelism = 8 };
+        return Parallel.ForEachAsync(_writes, readers, async (write, token) =>
         {
             ((string store, int number), WriteOutcome outcome) = write;
             var read = await client.KeyValueStore(store).GetAsync(KeyOf(number), cancellationToken: token);

@@ -42,7 +42,8 @@ internal sealed class RequestSender(Uri node, Uri etcd) : IDisposable
             await using Stream content = await response.Content.ReadAsStreamAsync(deadline.Token);
             while (await content.ReadAsync(Discarded, deadline.Token) > 0 && !(shape.IsEndless && pace == Pace.Fast))
             {
-                await Task.Delay(pace switch { Pace.SlowReader => 200, Pace.StalledReader => -1, _ => 0 }, deadline.Token);
+                int pause = pace switch { Pace.SlowReader => 200, Pace.StalledReader => Timeout.Infinite, _ => 0 };
+                await Task.Delay(pause, deadline.Token);
             }
 
             return StatusOf(response.Headers) ?? StatusOf(response.TrailingHeaders) ?? response.StatusCode switch
@@ -54,7 +55,8 @@ internal sealed class RequestSender(Uri node, Uri etcd) : IDisposable
         }
         catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException)
         {
-            return new(deadline.IsCancellationRequested ? StatusCode.DeadlineExceeded : StatusCode.Aborted, error.Message);
+            StatusCode code = deadline.IsCancellationRequested ? StatusCode.DeadlineExceeded : StatusCode.Aborted;
+            return new(code, error.Message);
         }
         finally
         {
