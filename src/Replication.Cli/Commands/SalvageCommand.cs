@@ -38,6 +38,12 @@ internal static class SalvageCommand
                 ExitCode.BadSetting, $"--to {target} is inside the data directory. Choose a directory outside it.");
         }
 
+        if (File.Exists(target))
+        {
+            throw new NodeException(ExitCode.BadSetting, $"--to {target} is a file. Give an empty or new directory.");
+        }
+
+        using IDisposable interrupt = Terminal.OnInterrupt($"The salvage is unfinished. Empty {target} and repeat it.");
         ClusterMember? node = settings.Members.Values.FirstOrDefault(
             member => settings.Members.Count == 1 || member.NodeId == settings.Host.NodeId);
         DirectorySalvage salvage = new(new PhysicalFileSystem(source), new PhysicalFileSystem(target))
@@ -48,7 +54,7 @@ internal static class SalvageCommand
             Node = node is null || settings.Host.ClusterId == Guid.Empty ? null : (settings.Host.ClusterId, node),
         };
         SalvageReport report = await Terminal.WithProgressAsync("Salvaging", salvage.RunAsync(CancellationToken.None));
-        BackupCommands.Warn(report.Warnings);
+        BackupCommands.Warn(report.Warnings.Concat(report.Groups.SelectMany(group => group.Warnings)));
         Print(report, parsed.GetValue(CommandLine.Json));
         int lossy = report.Groups.Count(group => group.Losses.Count > 0);
         await Console.Error.WriteLineAsync(

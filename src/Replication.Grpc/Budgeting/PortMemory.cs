@@ -7,7 +7,6 @@ using Replication.Groups.Resources;
 using Replication.Grpc.Buffering;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
-using Replication.Kv;
 
 namespace Replication.Grpc.Budgeting;
 

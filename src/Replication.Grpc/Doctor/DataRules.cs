@@ -23,7 +23,8 @@ internal static class DataRules
     public static Finding Damage(int node, string error) => new(
         FindingKind.DamagedData, Severity.Critical, $"Node {node} cannot read its data back from disk: {error}",
         "Check the node's disk. With the built-in engine, the node copies the data from a healthy member by itself, "
-            + "and its log says what it waits for. If no member is healthy, put the file back or restore a backup.")
+            + "and its log says what it waits for. If no member is healthy, put the file back or restore a backup. "
+            + "Or stop the node, and save what is intact with 'replication salvage'.")
     { Nodes = [node] };
 
     private static string Replace(int[] nodes) =>

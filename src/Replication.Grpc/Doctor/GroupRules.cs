@@ -50,6 +50,11 @@ internal static class GroupRules
                         : "Run 'replication recover --fill GROUP' with a backup, or '--empty GROUP'.")
             : ("The nodes that responded have not been added to the group.",
                 "Start the group's members, or add these nodes with 'replication node add'.");
+        if (group.Members.Any() && group.Members.All(member => group.DamageOf(member.NodeId) is not null))
+        {
+            remedy = Errors.StorageCorruptedException.WithoutPeer;
+        }
+
         return new(FindingKind.NoLeader, Severity.Critical, evidence, remedy);
     }
 

@@ -40,7 +40,10 @@ public sealed class StorageCorruptedException : ReplicationException
 {
     /// <summary>The last sentence of a report of damage: no member can be replaced, nor start on a copy.</summary>
     internal const string WhatToDo = "Keep the directory. Replacing its files with older ones would lose votes and "
-        + "acknowledged entries.";
+        + "acknowledged entries. " + WithoutPeer;
+
+    internal const string WithoutPeer =
+        "If no member is healthy, restore a backup, or stop the node and run 'replication salvage'.";
 
     /// <summary>Creates an error.</summary>
     /// <param name="file">The file.</param>

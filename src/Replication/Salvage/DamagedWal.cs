@@ -20,6 +20,7 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
     private readonly List<Gap> _gaps = [];
     private (long Segment, IFile? File) _open = (-1, null);
     private byte[] _record = [];
+    private HybridTimestamp _newest;
 
     public DamagedWal(IFileSystem files, List<string> warnings)
     {
@@ -42,7 +43,7 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
         warnings.AddRange(_gaps.Select(gap => state is null && gap == _gaps[^1]
             ? $"'{FilePath.Combine(DirectoryLayout.Log, LogStateFile.Name)}' is damaged or missing."
             : $"'{PathOf(_geometry.SegmentOf(gap.Address))}' is damaged or missing at offset "
-                + $"{_geometry.OffsetInSegment(gap.Address)}."));
+                + $"{_geometry.OffsetInSegment(gap.Address)}, which was written after {TimeOf(gap.After)}."));
         if (_gaps.Count == 0 && state is { IsClean: false }
             && DamagedFiles.Try(() => RecordLogCheck.Run(files, DirectoryLayout.Log, _ => this)) is var check
             && check is not { Report.CutFile: null })
@@ -54,6 +55,9 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
     }
 
     public Dictionary<GroupId, SurvivingLog> Groups { get; } = [];
+
+    public static string TimeOf(HybridTimestamp time) =>
+        time == default ? "the start" : $"{DateTimeOffset.FromUnixTimeMilliseconds(time.UnixMilliseconds):u}";
 
     /// <summary>Tells whether a lost record may have been an entry after a group's last, or have replaced one.
     /// </summary>
@@ -101,7 +105,7 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
                     return;
                 }
 
-                _gaps.Add(new(end) { UnknownRecords = frame.Sequence - sequence - 1 });
+                _gaps.Add(new(end, _newest) { UnknownRecords = frame.Sequence - sequence - 1 });
             }
 
             (end, sequence) = (address + frame.FrameBytes, frame.Sequence);
@@ -113,7 +117,7 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
 
         if (end < durable)
         {
-            _gaps.Add(new(end) { UnknownRecords = long.MaxValue });
+            _gaps.Add(new(end, _newest) { UnknownRecords = long.MaxValue });
         }
     }
 
@@ -125,7 +129,7 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
         }
         catch (StorageCorruptedException)
         {
-            _gaps.Add(new(address) { UnknownRecords = 1 });
+            _gaps.Add(new(address, _newest) { UnknownRecords = 1 });
             return;
         }
 
@@ -148,6 +152,7 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
             }
         }
 
+        _newest = operation.Kind == WalOperationKind.Entry ? operation.Entry.Timestamp : _newest;
         log.Take(operation, new(address, data.Length), _record);
     }
 
@@ -164,7 +169,7 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
                 int last = page.AsSpan().LastIndexOfAnyExcept((byte)0);
                 for (int at = (int)Math.Max(0, from - start); at <= last;)
                 {
-                    bool isIntact = RecordFrame.TryRead(page.AsSpan(at), start + at, out RecordFrame frame);
+                    bool isIntact = RecordFrame.TryReadContent(page.AsSpan(at), start + at, out RecordFrame frame);
                     if (isIntact)
                     {
                         yield return (start + at, frame, page.AsMemory(at + RecordFrame.HeaderBytes, frame.DataBytes));
@@ -190,8 +195,11 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
         return _open.File;
     }
 
-    private sealed class Gap(long address)
+    private sealed class Gap(long address, HybridTimestamp after)
     {
+        /// <summary>Gets the time of the last entry before it.</summary>
+        public HybridTimestamp After => after;
+
         public long Address => address;
 
         /// <summary>Gets or sets how many lost records cannot be attributed to a group.</summary>

@@ -157,6 +157,9 @@ internal abstract class GroupRebuild(LsmEngine engine, GroupRecord record, Group
             {
                 _knowsSessions = false;
                 LoseEntries();
+                report.Warnings.Add(
+                    $"'{record.Name}' lacks {distance - 1} of its log entries, written after "
+                    + $"{DamagedWal.TimeOf(engine.AppliedTimestamp)} and before {DamagedWal.TimeOf(entry.Timestamp)}.");
                 byte[][] needed = [.. Prerequisites(tail.Select(each => CommandOf(each, out _)))];
                 foreach (byte[] payload in needed.Take((int)Math.Min(needed.Length, distance - 1)))
                 {

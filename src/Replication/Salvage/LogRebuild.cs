@@ -124,7 +124,7 @@ internal sealed class LogRebuild(LsmEngine engine, GroupRecord record, GroupRepo
         List<KeyRange> lost = [];
         Row row = tables.Rows(KeySpace.User, withStream: false, lost).FirstOrDefault();
         return lost.Count == 0 && row.Key.Span.SequenceEqual(LogKeys.Bounds.Span) ? LogBounds.Read(row.Stored.Span)
-            : tables.TreeOf(KeySpace.User).Bounds is (> 0 and long first, long next) ? new(first, first, next)
+            : tables.TreeOf(KeySpace.User).Bounds is (long first and > 0, long next) ? new(first, first, next)
             : LogBounds.Empty;
     }
 

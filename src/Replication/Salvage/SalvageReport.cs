@@ -19,6 +19,9 @@ internal sealed class GroupReport(string name)
     public bool IsRebuilt { get; set; }
 
     public List<Loss> Losses { get; } = [];
+
+    /// <summary>Gets when the lost entries were written.</summary>
+    public List<string> Warnings { get; } = [];
 }
 
 /// <summary>Data that may differ from what was committed. Without keys or positions, it is the whole group.</summary>

@@ -1,6 +1,5 @@
 using Replication.Geo.Shell;
 using Replication.Groups.Resources;
-using Replication.Kv;
 using Replication.Tests.Geo.Merging;
 using static Replication.Tests.Hosting.HostCluster;
 

@@ -79,6 +79,19 @@ public sealed class SalvageTests
     }
 
     [Fact]
+    public async Task Damaged_padding_stops_a_start_that_names_salvage_and_loses_nothing()
+    {
+        await using SalvageNode node = await FillAsync();
+        await node.Orders.PutAsync("first", "BEFORE");
+        await node.Orders.PutAsync("second", "after");
+        await node.StopAsync();
+        node.Flip("wal/log.0", Marker.TryRead(node.Disk, "wal/log.0").AsSpan().IndexOf("BEFORE"u8) | 4095);
+
+        Assert.Matches("salvage", (await Assert.ThrowsAsync<StorageCorruptedException>(node.StartAsync)).Message);
+        Assert.Empty((await node.SalvageAsync()).Groups.SelectMany(group => group.Losses));
+    }
+
+    [Fact]
     public async Task A_lost_entry_spares_later_writes_and_other_groups()
     {
         await using SalvageNode node = await FillAsync();
@@ -90,6 +103,7 @@ public sealed class SalvageTests
         GroupReport lossy = Assert.Single((await node.SalvageAsync()).Groups, group => group.Losses.Count > 0);
 
         Assert.Equal((Store, new Loss(LossKind.Writes)), (lossy.Name, Assert.Single(lossy.Losses)));
+        Assert.Matches("lacks 1 of its log entries, written after 2.* and before 2", Assert.Single(lossy.Warnings));
         await node.StartAsync();
         Assert.Null(await node.Orders.GetStringAsync("first"));
         Assert.Equal("kept", await node.Orders.GetStringAsync("second"));

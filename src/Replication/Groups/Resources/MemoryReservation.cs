@@ -67,7 +67,7 @@ internal sealed class MemoryReservation(RequestMemory memory, MemoryUse use = Me
     {
         RequestMemoryException busy = memory.LaneOf(use, bytes)!.Refuse(bytes);
         return bytes <= MaxBytes ? busy : new(
-            $"The call needs {bytes} bytes of memory, and the node has {MaxBytes} for one call. Send or "
+            $"The call needs at least {bytes} bytes of memory, and the node has {MaxBytes} for one call. Send or "
                 + "read fewer items in one call, or raise the node's memory limit.",
             canRetry: false);
     }

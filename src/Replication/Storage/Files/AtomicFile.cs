@@ -84,5 +84,5 @@ internal static class AtomicFile
     private static StorageCorruptedException Damaged(string path, long offset, string what) => new(
         path, offset,
             $"{what}. The disk has lost flushed data. Keep the directory for analysis and replace the node with an "
-            + "empty one: 'replication node replace ID ADDRESS'.");
+            + "empty one: 'replication node replace ID ADDRESS'. " + StorageCorruptedException.WithoutPeer);
 }

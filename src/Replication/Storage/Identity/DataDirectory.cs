@@ -123,6 +123,8 @@ public sealed class DataDirectory : IDisposable
         {
             throw new DataDirectoryException(
                 $"The data directory of node {nodeId} was never initialized: it holds no file '{IdentityFile.Name}'. "
+                    + (files.List(DirectoryLayout.Log).Count + files.List(DirectoryLayout.Groups).Count == 0 ? ""
+                        : "It has other data: if a restore or salvage was interrupted, empty it and repeat that. ")
                     + "For a new cluster, initialize it ('replication init'). If it was a member before, its data is "
                     + "gone: check the path and that every disk is mounted. If it is lost, start the node with "
                     + $"--wait-for-bootstrap true and --listen, and run 'replication node replace {nodeId} ADDRESS'.");

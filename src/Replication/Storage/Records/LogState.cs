@@ -135,7 +135,8 @@ internal sealed class LogStateFile : IDisposable
             throw new StorageCorruptedException(
                 path, 0,
                     "neither of the two copies of the log's state has a valid checksum. Keep the directory for "
-                    + "analysis and replace the node with an empty one: 'replication node replace ID ADDRESS'.");
+                    + "analysis and replace the node with an empty one: 'replication node replace ID ADDRESS'. "
+                    + StorageCorruptedException.WithoutPeer);
         }
 
         return new LogStateFile(file, newest, newestTurn);

@@ -92,16 +92,14 @@ internal readonly record struct RecordFrame(
     /// <param name="address">Where it claims to be.</param>
     /// <param name="frame">The record, if it is whole.</param>
     /// <returns>Whether it is whole.</returns>
-    public static bool TryRead(ReadOnlySpan<byte> source, long address, out RecordFrame frame)
-    {
-        if (!TryReadHeader(source, out frame) || frame.FrameBytes > source.Length)
-        {
-            return false;
-        }
+    public static bool TryRead(ReadOnlySpan<byte> source, long address, out RecordFrame frame) =>
+        TryReadContent(source, address, out frame)
+        && !source[(HeaderBytes + frame.DataBytes)..frame.FrameBytes].ContainsAnyExcept((byte)0);
 
-        return HasValidSum(source, address, frame.DataBytes)
-            && !source[(HeaderBytes + frame.DataBytes)..frame.FrameBytes].ContainsAnyExcept((byte)0);
-    }
+    /// <summary>Does the same, but ignores damage in the padding.</summary>
+    public static bool TryReadContent(ReadOnlySpan<byte> source, long address, out RecordFrame frame) =>
+        TryReadHeader(source, out frame) && frame.FrameBytes <= source.Length
+        && HasValidSum(source, address, frame.DataBytes);
 
     /// <summary>Reads a header as far as its values fit together; nothing is known of their truth.</summary>
     public static bool TryReadHeader(ReadOnlySpan<byte> source, out RecordFrame frame)

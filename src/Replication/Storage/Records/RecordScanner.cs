@@ -111,7 +111,7 @@ internal sealed class RecordScanner
             tornBytes);
 
     private static string Advice => "This disk has lost flushed data. Keep the directory for analysis and replace the "
-        + "node with an empty one: 'replication node replace ID ADDRESS'.";
+        + "node with an empty one: 'replication node replace ID ADDRESS'. " + StorageCorruptedException.WithoutPeer;
 
     // A recycled segment holds old records past the end. Only what looks like a record of this log's latest flush is
     // torn there.
