@@ -8,8 +8,8 @@ using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Testing.Simulation.Repair;
 
-/// <summary>Damages the tables and manifests of running nodes, beside the planned faults. One node is spared, so that
-/// a repair is always possible in the end.</summary>
+/// <summary>Damages the tables and manifests of running nodes, beside the planned faults. Enough nodes are spared
+/// that a repair is always possible in the end.</summary>
 internal sealed class TableFaults(SimulatedCluster cluster)
 {
     private const long Millisecond = 1_000_000;
@@ -51,7 +51,15 @@ internal sealed class TableFaults(SimulatedCluster cluster)
     private void Strike()
     {
         ScheduleNext();
-        SimulatedNode node = cluster.Nodes[1 + _random.Below(cluster.Nodes.Count - 1)];
+
+        // With tight disks, a spared node may fall behind every log, so only a majority is sure to hold the state.
+        int victims = cluster.Config.HasTightDisks ? (cluster.Nodes.Count - 1) / 2 : cluster.Nodes.Count - 1;
+        if (victims == 0)
+        {
+            return;
+        }
+
+        SimulatedNode node = cluster.Nodes[1 + _random.Below(victims)];
         if (node.Process?.Replicas[0].Group.Repair?.Engine.Store.Current.AllTables
             .Where(table => !table.Info.IsInline).ToArray() is not [_, ..] tables)
         {
