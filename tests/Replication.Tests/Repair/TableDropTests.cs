@@ -89,7 +89,7 @@ public sealed class TableDropTests : RepairTest
         Assert.Equal((before.Last, false), (after.Last, after.IsStateRead));
         Assert.True(after.HardState.CurrentTerm >= before.HardState.CurrentTerm);
         Assert.Contains(Inspect().Findings, finding => finding is { Kind: FileFindingKind.Damage, IsDropMark: true });
-        Assert.Throws<DataDirectoryException>(() => QuorumRecovery.Plan(Disk(3), Store, Audit));
+        Assert.Matches($"DAMAGED: group {Store} stays", QuorumRecovery.Plan(Disk(3), Store, Audit).Describe());
         await RestartAsync(3);
         await Assert.ThrowsAsync<QuorumUnavailableException>(
             async () => await StoreAt(3).GetAsync(Bytes("key"), ReadConsistency.Eventual));
