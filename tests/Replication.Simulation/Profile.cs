@@ -81,8 +81,8 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
     [
         (Swarm, 4), (Standard, 1), (Disks, 3), (Sparse, 3), (Members, 2), (Witnesses, 2), (Leases, 2), (Drift, 1),
         (Regions, 3), (Restless, 2), (Mixed, 1),
-        (new("sizes", FeatureProfiles.Sizes), 4),
-        (new("logs", FeatureProfiles.Logs), 1),
+        (new("sizes", FeatureProfiles.Sizes), 3),
+        (new("logs", FeatureProfiles.Logs), 2),
         (new("spills", SpillProfile.Draw), 2),
         (new("machines", FeatureProfiles.Machines), 3),
         (new("limits", FeatureProfiles.Limits), 2),
