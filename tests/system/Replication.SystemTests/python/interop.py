@@ -254,7 +254,8 @@ def pipeline(c):
     calls.append(c.kv.PipelinedCall(id=202, timeout_ms=15000, get=c.kv.GetRequest(group=c.group, key=key("absent"))))
     answers = {a.id: a for a in rpc(iter(calls), timeout=30)}
     assert sorted(answers) == list(range(1, 203)), sorted(answers)
-    assert all(answers[i].write.outcome == c.kv.WRITE_OUTCOME_COMMITTED for i in range(1, 201))
+    for i in range(1, 201):
+        assert answers[i].write.outcome == c.kv.WRITE_OUTCOME_COMMITTED, answers[i]
     assert answers[201].failure.code == grpc.StatusCode.INVALID_ARGUMENT.value[0], answers[201]
     assert answers[201].failure.error.reason == c.kv.REJECT_REASON_INVALID_ARGUMENT, answers[201]
     assert answers[202].WhichOneof("answer") == "get" and not answers[202].get.found, answers[202]
