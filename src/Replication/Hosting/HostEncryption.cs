@@ -23,6 +23,8 @@ internal sealed class HostEncryption(ReplicaHostDefinition definition, Encrypted
     private string? _keyProblem;
     private string? _sweepProblem;
 
+    public NodeKeys Keys => new(keys, () => files.Keys.State.Key);
+
     public EncryptionStatus Status =>
         new(files.Keys.State.Key.KeyId, files.Keys.State.HasPlainText, _keyProblem ?? _sweepProblem);
 
@@ -163,14 +165,13 @@ internal sealed class HostEncryption(ReplicaHostDefinition definition, Encrypted
             return (current, null);
         }
 
+        await Keys.CheckAsync(token).ConfigureAwait(false);
         if (files.GetFreeBytes() < MarginBytes)
         {
             throw new EncryptionKeyException($"The disk is too full to change to master key {current}. Add space.");
         }
 
-        // A key file that was put here by mistake lacks the present key, and must not take the directory over.
-        _ = await keys.UnwrapCheckedAsync(files.Keys.State.Key, KeyRing.Subject, token).ConfigureAwait(false);
-        return (current, await keys.WrapCheckedAsync(files.Keys.DataKey, token).ConfigureAwait(false));
+        return (current, await Keys.WrapCheckedAsync(files.Keys.DataKey, token).ConfigureAwait(false));
     }
 
     private void Report(ref string? known, string? problem)
