@@ -326,7 +326,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     {
         HoldRequest request =
             new() { Group = Name, HoldId = holdId, Revision = revision, DurationMs = Durations.ToMs(duration) };
-        await _calls.WriteAsync(StoreMethods.Hold, request, CallKind.SessionWrite, r => r, cancellationToken)
+        await _calls.WriteAsync(StoreMethods.Hold, request, CallKind.RepeatableWrite, r => r, cancellationToken)
             .ConfigureAwait(false);
     }
 
@@ -338,7 +338,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
 
     /// <inheritdoc/>
     public ValueTask<LeaseInfo?> KeepAliveAsync(long leaseId, CancellationToken cancellationToken = default) =>
-        _calls.WriteAsync(StoreMethods.KeepAlive, Lease(leaseId), CallKind.SessionWrite, LeaseOf, cancellationToken);
+        _calls.WriteAsync(StoreMethods.KeepAlive, Lease(leaseId), CallKind.RepeatableWrite, LeaseOf, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<bool> RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken = default) =>

@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
@@ -185,7 +186,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog
             Durability = _durability,
         };
         return (await _calls
-            .ControlAsync(LogMethods.ClaimConsumer, request, CallKind.SessionWrite, start, cancellationToken)
+            .ControlAsync(LogMethods.ClaimConsumer, request, CallKind.RepeatableWrite, start, cancellationToken)
             .ConfigureAwait(false)).Claim?.ToLog();
     }
 
@@ -203,7 +204,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog
             Durability = _durability,
         };
         return (await _calls
-            .ControlAsync(LogMethods.CommitConsumer, request, CallKind.SessionWrite, default, cancellationToken)
+            .ControlAsync(LogMethods.CommitConsumer, request, CallKind.RepeatableWrite, default, cancellationToken)
             .ConfigureAwait(false)).Stored;
     }
 

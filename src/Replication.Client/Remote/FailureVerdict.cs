@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Replication.Errors;
 using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Remote;

@@ -1,22 +1,7 @@
+using Replication.Errors;
 using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Remote;
-
-/// <summary>What a call does, and so when it may be made again.</summary>
-internal enum CallKind
-{
-    /// <summary>Changes nothing, or nothing that matters twice: may always be made again.</summary>
-    Read,
-
-    /// <summary>A read that every node answers by itself: the nearest node is asked first, not the leader.</summary>
-    LocalRead,
-
-    /// <summary>A write without a request id: again only if it surely entered no log.</summary>
-    Write,
-
-    /// <summary>A write that has a request id or is harmless to repeat: may always be made again.</summary>
-    SessionWrite,
-}
 
 /// <summary>Chooses the kind of a call from its arguments.</summary>
 internal static class CallKinds
@@ -26,7 +11,7 @@ internal static class CallKinds
             ? CallKind.Read
             : CallKind.LocalRead;
 
-    public static CallKind Of(Sessions.RequestId request) => request.IsNone ? CallKind.Write : CallKind.SessionWrite;
+    public static CallKind Of(Sessions.RequestId request) => request.IsNone ? CallKind.Write : CallKind.RepeatableWrite;
 }
 
 /// <summary>How a call with its retries ended: a response, or why not.</summary>

@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Replication.Diagnostics;
+using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;

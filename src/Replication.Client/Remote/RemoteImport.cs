@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Kv.Importing;
@@ -22,7 +23,7 @@ internal sealed class RemoteImport(string group, StoreCalls calls)
             Page = ApiConversions.Wrap(step.Page),
             From = ApiConversions.Wrap(step.From),
         };
-        return calls.WriteAsync(Method, request, CallKind.SessionWrite, ReplyOf, cancellationToken);
+        return calls.WriteAsync(Method, request, CallKind.RepeatableWrite, ReplyOf, cancellationToken);
     }
 
     private static ImportReply ReplyOf(ImportStepResponse response) =>

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Grpc.Api;

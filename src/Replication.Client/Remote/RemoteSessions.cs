@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Sessions;
 

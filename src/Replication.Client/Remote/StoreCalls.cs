@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Grpc.Core;
+using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Kv;
@@ -40,7 +41,7 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
         GrantLeaseRequest request, Func<LeaseResponse, LeaseInfo> convert, CancellationToken token)
     {
         RemoteResult<LeaseResponse> result = await caller
-            .CallInTurnAsync(_grants, StoreMethods.GrantLease, request, CallKind.SessionWrite, token)
+            .CallInTurnAsync(_grants, StoreMethods.GrantLease, request, CallKind.RepeatableWrite, token)
             .ConfigureAwait(false);
         return convert(Written(result, token));
     }
