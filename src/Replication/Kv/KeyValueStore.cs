@@ -68,6 +68,9 @@ public sealed partial class KeyValueStore : IKeyValueStore
     /// <summary>Gets the name of the group.</summary>
     public string Name => _group.Name;
 
+    /// <inheritdoc cref="GroupClient.WriteBasis"/>
+    internal WriteBasis WriteBasis => _group.WriteBasis;
+
     /// <summary>Gets what measures and traces the calls.</summary>
     internal RequestMeter Requests { get; init; } = RequestMeter.None;
 

@@ -61,6 +61,9 @@ public sealed class ReplicatedLog : IReplicatedLog
     /// <summary>Gets the name of the group.</summary>
     public string Name => _group.Name;
 
+    /// <inheritdoc cref="GroupClient.WriteBasis"/>
+    internal WriteBasis WriteBasis => _group.WriteBasis;
+
     internal LogReadBarrier Barrier { get; }
 
     /// <summary>Gets this node's state without blocking; null before format 4 and during a standby's first copy. Just

@@ -11,4 +11,7 @@ public readonly record struct RequestId(long SessionId, long Sequence, long Ackn
 {
     /// <summary>Gets whether there is none.</summary>
     public bool IsNone => SessionId == 0;
+
+    /// <summary>Gets the stamp of a write that its sender may send again. It needs no session.</summary>
+    internal WriteStamp? Stamp { get; init; }
 }

@@ -6,6 +6,7 @@ using Replication.Groups.Snapshots;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
+using Replication.Sessions;
 
 namespace Replication.Groups.Shell;
 
@@ -50,6 +51,9 @@ internal abstract class GroupClient
     /// <summary>Gets or sets what throws unless all members support a named feature of release 0.3.</summary>
     public Func<string, CancellationToken, ValueTask> RequireUpgrade { get; set; } =
         static (feature, _) => throw new NotSupportedException($"Only a hosted group supports {feature}.");
+
+    /// <summary>Gets the basis for writes that begin now; none if the group does not deduplicate them.</summary>
+    public virtual WriteBasis WriteBasis => default;
 
     /// <summary>Gets the node's monotonic clock.</summary>
     public virtual Instant Now => throw new NotSupportedException($"{GetType().Name} has no clock.");

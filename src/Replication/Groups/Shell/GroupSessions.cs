@@ -78,7 +78,7 @@ internal static class GroupSessions
     /// <exception cref="ArgumentException">The request id can't be one.</exception>
     public static CommandEnvelope EnvelopeOf(RequestId request)
     {
-        bool isPossible = request == default
+        bool isPossible = request is (0, 0, 0)
             || (request is { SessionId: > 0, Sequence: > 0, AcknowledgedBelow: >= 0 }
                 && request.AcknowledgedBelow <= request.Sequence);
         if (!isPossible)
