@@ -110,6 +110,17 @@ internal sealed class HostCluster : IAsyncDisposable
         await host.DisposeAsync();
     }
 
+    /// <summary>Stops a node as a power loss would, heals the network, and returns the node's disk.</summary>
+    public async Task<InMemoryFileSystem> CutPowerAsync(int id)
+    {
+        // Otherwise the node could acknowledge entries that the copy lacks, which is a rollback and not a crash.
+        Network.Isolate(new(id));
+        InMemoryFileSystem disk = DiskOf(id).CrashClone();
+        await StopNodeAsync(_hosts[id]);
+        Network.Heal();
+        return disk;
+    }
+
     /// <summary>Waits until one of the hosts leads, the given one if any, and the others follow it.</summary>
     public async Task<ReplicaHost> LeaderAsync(string group = Store, int? node = null)
     {

@@ -269,9 +269,7 @@ public sealed class LostNodesTests : IDisposable
         await one.Recovery.RecoverAsync(replace, default);
         Assert.Equal(4, (await one.Recovery.RecoverAsync(replace, default)).Repeated.Count);
         await RefusedAsync(one, Request() with { Empty = [stores[0]] }, "Every group has a survivor");
-        InMemoryFileSystem crashed = cluster.DiskOf(1).CrashClone();
-        await cluster.StopNodeAsync(one);
-        one = await cluster.StartNodeAsync(1, crashed);
+        one = await cluster.StartNodeAsync(1, await cluster.CutPowerAsync(1));
 
         Assert.Equal(stores[0], await ReadAsync(one, stores[0]));
         Assert.Null(await ReadAsync(one, stores[1]));
@@ -426,8 +424,7 @@ public sealed class LostNodesTests : IDisposable
         {
             Task run = cluster.Node(1).Recovery.RecoverAsync(request, default);
             await _reached.Task.WaitAsync(Patience);
-            InMemoryFileSystem crashed = cluster.DiskOf(1).CrashClone();
-            await cluster.StopNodeAsync(cluster.Node(1));
+            InMemoryFileSystem crashed = await cluster.CutPowerAsync(1);
             await Assert.ThrowsAsync<ObjectDisposedException>(() => run);
             _isOver = true;
             return crashed;
