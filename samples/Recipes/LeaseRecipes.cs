@@ -30,6 +30,12 @@ public static class LeaseRecipes
             {
                 // Campaign again, unless the application is stopping.
             }
+            catch (Replication.Errors.ReplicationException error)
+            {
+                // An outage can fail a call before the leadership is lost.
+                await Console.Error.WriteLineAsync(error.Message);
+                await Task.Delay(TimeSpan.FromSeconds(1), stop);
+            }
         }
         // end
     }

@@ -8,7 +8,7 @@ public static class ReplicationTestExtensions
 {
     /// <summary>Makes <c>AddReplicationNode</c> run a single, empty node in memory. Call it before or after that
     /// method. All data is lost when the application stops.</summary>
-    /// <remarks>The configured stores and limits apply. The cluster, the data directory and the transport settings,
+    /// <remarks>The configured stores and limits apply. The cluster, the directory, its keys and the transport,
     /// including TLS and the access policy, are ignored: the node listens on a free loopback port.</remarks>
     /// <param name="services">The services.</param>
     /// <param name="timeProvider">Replaces the application's <see cref="TimeProvider"/>, which the node follows. Once a

@@ -8,10 +8,11 @@ internal static class LibraryKeys
 {
     public const string Locks = "_locks";
     public const string Elections = "_elections";
+    public const string Seeded = "_seeded";
     public const string Cache = "_cache";
 
     private static readonly byte[][] Prefixes =
-        Array.ConvertAll([Locks, Elections, Cache], (string root) => Encoding.UTF8.GetBytes($"{root}/"));
+        Array.ConvertAll([Locks, Elections, Seeded, Cache], (string root) => Encoding.UTF8.GetBytes($"{root}/"));
 
     /// <summary>Tells whether a key found under a prefix is the library's, and the prefix did not ask for such keys.
     /// </summary>

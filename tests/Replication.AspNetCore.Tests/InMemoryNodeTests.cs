@@ -99,7 +99,8 @@ public sealed class InMemoryNodeTests : Applications
     private async Task<IHost> StartInMemoryAsync()
     {
         IHost app = Build(
-            $"{SettingsOf(2)} Host:CommitRule=copies=3 Transport:CertificateFiles:CertificatePath=missing.pem",
+            $"{SettingsOf(2)} Host:CommitRule=copies=3 Transport:CertificateFiles:CertificatePath=missing.pem "
+            + "Host:EncryptionKey=missing.key",
             (services, section) =>
                 services.UseInMemoryReplicationNode(_time).AddReplicationNode(section).AddKeyValueStore("orders"));
         await app.StartAsync();

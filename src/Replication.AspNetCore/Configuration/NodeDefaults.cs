@@ -120,7 +120,8 @@ internal static class NodeDefaults
         options.Host.LeaseDuration = TimeSpan.Zero;
         options.Host.ClockDriftMax = 0;
 
-        // A test must not write to the location of the real cluster.
+        // A test must not write to the location of the real cluster, or need its keys.
         options.Host.Backup.To = null;
+        (options.Host.EncryptionKey, options.Host.KeyWrapper) = (null, null);
     }
 }

@@ -3,7 +3,8 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace Replication.Lifetime;
 
 /// <summary>Liveness fails only on a fault, which a restart can fix. Readiness also needs current data.</summary>
-internal sealed class NodeHealthCheck(ReplicationNode node, bool isReadiness) : IHealthCheck
+internal sealed class NodeHealthCheck(ReplicationNode node, IEnumerable<SingletonJobService> jobs, bool isReadiness)
+    : IHealthCheck
 {
     public async Task<HealthCheckResult> CheckHealthAsync(
         HealthCheckContext context, CancellationToken cancellationToken = default)
@@ -11,6 +12,8 @@ internal sealed class NodeHealthCheck(ReplicationNode node, bool isReadiness) : 
         string? problem = node.Fault is not null ? "The node has failed and needs a restart."
             : !isReadiness ? null
             : !node.IsStarted ? ReplicationNode.NotStarted
+            : jobs.FirstOrDefault(job => job is { RunsOnce: true, ExecuteTask: not { IsCompleted: true } }) is { } seed
+                ? $"Seed job '{seed.Name}' has not succeeded yet."
             : await node.IsReadyAsync().WaitAsync(cancellationToken).ConfigureAwait(false) ? null
             : "The node cannot serve current data. Its log gives the reason.";
         return problem is null

@@ -20,8 +20,6 @@ internal static class ConfigurationReader
     [DynamicDependency(Bound, typeof(CertificateFiles))]
     public static void Read(IConfiguration configuration, ReplicationClientOptions options)
     {
-        RequireObject(configuration);
-
         // The binder reads neither a comma-separated list nor an address without a scheme.
         SectionRewriter copy = new(configuration);
         IConfigurationSection endpoints = copy.Take(nameof(options.Endpoints));
@@ -57,8 +55,12 @@ internal static class ConfigurationReader
     /// <summary>Creates a section at the same path as another, from values with full paths.</summary>
     public static IConfiguration WithValues(IConfiguration original, Dictionary<string, string?> values)
     {
-        IConfiguration root = new ConfigurationBuilder().AddInMemoryCollection(values).Build();
-        return original is IConfigurationSection section ? root.GetSection(section.Path) : root;
+        // A value of the section itself comes from an unrelated variable with its name, such as REPLICATION.
+        string? path = (original as IConfigurationSection)?.Path;
+        IConfiguration root = new ConfigurationBuilder()
+            .AddInMemoryCollection(values.Where(pair => !pair.Key.Equals(path, StringComparison.OrdinalIgnoreCase)))
+            .Build();
+        return path is null ? root : root.GetSection(path);
     }
 
     public static void ReadKeys(IConfiguration parent, params (string Name, Action<IConfigurationSection> Read)[] keys)

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging;
 using Replication.Partitioning;
 
 namespace Replication.Stores;
@@ -12,7 +13,11 @@ internal static class NamedServices
     {
         services.AddNamed(
             name, provider => provider.GetService<StoreDecorator>()?.Invoke(create(provider)) ?? create(provider));
-        services.AddNamed<IKeyValueReader>(name, provider => provider.GetRequiredKeyedService<IKeyValueStore>(name));
+        services.AddKeyedSingleton<IKeyValueReader>(
+            name, (provider, _) => provider.GetRequiredKeyedService<IKeyValueStore>(name));
+        services.TryAddSingleton(provider => KeysOf<IKeyValueReader>(services).Length == 1
+            ? provider.GetRequiredKeyedService<IKeyValueReader>(name)
+            : provider.GetRequiredService<IKeyValueStore>());
     }
 
     public static void AddNamed<T>(this IServiceCollection services, string name, Func<IServiceProvider, T> create)
@@ -25,11 +30,21 @@ internal static class NamedServices
         }
 
         services.AddKeyedSingleton(name, (provider, _) => create(provider));
-        services.TryAddSingleton(provider => KeysOf<T>(services) is { Length: > 1 } keys
-            ? throw new InvalidOperationException(
-                $"Several {typeof(T).Name} services are registered: {string.Join(", ", keys)}. Choose one with "
-                + $"[FromKeyedServices(\"{name}\")].")
-            : provider.GetRequiredKeyedService<T>(name));
+        services.TryAddSingleton<T>(new OnlyOne<T>(services, name).Resolve);
+        if (KeysOf<T>(services).Length > 1)
+        {
+            services.AddHostedService(
+                provider => new AmbiguityWarning<T>(services, provider.GetService<ILoggerFactory>()));
+        }
+    }
+
+    /// <summary>Gets the names of a type's services if injecting it without a key fails, and otherwise none.</summary>
+    public static string[] Ambiguous<T>(IServiceCollection services)
+        where T : class
+    {
+        ServiceDescriptor? plain =
+            services.LastOrDefault(service => service.ServiceType == typeof(T) && !service.IsKeyedService);
+        return plain?.ImplementationFactory?.Target is OnlyOne<T> && KeysOf<T>(services) is [_, _, ..] keys ? keys : [];
     }
 
     public static void RequireFirst<T>(IServiceCollection services, string method)
@@ -46,6 +61,16 @@ internal static class NamedServices
         .. services.Where(service => service.ServiceType == typeof(T))
             .Select(service => service.ServiceKey).OfType<string>().Distinct(),
     ];
+
+    private sealed class OnlyOne<T>(IServiceCollection services, string name)
+        where T : class
+    {
+        public T Resolve(IServiceProvider provider) => KeysOf<T>(services) is { Length: > 1 } keys
+            ? throw new InvalidOperationException(
+                $"Several {typeof(T).Name} services are registered: {string.Join(", ", keys)}. Choose one with "
+                + $"[FromKeyedServices(\"{name}\")].")
+            : provider.GetRequiredKeyedService<T>(name);
+    }
 }
 
 /// <summary>An optional service that wraps every registered store.</summary>

@@ -1,0 +1,28 @@
+using Microsoft.Extensions.Logging;
+using Replication.Coordination;
+
+namespace Replication;
+
+/// <summary>The log messages of singleton jobs and of dependency injection.</summary>
+internal static partial class RegistrationEvents
+{
+    [LoggerMessage(4030, LogLevel.Information, "Job '{Job}' runs on this instance, with fencing token {Token}.")]
+    public static partial void JobStarted(this ILogger logger, string job, FencingToken token);
+
+    [LoggerMessage(4031, LogLevel.Error, "Job '{Job}' of store '{Store}' failed. It restarts after a pause.")]
+    public static partial void JobFailed(this ILogger logger, string job, string store, Exception error);
+
+    [LoggerMessage(4032, LogLevel.Warning,
+        "Job '{Job}' lost its lock in store '{Store}'. It restarts on the instance that gets the lock next.")]
+    public static partial void JobLostLock(this ILogger logger, string job, string store);
+
+    [LoggerMessage(4033, LogLevel.Warning,
+        "Job '{Job}' still runs {Seconds} s after it was canceled, and may overlap with another instance. Pass its "
+        + "cancellation token to every call that waits.")]
+    public static partial void JobIgnoresCancellation(this ILogger logger, string job, double seconds);
+
+    [LoggerMessage(4034, LogLevel.Warning,
+        "Several {Type} services are registered: {Names}. Injecting one without [FromKeyedServices(\"NAME\")] will "
+        + "fail. To choose a default, register one of them again without a key.")]
+    public static partial void InjectionIsAmbiguous(this ILogger logger, string type, string names);
+}

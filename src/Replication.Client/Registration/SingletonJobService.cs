@@ -1,0 +1,109 @@
+using System.Diagnostics;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Replication.Coordination;
+using Replication.Kv;
+
+namespace Replication;
+
+/// <summary>Runs work while it holds a lock, and competes for the lock again after any failure.</summary>
+/// <remarks>A failure must not stop the host: each embedded node would take over and stop in turn.</remarks>
+internal sealed class SingletonJobService(
+    IKeyValueStore store, string name, Func<LockHandle, CancellationToken, Task> work, ILogger logger)
+    : BackgroundService
+{
+    private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(10);
+    private static readonly RetrySchedule Pauses = new(TimeSpan.FromMilliseconds(500), MaxPause);
+
+    /// <summary>Gets whether the store records the first success, after which no instance runs the work.</summary>
+    public bool RunsOnce { get; init; }
+
+    public string Name => name;
+
+    private string DoneKey => $"{LibraryKeys.Seeded}/{name}";
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        for (int failures = 0; !stoppingToken.IsCancellationRequested; failures++)
+        {
+            long start = Stopwatch.GetTimestamp();
+            try
+            {
+                if (await IsDoneAsync(stoppingToken).ConfigureAwait(false)
+                    || await TakeTurnAsync(stoppingToken).ConfigureAwait(false))
+                {
+                    return;
+                }
+            }
+            catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
+            {
+                return;
+            }
+            catch (Exception error)
+            {
+                logger.JobFailed(name, store.Name, error);
+            }
+
+            failures = Stopwatch.GetElapsedTime(start) > MaxPause ? 0 : failures;
+            await Task.Delay(Pauses.DelayOf(failures), stoppingToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task<bool> IsDoneAsync(CancellationToken token) => RunsOnce
+        && await Backoff.RetryAsync(
+            () => store.GetBytesAsync(DoneKey, ReadConsistency.Linearizable, token), default, token)
+            .ConfigureAwait(false) is not null;
+
+    // Returns whether the work is done for good.
+    private async Task<bool> TakeTurnAsync(CancellationToken stop)
+    {
+        LockHandle held = await store.AcquireLockAsync($"job:{name}", cancellationToken: stop).ConfigureAwait(false);
+        await using var release = held.ConfigureAwait(false);
+        using var turn = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, stop);
+        try
+        {
+            if (await IsDoneAsync(turn.Token).ConfigureAwait(false))
+            {
+                return true;
+            }
+
+            logger.JobStarted(name, held.FencingToken);
+            await WorkAsync(held, turn.Token).ConfigureAwait(false);
+
+            // Work that returns after its cancellation may have left something out.
+            turn.Token.ThrowIfCancellationRequested();
+            if (RunsOnce)
+            {
+                KeyValueTransaction record =
+                    new KeyValueTransaction().If(held.Guard).Then(TxnOperation.Put(DoneKey, $"{held.FencingToken}"));
+                TransactionResult result = await store.CommitAsync(record, default, held.Lost).ConfigureAwait(false);
+                return result.EnsureCommitted().Succeeded;
+            }
+
+            // A release would make the other instances repeat the finished work in turn.
+            await Task.Delay(Timeout.InfiniteTimeSpan, turn.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (turn.IsCancellationRequested && !stop.IsCancellationRequested)
+        {
+            logger.JobLostLock(name, store.Name);
+        }
+
+        return false;
+    }
+
+    private async Task WorkAsync(LockHandle held, CancellationToken token)
+    {
+        Task running = Task.Run(() => work(held, token), token);
+        await running.WaitAsync(token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await running.WaitAsync(StopPatience, CancellationToken.None)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!running.IsCompleted)
+        {
+            logger.JobIgnoresCancellation(name, StopPatience.TotalSeconds);
+        }
+
+        await running.ConfigureAwait(false);
+    }
+}

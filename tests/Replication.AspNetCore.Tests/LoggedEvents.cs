@@ -1,0 +1,27 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging;
+
+namespace Replication.AspNetCore.Tests;
+
+/// <summary>Keeps what applications log.</summary>
+internal sealed class LoggedEvents : ILoggerProvider, ILogger
+{
+    private readonly ConcurrentQueue<(int Id, string Text)> _events = [];
+
+    public string[] With(int id) => [.. _events.Where(entry => entry.Id == id).Select(entry => entry.Text)];
+
+    public ILogger CreateLogger(string categoryName) => this;
+
+    public IDisposable? BeginScope<TState>(TState state)
+        where TState : notnull => null;
+
+    public bool IsEnabled(LogLevel logLevel) => true;
+
+    public void Log<TState>(
+        LogLevel logLevel, EventId eventId, TState state, Exception? exception,
+        Func<TState, Exception?, string> formatter) => _events.Enqueue((eventId.Id, formatter(state, exception)));
+
+    public void Dispose()
+    {
+    }
+}

@@ -1,0 +1,55 @@
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Replication.Grpc;
+
+namespace Replication.AspNetCore.Tests;
+
+public sealed class RegistrationTests : Applications
+{
+    [Theory]
+    [InlineData("orders", false, 0)]
+    [InlineData("orders, users, carts", false, 1)]
+    [InlineData("orders, users", true, 0)]
+    public async Task Several_stores_without_a_default_get_a_warning_at_the_start(
+        string stores, bool hasDefault, int warnings)
+    {
+        using LoggedEvents log = new();
+        IHost app = Build($"Endpoints={Address(1)}", (services, section) =>
+        {
+            ReplicationClientBuilder client = services.AddSingleton<ILoggerProvider>(log).AddReplicationClient(section);
+            Array.ForEach(stores.Split(", "), name => client.AddKeyValueStore(name));
+            if (hasDefault)
+            {
+                // snippet: default
+                services.AddSingleton(provider => provider.GetRequiredKeyedService<IKeyValueStore>("orders"));
+                // end
+            }
+        });
+
+        await app.StartAsync();
+
+        Assert.Equal(warnings, log.With(4034).Length);
+        Assert.All(log.With(4034), text => Assert.Contains(stores, text, StringComparison.Ordinal));
+        Assert.Equal(warnings == 0, Record.Exception(() => Store(app)) is null);
+        Assert.Equal(warnings == 0, Record.Exception(app.Services.GetRequiredService<IKeyValueReader>) is null);
+    }
+
+    [Fact]
+    public void A_variable_with_the_name_of_the_section_is_ignored()
+    {
+        IHost node = Build(SettingsOf(2), (services, section) => services.AddReplicationNode(WithVariable(section)));
+        IHost worker = Build(
+            $"Endpoints={Address(1)}", (services, section) => services.AddReplicationClient(WithVariable(section)));
+
+        Assert.Equal(2, node.Services.GetRequiredService<IOptions<ReplicationNodeOptions>>().Value.NodeId);
+        Assert.Equal(
+            [Address(1)], worker.Services.GetRequiredService<IOptions<ReplicationClientOptions>>().Value.Endpoints);
+
+        static IConfiguration WithVariable(IConfiguration section) => new ConfigurationBuilder()
+            .AddInMemoryCollection(section.AsEnumerable()).AddInMemoryCollection([new("REPLICATION", "/usr/bin/tool")])
+            .Build().GetSection("Replication");
+    }
+}
