@@ -62,7 +62,7 @@ public sealed class ReplicationNodeBuilder
     /// <summary>Makes a store of the cluster's catalog injectable, wherever it is placed. Does not create it.</summary>
     public ReplicationNodeBuilder AddCatalogStore(string name)
     {
-        Services.AddStore(name, provider => new NodeStore(provider.GetRequiredService<ReplicationNode>(), name));
+        Services.AddStore(name, provider => NodeInvoker.Store(provider.GetRequiredService<ReplicationNode>(), name));
         return this;
     }
 
@@ -70,7 +70,7 @@ public sealed class ReplicationNodeBuilder
     public ReplicationNodeBuilder AddCatalogLog(string name)
     {
         Services.AddNamed<IReplicatedLog>(
-            name, provider => new NodeLog(provider.GetRequiredService<ReplicationNode>(), name));
+            name, provider => NodeInvoker.Log(provider.GetRequiredService<ReplicationNode>(), name));
         return this;
     }
 

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Grpc.Following;
+using Replication.Invoking;
 using Replication.Partitioning;
 using Replication.Primitives;
 
@@ -40,10 +41,17 @@ public sealed class GeoReplicationClient : IDisposable
     public IReadOnlyList<ReplicationClient> Clusters { get; }
 
     /// <summary>Gets a store by name, without contacting a cluster.</summary>
-    public IKeyValueStore KeyValueStore(string group) => new FollowingStore(group, new(TrackerOf(group)));
+    public IKeyValueStore KeyValueStore(string group)
+    {
+        PrimaryCaller<IKeyValueStore> caller = new(TrackerOf(group), primary => primary.Store);
+
+        // The view sends single writes as batches, whose results list their operations.
+        return new ConfiguredStore(new InvokedStore(group, caller));
+    }
 
     /// <summary>Gets a log by name, without contacting a cluster.</summary>
-    public IReplicatedLog ReplicatedLog(string group) => new FollowingLog(group, new(TrackerOf(group)));
+    public IReplicatedLog ReplicatedLog(string group) =>
+        new InvokedLog(group, new PrimaryCaller<IReplicatedLog>(TrackerOf(group), primary => primary.Log));
 
     /// <summary>Opens a partitioned store through either cluster. Each partition follows its own primary.</summary>
     /// <exception cref="ArgumentException">Neither cluster has a partitioned group of this name.</exception>

@@ -2,6 +2,7 @@ using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
+using Replication.Invoking;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Log.Machine;
@@ -61,33 +62,26 @@ public sealed class RemoteReplicatedLog : IReplicatedLog
 
     /// <inheritdoc/>
     public IAsyncEnumerable<LogRecord> ReadAsync(
-        long from, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
-    {
-        ArgumentOutOfRangeException.ThrowIfLessThan(from, 1);
-        return new RemoteLogReader(Name, _caller).ReadAsync(from, consistency, cancellationToken);
-    }
+        long from, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        new RemoteLogReader(Name, _caller, ReaderPosition.At(from)).ReadAsync(consistency, cancellationToken);
 
     /// <inheritdoc/>
     /// <remarks>The subscription resumes on another node without gaps or duplicates. Once a node has responded, it
     /// waits out an outage of any length.</remarks>
     /// <exception cref="Errors.QuorumUnavailableException">No node responded at the start, or the client was disposed.
     /// </exception>
-    public IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken cancellationToken = default)
-    {
-        ArgumentOutOfRangeException.ThrowIfLessThan(from, 1);
-        return new RemoteLogReader(Name, _caller).SubscribeAsync(from, cancellationToken);
-    }
+    public IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken cancellationToken = default) =>
+        new RemoteLogReader(Name, _caller, ReaderPosition.At(from)).SubscribeAsync(cancellationToken);
 
     /// <inheritdoc/>
     public IAsyncEnumerable<LogRecord> ReadAfterAsync(
         LogCursor cursor, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
-        new RemoteLogReader(Name, _caller, cursor)
-            .ReadAsync(LogCursor.PositionAfter(cursor), consistency, cancellationToken);
+        new RemoteLogReader(Name, _caller, ReaderPosition.After(cursor)).ReadAsync(consistency, cancellationToken);
 
     /// <inheritdoc/>
     public IAsyncEnumerable<LogRecord> SubscribeAfterAsync(
         LogCursor cursor, CancellationToken cancellationToken = default) =>
-        new RemoteLogReader(Name, _caller, cursor).SubscribeAsync(LogCursor.PositionAfter(cursor), cancellationToken);
+        new RemoteLogReader(Name, _caller, ReaderPosition.After(cursor)).SubscribeAsync(cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<LogAppendResult> TrimAsync(

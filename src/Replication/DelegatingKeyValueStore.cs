@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Numerics;
 using System.Runtime.CompilerServices;
+using Replication.Invoking;
 using Replication.Kv;
 using Replication.Sessions;
 
@@ -9,84 +10,82 @@ namespace Replication;
 /// <summary>Forwards every call to another store. Derive from it to write a decorator.</summary>
 public abstract class DelegatingKeyValueStore : IKeyValueStore
 {
-    private readonly Func<CancellationToken, ValueTask<IKeyValueStore>> _inner;
+    private readonly Invoker<IKeyValueStore> _invoker;
 
     /// <summary>Forwards to a store, without owning it.</summary>
     protected DelegatingKeyValueStore(IKeyValueStore store)
-        : this((store ?? throw new ArgumentNullException(nameof(store))).Name, _ => new(store))
     {
+        ArgumentNullException.ThrowIfNull(store);
+        (Name, _invoker) = (store.Name, new DirectInvoker<IKeyValueStore>(() => store));
     }
 
-    /// <summary>Forwards to a store that is looked up for each call.</summary>
-    private protected DelegatingKeyValueStore(string name, Func<CancellationToken, ValueTask<IKeyValueStore>> inner) =>
-        (Name, _inner) = (name, inner);
+    /// <summary>Forwards to the store that an invoker chooses for each attempt.</summary>
+    private protected DelegatingKeyValueStore(string name, Invoker<IKeyValueStore> invoker) =>
+        (Name, _invoker) = (name, invoker);
 
     /// <inheritdoc/>
     public string Name { get; }
 
     /// <inheritdoc/>
-    public virtual async ValueTask<KeyValueReadResult> GetAsync(
+    public virtual ValueTask<KeyValueReadResult> GetAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .GetAsync(key, consistency, cancellationToken).ConfigureAwait(false);
+        _invoker.ReadAsync(
+            (key, consistency), static (at, args, end) => at.GetAsync(args.key, args.consistency, end),
+            cancellationToken);
 
     /// <inheritdoc/>
     [SuppressMessage("Naming", "CA1716", Justification = "The parameter names match the interface.")]
-    public virtual async ValueTask<KeyValuePage> ScanPageAsync(
+    public virtual ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .ScanPageAsync(from, to, limit, consistency, cancellationToken).ConfigureAwait(false);
+        _invoker.CallAsync((at, end) => at.ScanPageAsync(from, to, limit, consistency, end), cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<KeyValuePage> ReadRangeAsync(
+    public virtual ValueTask<KeyValuePage> ReadRangeAsync(
         RangeQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .ReadRangeAsync(query, consistency, cancellationToken).ConfigureAwait(false);
+        _invoker.CallAsync((at, end) => at.ReadRangeAsync(query, consistency, end), cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<ChangeBatch> ReadChangesAsync(
+    public virtual ValueTask<ChangeBatch> ReadChangesAsync(
         ChangeQuery query, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .ReadChangesAsync(query, cancellationToken).ConfigureAwait(false);
+        _invoker.CallAsync((at, end) => at.ReadChangesAsync(query, end), cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async IAsyncEnumerable<ChangeBatch> WatchAsync(
-        ChangeQuery query, [EnumeratorCancellation] CancellationToken cancellationToken = default)
-    {
-        IKeyValueStore inner = await _inner(cancellationToken).ConfigureAwait(false);
-        await foreach (ChangeBatch batch in inner.WatchAsync(query, cancellationToken).ConfigureAwait(false))
-        {
-            yield return batch;
-        }
-    }
+    public virtual IAsyncEnumerable<ChangeBatch> WatchAsync(
+        ChangeQuery query, CancellationToken cancellationToken = default) => _invoker.Direct is null
+            ? ResumeAsync(query, cancellationToken)
+            : _invoker.StreamAsync((at, end) => at.WatchAsync(query, end), waits: false, cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask HoldHistoryAsync(
+    public virtual ValueTask HoldHistoryAsync(
         long holdId, long revision, TimeSpan duration, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .HoldHistoryAsync(holdId, revision, duration, cancellationToken).ConfigureAwait(false);
+        _invoker.ExecuteAsync((at, end) => at.HoldHistoryAsync(holdId, revision, duration, end), cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<KeyValueWriteResult> PutAsync(
+    public virtual ValueTask<KeyValueWriteResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request = default,
         CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .PutAsync(key, value, request, cancellationToken).ConfigureAwait(false);
+        _invoker.SendAsync(
+            (key: Keep(key), value: Keep(value)),
+            static (at, args, id, end) => at.PutAsync(args.key, args.value, id, end),
+            request, OutcomeShape.Batch, cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<KeyValueWriteResult> DeleteAsync(
+    public virtual ValueTask<KeyValueWriteResult> DeleteAsync(
         ReadOnlyMemory<byte> key, RequestId request = default, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .DeleteAsync(key, request, cancellationToken).ConfigureAwait(false);
+        _invoker.SendAsync(
+            Keep(key), static (at, key, id, end) => at.DeleteAsync(key, id, end),
+            request, OutcomeShape.Batch, cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<KeyValueWriteResult> CompareAndSetAsync(
+    public virtual ValueTask<KeyValueWriteResult> CompareAndSetAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value,
         RequestId request = default, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .CompareAndSetAsync(key, expected, value, request, cancellationToken).ConfigureAwait(false);
+        _invoker.SendAsync(
+            (key: Keep(key), expected: expected is { } bytes ? Keep(bytes) : expected, value: Keep(value)),
+            static (at, args, id, end) => at.CompareAndSetAsync(args.key, args.expected, args.value, id, end),
+            request, OutcomeShape.Batch, cancellationToken);
 
     /// <inheritdoc cref="IKeyValueStore.CompareAndSetAsync{TByte}"/>
     public ValueTask<KeyValueWriteResult> CompareAndSetAsync<TByte>(
@@ -96,88 +95,115 @@ public abstract class DelegatingKeyValueStore : IKeyValueStore
         CompareAndSetAsync(key, KeyValueChecks.ExpectedValueOf(expected), value, request, cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<KeyValueWriteResult> AppendAsync(
+    public virtual ValueTask<KeyValueWriteResult> AppendAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request = default,
         CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .AppendAsync(key, suffix, request, cancellationToken).ConfigureAwait(false);
+        _invoker.SendAsync(
+            (key: Keep(key), suffix: Keep(suffix)),
+            static (at, args, id, end) => at.AppendAsync(args.key, args.suffix, id, end),
+            request, OutcomeShape.Batch, cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<KeyValueWriteResult> WriteAsync(
+    public virtual ValueTask<KeyValueWriteResult> WriteAsync(
         KeyValueBatch batch, RequestId request = default, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .WriteAsync(batch, request, cancellationToken).ConfigureAwait(false);
+        _invoker.SendAsync(
+            Keep(batch), static (at, batch, id, end) => at.WriteAsync(batch, id, end),
+            request, OutcomeShape.Batch, cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<KeyValueWriteResult> CommitBatchAsync(
+    public virtual ValueTask<KeyValueWriteResult> CommitBatchAsync(
         KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .CommitBatchAsync(batch, options, cancellationToken).ConfigureAwait(false);
+        _invoker.SendAsync(
+            (batch: Keep(batch), options),
+            static (at, args, id, end) => at.CommitBatchAsync(args.batch, args.options with { Request = id }, end),
+            options.Request, OutcomeShape.Batch, cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<TransactionResult> CommitAsync(
+    public virtual ValueTask<TransactionResult> CommitAsync(
         KeyValueTransaction transaction, CommitOptions options = default,
         CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .CommitAsync(transaction, options, cancellationToken).ConfigureAwait(false);
+        _invoker.SendAsync(
+            (transaction: Keep(transaction), options),
+            static (at, args, id, end) => at.CommitAsync(args.transaction, args.options with { Request = id }, end),
+            options.Request, OutcomeShape.Transaction, cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<TentativeWrite> WriteTentativeAsync(
-        KeyValueTransaction transaction, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .WriteTentativeAsync(transaction, cancellationToken).ConfigureAwait(false);
+    public virtual ValueTask<TentativeWrite> WriteTentativeAsync(
+        KeyValueTransaction transaction, CancellationToken cancellationToken = default)
+    {
+        transaction = Keep(transaction);
+        return _invoker.ChangeAsync((at, end) => at.WriteTentativeAsync(transaction, end), cancellationToken);
+    }
 
     /// <inheritdoc/>
-    public virtual async ValueTask<TentativeOutcome> GetOutcomeAsync(
+    public virtual ValueTask<TentativeOutcome> GetOutcomeAsync(
         TentativeWrite write, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .GetOutcomeAsync(write, cancellationToken).ConfigureAwait(false);
+        _invoker.CallAsync((at, end) => at.GetOutcomeAsync(write, end), cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask CompactAsync(
+    public virtual ValueTask CompactAsync(
         long revision, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .CompactAsync(revision, cancellationToken).ConfigureAwait(false);
+        _invoker.ExecuteAsync((at, end) => at.CompactAsync(revision, end), cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<LeaseInfo> GrantLeaseAsync(
+    public virtual ValueTask<LeaseInfo> GrantLeaseAsync(
         TimeSpan ttl, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .GrantLeaseAsync(ttl, cancellationToken).ConfigureAwait(false);
+        _invoker.ChangeAsync((at, end) => at.GrantLeaseAsync(ttl, end), cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<LeaseInfo?> KeepAliveAsync(
+    public virtual ValueTask<LeaseInfo?> KeepAliveAsync(
         long leaseId, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .KeepAliveAsync(leaseId, cancellationToken).ConfigureAwait(false);
+        _invoker.ChangeAsync((at, end) => at.KeepAliveAsync(leaseId, end), cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<bool> RevokeLeaseAsync(
+    public virtual ValueTask<bool> RevokeLeaseAsync(
         long leaseId, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .RevokeLeaseAsync(leaseId, cancellationToken).ConfigureAwait(false);
+        _invoker.ChangeAsync((at, end) => at.RevokeLeaseAsync(leaseId, end), cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<LeaseInfo?> GetLeaseAsync(
+    public virtual ValueTask<LeaseInfo?> GetLeaseAsync(
         long leaseId, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .GetLeaseAsync(leaseId, cancellationToken).ConfigureAwait(false);
+        _invoker.CallAsync((at, end) => at.GetLeaseAsync(leaseId, end), cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<IReadOnlyList<LeaseSummary>> ListLeasesAsync(
+    public virtual ValueTask<IReadOnlyList<LeaseSummary>> ListLeasesAsync(
         long afterId = 0, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .ListLeasesAsync(afterId, cancellationToken).ConfigureAwait(false);
+        _invoker.CallAsync((at, end) => at.ListLeasesAsync(afterId, end), cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<ClientSession> OpenSessionAsync(
+    public virtual ValueTask<ClientSession> OpenSessionAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .OpenSessionAsync(timeout, cancellationToken).ConfigureAwait(false);
+        _invoker.OpenSessionAsync((at, end) => at.OpenSessionAsync(timeout, end), cancellationToken);
 
     /// <inheritdoc/>
-    public virtual async ValueTask<bool> CloseSessionAsync(
+    public virtual ValueTask<bool> CloseSessionAsync(
         ClientSession session, CancellationToken cancellationToken = default) =>
-        await (await _inner(cancellationToken).ConfigureAwait(false))
-            .CloseSessionAsync(session, cancellationToken).ConfigureAwait(false);
+        _invoker.CloseSessionAsync((at, own, end) => at.CloseSessionAsync(own, end), session, cancellationToken);
+
+    private async IAsyncEnumerable<ChangeBatch> ResumeAsync(
+        ChangeQuery query, [EnumeratorCancellation] CancellationToken token)
+    {
+        WatchPosition position = new(query);
+        IAsyncEnumerable<ChangeBatch> batches =
+            _invoker.StreamAsync((at, end) => at.WatchAsync(position.Query, end), waits: !query.RequireLeader, token);
+        await foreach (ChangeBatch batch in batches.ConfigureAwait(false))
+        {
+            bool isWanted = position.Advance(batch);
+            if (isWanted)
+            {
+                yield return batch;
+            }
+        }
+    }
+
+    private ReadOnlyMemory<byte> Keep(ReadOnlyMemory<byte> bytes) => _invoker.Keep(bytes);
+
+    private KeyValueTransaction Keep(KeyValueTransaction transaction) =>
+        _invoker.Direct is null ? KeyValueTransaction.CopyOf(transaction) : transaction;
+
+    private KeyValueBatch Keep(KeyValueBatch batch)
+    {
+        _invoker.Validate(batch);
+        return _invoker.Direct is null ? KeyValueBatch.CopyOf(batch) : batch;
+    }
 }

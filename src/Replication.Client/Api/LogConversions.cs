@@ -10,13 +10,6 @@ internal static class LogConversions
     public static LogBatchItem ToApi(this LogMessage record) =>
         new() { Value = ApiConversions.Copy(record.Value), Headers = HeadersOf(record.Headers) };
 
-    /// <summary>Copies a batch that must wait before it is sent.</summary>
-    public static LogMessage[] Copy(IReadOnlyList<LogMessage> records)
-    {
-        ArgumentNullException.ThrowIfNull(records);
-        return records.Map(record => new LogMessage(record.Value.ToArray(), record.Headers?.ToDictionary()));
-    }
-
     public static LogMessage ToLog(this LogBatchItem item) => new(item.Value.Memory, item.Headers?.Entries);
 
     public static LogItem ToApi(this LogRecord record) => new()

@@ -1,5 +1,7 @@
 using System.Runtime.CompilerServices;
 using Replication.Errors;
+using Replication.Invoking;
+using Replication.Kv;
 using Replication.Primitives;
 using Replication.Sessions;
 
@@ -8,58 +10,73 @@ namespace Replication.Grpc.Following;
 /// <summary>Makes calls at a group's primary, and repeats those that were certainly not executed.</summary>
 /// <remarks>A remote write that may have been executed ends as Indeterminate, even if it was canceled or a later
 /// attempt was refused. It never throws the exceptions that are retried here.</remarks>
-internal sealed class PrimaryCaller(PrimaryTracker tracker)
+internal sealed class PrimaryCaller<THandle>(PrimaryTracker tracker, Func<Primary, THandle> handleOf) : Invoker<THandle>
 {
-    public async ValueTask<T> CallAsync<T>(Func<Primary, CancellationToken, ValueTask<T>> call, CancellationToken token)
+    public override ValueTask<T> CallAsync<T>(
+        Func<THandle, CancellationToken, ValueTask<T>> call, CancellationToken token) =>
+        RunAsync((primary, end) => call(handleOf(primary), end), token);
+
+    public override async ValueTask<T> ChangeAsync<T>(
+        Func<THandle, CancellationToken, ValueTask<T>> write, CancellationToken token)
     {
-        long start = tracker.Time.GetTimestamp();
-        while (true)
+        try
         {
-            Primary primary = await tracker.FindAsync(start, token).ConfigureAwait(false);
-            using var end = CancellationTokenSource.CreateLinkedTokenSource(token, primary.Abandoned);
-            try
-            {
-                return await call(primary, end.Token).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException) when (end.IsCancellationRequested)
-            {
-                token.ThrowIfCancellationRequested();
-            }
-            catch (NotPrimaryException) when (tracker.HasTime(start))
-            {
-                await tracker.RefreshAsync(token).ConfigureAwait(false);
-            }
+            return await CallAsync(write, token).ConfigureAwait(false);
+        }
+        catch (QuorumUnavailableException e)
+        {
+            throw new WriteFailedException(WriteOutcome.Rejected, e.Reason);
         }
     }
 
     /// <summary>Sends a write. One with a request id goes only to the primary that opened its session.</summary>
-    public async ValueTask<T> WriteAsync<T>(
-        RequestId request, Func<Primary, RequestId, CancellationToken, ValueTask<T>> write,
-        Func<RejectReason, T> rejected, CancellationToken token)
+    public override async ValueTask<T> WriteAsync<T>(
+        Func<THandle, RequestId, CancellationToken, ValueTask<T>> write, RequestId request, OutcomeShape<T> shape,
+        CancellationToken token)
     {
         try
         {
-            return await CallAsync(
+            return await RunAsync(
                 (primary, end) => request.IsNone || primary.Owns(request.SessionId)
-                    ? write(primary, primary.Untag(request), end)
-                    : new ValueTask<T>(rejected(RejectReason.SessionExpired)),
+                    ? write(handleOf(primary), primary.Untag(request), end)
+                    : new ValueTask<T>(shape.Rejected(RejectReason.SessionExpired)),
                 token).ConfigureAwait(false);
         }
         catch (QuorumUnavailableException e)
         {
-            return rejected(e.Reason);
+            return shape.Rejected(e.Reason);
+        }
+    }
+
+    public override ValueTask<ClientSession> OpenSessionAsync(
+        Func<THandle, CancellationToken, ValueTask<ClientSession>> open, CancellationToken token) =>
+        RunAsync(async (at, end) => at.Tag(await open(handleOf(at), end).ConfigureAwait(false)), token);
+
+    public override ValueTask<bool> CloseSessionAsync(
+        Func<THandle, ClientSession, CancellationToken, ValueTask<bool>> close, ClientSession session,
+        CancellationToken token)
+    {
+        ArgumentNullException.ThrowIfNull(session);
+        return RunAsync(
+            (at, end) => at.Owns(session.Id) ? close(handleOf(at), at.Untag(session), end) : new(false), token);
+    }
+
+    public override void Validate(KeyValueBatch batch)
+    {
+        ArgumentNullException.ThrowIfNull(batch);
+        if (batch.Operations.Any(operation => operation.Kind == KeyValueOperationKind.RequireVersion))
+        {
+            throw new ArgumentException(
+                "A Version is a log index of one cluster, so a client for two clusters cannot compare it. Use "
+                + "RequireValue, or TxnCondition.ModRevision with the read's session token.", nameof(batch));
         }
     }
 
     /// <summary>Reads a stream, and opens it again at each new primary.</summary>
-    /// <param name="open">Opens the stream after its last item, which is the default value at first.</param>
-    /// <param name="waits">Whether a stream that has started waits through an outage.</param>
-    /// <param name="token">Ends the stream.</param>
-    public async IAsyncEnumerable<T> StreamAsync<T>(
-        Func<Primary, T?, CancellationToken, IAsyncEnumerable<T>> open, bool waits,
+    public override async IAsyncEnumerable<T> StreamAsync<T>(
+        Func<THandle, CancellationToken, IAsyncEnumerable<T>> open, bool waits,
         [EnumeratorCancellation] CancellationToken token)
     {
-        T? last = default;
         long start = tracker.Time.GetTimestamp();
         for (bool isResuming = false; ; isResuming = true)
         {
@@ -87,7 +104,7 @@ internal sealed class PrimaryCaller(PrimaryTracker tracker)
                     break;
                 }
 
-                yield return last = items.Current;
+                yield return items.Current;
                 start = tracker.Time.GetTimestamp();
             }
 
@@ -99,10 +116,32 @@ internal sealed class PrimaryCaller(PrimaryTracker tracker)
         {
             Primary primary = await tracker.FindAsync(tracker.Time.GetTimestamp(), token).ConfigureAwait(false);
             using var end = CancellationTokenSource.CreateLinkedTokenSource(token, primary.Replaced);
-            await foreach (T item in open(primary, last, end.Token).ConfigureAwait(false))
+            await foreach (T item in open(handleOf(primary), end.Token).ConfigureAwait(false))
             {
                 end.Token.ThrowIfCancellationRequested();
                 yield return item;
+            }
+        }
+    }
+
+    private async ValueTask<T> RunAsync<T>(Func<Primary, CancellationToken, ValueTask<T>> call, CancellationToken token)
+    {
+        long start = tracker.Time.GetTimestamp();
+        while (true)
+        {
+            Primary primary = await tracker.FindAsync(start, token).ConfigureAwait(false);
+            using var end = CancellationTokenSource.CreateLinkedTokenSource(token, primary.Abandoned);
+            try
+            {
+                return await call(primary, end.Token).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (end.IsCancellationRequested)
+            {
+                token.ThrowIfCancellationRequested();
+            }
+            catch (NotPrimaryException) when (tracker.HasTime(start))
+            {
+                await tracker.RefreshAsync(token).ConfigureAwait(false);
             }
         }
     }

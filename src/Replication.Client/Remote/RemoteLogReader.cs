@@ -3,6 +3,7 @@ using Grpc.Core;
 using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
+using Replication.Invoking;
 using Replication.Kv;
 using Replication.Log;
 
@@ -13,18 +14,18 @@ namespace Replication.Grpc.Remote;
 /// <remarks>The first page is an ordinary read, which chooses a node and meets the consistency level. That node then
 /// streams the rest. If the stream ends for any reason, another ordinary read fails over or reports the error. A node
 /// without streams is thus polled.</remarks>
-internal sealed class RemoteLogReader(string name, RemoteCaller caller, LogCursor start = default)
+internal sealed class RemoteLogReader(string name, RemoteCaller caller, ReaderPosition start)
 {
     private const uint PollMs = 1000;
     private static readonly TimeSpan StreamRetryInterval = TimeSpan.FromMinutes(1);
 
     private readonly LastEvent _streamUnsupported = new(caller.Time);
 
-    public IAsyncEnumerable<LogRecord> ReadAsync(long from, ReadConsistency consistency, CancellationToken token) =>
-        RecordsOfAsync(ReadPagesAsync(from, consistency, CancellationToken.None), token);
+    public IAsyncEnumerable<LogRecord> ReadAsync(ReadConsistency consistency, CancellationToken token) =>
+        RecordsOfAsync(ReadPagesAsync(consistency, CancellationToken.None), token);
 
-    public IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken token) =>
-        RecordsOfAsync(FollowPagesAsync(from, CancellationToken.None), token);
+    public IAsyncEnumerable<LogRecord> SubscribeAsync(CancellationToken token) =>
+        RecordsOfAsync(FollowPagesAsync(CancellationToken.None), token);
 
     private static async IAsyncEnumerable<LogRecord> RecordsOfAsync(
         IAsyncEnumerable<LogReadResponse> pages, [EnumeratorCancellation] CancellationToken token)
@@ -40,30 +41,38 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller, LogCurso
         }
     }
 
-    private static LogReadRequest After(LogReadRequest request, LogReadResponse page) =>
-        new(request) { From = request.From + page.Records.Count, Cursor = page.Cursor };
+    private static ReaderPosition After(ReaderPosition position, LogReadResponse page) =>
+        position.Advance(page.Records.Count, page.Cursor?.ToLog());
 
     private async IAsyncEnumerable<LogReadResponse> ReadPagesAsync(
-        long from, ReadConsistency consistency, [EnumeratorCancellation] CancellationToken token)
+        ReadConsistency consistency, [EnumeratorCancellation] CancellationToken token)
     {
         long? end = null;
-        LogReadRequest request = RequestOf(from, consistency);
+        (ReaderPosition position, bool hasLagged) = (start, false);
         do
         {
-            CallKind kind = request.WithinCluster ? CallKind.Read : CallKinds.Of(consistency);
-            var result = await caller.CallAsync(LogMethods.Read, request, kind, token).ConfigureAwait(false);
-            LogReadResponse page = result.Response ?? throw FailureOf(result, request.From, token);
-            end ??= page.End;
-            request = After(request, page);
-            if (page.Records.Count == 0 && request.From < end)
+            LogReadRequest request = RequestOf(position, hasLagged ? ReadConsistency.Linearizable : consistency);
+            if (hasLagged)
             {
-                // The read has moved to a node that lags, and waits for it to catch up.
-                request.Level = !request.WithinCluster && consistency != ReadConsistency.Linearizable
-                    ? Api.V1.ReadLevel.Linearizable
-                    : throw new ReplicationException(
+                request.WithinCluster = true;
+            }
+
+            CallKind kind = hasLagged ? CallKind.Read : CallKinds.Of(consistency);
+            var result = await caller.CallAsync(LogMethods.Read, request, kind, token).ConfigureAwait(false);
+            LogReadResponse page = result.Response ?? throw FailureOf(result, position.Next, token);
+            end ??= page.End;
+            position = After(position, page);
+            if (page.Records.Count == 0 && position.Next < end)
+            {
+                if (hasLagged || consistency == ReadConsistency.Linearizable)
+                {
+                    throw new ReplicationException(
                         $"The end of log '{name}' moved back from {end} to {page.End} during the read. Check that "
                         + "all endpoints belong to one cluster, and whether it has failed back.");
-                request.WithinCluster = true;
+                }
+
+                // The read has moved to a node that lags, and waits for it to catch up.
+                hasLagged = true;
                 continue;
             }
 
@@ -73,28 +82,29 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller, LogCurso
             }
 
             yield return page;
-            await foreach (var next in StreamAsync(result.Endpoint!, request, end.Value, token).ConfigureAwait(false))
+            await foreach (var next in StreamAsync(result.Endpoint!, position, end.Value, token).ConfigureAwait(false))
             {
                 if (next.Records.Count == 0)
                 {
                     break;
                 }
 
-                request = After(request, next);
+                position = After(position, next);
                 yield return next;
             }
         }
-        while (request.From < end);
+        while (position.Next < end);
     }
 
-    private async IAsyncEnumerable<LogReadResponse> FollowPagesAsync(
-        long from, [EnumeratorCancellation] CancellationToken token)
+    private async IAsyncEnumerable<LogReadResponse> FollowPagesAsync([EnumeratorCancellation] CancellationToken token)
     {
-        LogReadRequest request = RequestOf(from, ReadConsistency.ConsistentPrefix);
+        ReaderPosition position = start;
 
         // The first call fails like any read, so that a wrong address does not look like an idle log.
         for (bool isFirst = true; ; isFirst = false)
         {
+            LogReadRequest request = RequestOf(position, ReadConsistency.ConsistentPrefix);
+
             // Without any wait, a standby would refuse the call until it has its first copy.
             request.WaitMs = isFirst ? 1 : PollMs;
             var result = await caller.CallAsync(LogMethods.Read, request, CallKind.LocalRead, token)
@@ -104,27 +114,27 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller, LogCurso
                 continue;
             }
 
-            LogReadResponse page = result.Response ?? throw FailureOf(result, request.From, token);
-            request = After(request, page);
+            LogReadResponse page = result.Response ?? throw FailureOf(result, position.Next, token);
+            position = After(position, page);
             yield return page;
-            var pages = StreamAsync(result.Endpoint!, request, long.MaxValue, token);
+            var pages = StreamAsync(result.Endpoint!, position, long.MaxValue, token);
             await foreach (LogReadResponse next in pages.ConfigureAwait(false))
             {
-                request = After(request, next);
+                position = After(position, next);
                 yield return next;
             }
         }
     }
 
     private async IAsyncEnumerable<LogReadResponse> StreamAsync(
-        Endpoint node, LogReadRequest next, long end, [EnumeratorCancellation] CancellationToken token)
+        Endpoint node, ReaderPosition from, long end, [EnumeratorCancellation] CancellationToken token)
     {
-        if (next.From >= end || _streamUnsupported.IsWithin(StreamRetryInterval))
+        if (from.Next >= end || _streamUnsupported.IsWithin(StreamRetryInterval))
         {
             yield break;
         }
 
-        LogStreamRequest request = new() { Group = name, From = next.From, Cursor = next.Cursor, End = end };
+        LogStreamRequest request = new() { Group = name, From = from.Next, Cursor = from.Cursor?.ToApi(), End = end };
         using LogPageStream stream = new(node.NextConnection(isPipelined: false), request, caller.Time);
         while (await stream.NextAsync(token).ConfigureAwait(false) is { } page)
         {
@@ -152,14 +162,15 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller, LogCurso
         result is { IsCancelled: false, Failure: { } failure, Error: not { Reason: RejectReason.UnknownGroup } }
         && !caller.IsDisposed && FailureVerdict.Of(failure, result.Error, CallKind.Read).MayRetry;
 
-    private LogReadRequest RequestOf(long from, ReadConsistency level)
+    private LogReadRequest RequestOf(ReaderPosition from, ReadConsistency level)
     {
-        LogReadRequest request = new() { Group = name, From = from, Level = ReadConversions.BasicLevelOf(level) };
-        if (start.Position > 0)
+        LogReadRequest request = new()
         {
-            request.Cursor = start.ToApi();
-        }
-
+            Group = name,
+            From = from.Next,
+            Cursor = from.Cursor is { Position: > 0 } cursor ? cursor.ToApi() : null,
+            Level = ReadConversions.BasicLevelOf(level),
+        };
         if (level.Level == Kv.ReadLevel.BoundedStaleness)
         {
             request.MaxStalenessMs = level.MaxStaleness.TotalMilliseconds;

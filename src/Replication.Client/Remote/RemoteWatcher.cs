@@ -5,6 +5,7 @@ using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
+using Replication.Invoking;
 using Replication.Kv;
 using Subscription = Replication.Grpc.Remote.WatchStream.Subscription;
 
@@ -15,27 +16,14 @@ namespace Replication.Grpc.Remote;
 internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls calls)
     : IRemoteMethod<ChangesRequest, Subscription>
 {
-    // Progress keeps the resume position of a quiet range within the retained history.
-    private const long MaxProgressMs = 2000;
     private const int SlowRetry = 4;
     private static readonly RetrySchedule Resumes = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(1));
 
     // During an outage only this many watches look for a node.
     private readonly SemaphoreSlim _resuming = new(128);
 
-    public IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken token)
-    {
-        ChangesRequest request = query.ToApi(name);
-
-        // The caller sees every n-th progress notification, or none.
-        long wanted = request.ProgressIntervalMs;
-        long every = wanted == 0 ? long.MaxValue : (wanted + MaxProgressMs - 1) / MaxProgressMs;
-        request.ProgressIntervalMs = wanted == 0 ? MaxProgressMs : wanted / every;
-
-        // Otherwise a partitioned node would look like an idle store.
-        request.RequireLeader = true;
-        return RunAsync(request, every, query.RequireLeader, token);
-    }
+    public IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken token) =>
+        RunAsync(ChangeQuery.Validated(query), token);
 
     /// <summary>Starts a watch on one node and waits for its first response.</summary>
     public async ValueTask<Subscription> CallAsync(
@@ -57,13 +45,15 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
     }
 
     private async IAsyncEnumerable<ChangeBatch> RunAsync(
-        ChangesRequest request, long progressEvery, bool requireLeader,
-        [EnumeratorCancellation] CancellationToken token)
+        ChangeQuery query, [EnumeratorCancellation] CancellationToken token)
     {
+        // Otherwise a partitioned node would look like an idle store.
+        WatchPosition position = new(query with { RequireLeader = true });
+        ChangesRequest request = position.Query.ToApi(name);
+
         // The start fails like any read, so that a wrong address does not look like an idle store.
         RemoteResult<Subscription> started =
             await caller.CallAsync(this, request, CallKind.LocalRead, token).ConfigureAwait(false);
-        (StorePosition? position, long quiet) = (null, 0);
         while (true)
         {
             using Subscription watch = started.Response ?? throw calls.ReadFailure(started, token);
@@ -76,33 +66,23 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
                     continue;
                 }
 
-                bool isWanted = position is null || batch.Changes.Count > 0 || ++quiet >= progressEvery;
-                isDetour = position is not null && caller.IsDetour(name, started.Endpoint!);
-                (position, changes) = (batch.Position, []);
+                isDetour = position.HasBegun && caller.IsDetour(name, started.Endpoint!);
+                changes = [];
+                bool isWanted = position.Advance(batch);
                 if (isWanted)
                 {
-                    quiet = 0;
                     yield return batch;
                 }
             }
 
-            if (position is { } last)
-            {
-                request = new(request)
-                {
-                    FromRevision = last.Revision + 1,
-                    HistoryId = last.HistoryId,
-                    AfterTimestamp = last.Timestamp.Value,
-                };
-            }
-
+            request = position.Query.ToApi(name);
             if (!isDetour)
             {
-                await LeaveAsync(started.Endpoint!, watch.Failure!, request, requireLeader, token)
+                await LeaveAsync(started.Endpoint!, watch.Failure!, request, query.RequireLeader, token)
                     .ConfigureAwait(false);
             }
 
-            started = await ResumeAsync(request, requireLeader, token).ConfigureAwait(false);
+            started = await ResumeAsync(request, query.RequireLeader, token).ConfigureAwait(false);
         }
     }
 

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 using Replication.Errors;
+using Replication.Invoking;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Log;
@@ -61,9 +62,8 @@ internal sealed class PartitionReader(PartitionedLog log, ReadConsistency consis
     private async Task CopyAsync(
         int index, LogCursor cursor, ChannelWriter<(int, LogRecord)> output, CancellationToken stop)
     {
-        IAsyncEnumerable<LogRecord> records = follows
-            ? log.Partitions[index].SubscribeAfterAsync(cursor, stop)
-            : log.Partitions[index].ReadAfterAsync(cursor, consistency, stop);
+        IAsyncEnumerable<LogRecord> records =
+            ReaderPosition.After(cursor).OpenAsync(log.Partitions[index], follows ? null : consistency, stop);
         await foreach (LogRecord record in records.ConfigureAwait(false))
         {
             _hasDelivered[index] = true;

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 using Replication.Errors;
+using Replication.Invoking;
 using Replication.Kv;
 
 namespace Replication.Partitioning;
@@ -8,9 +9,6 @@ namespace Replication.Partitioning;
 /// <summary>Watches a range in every partition that can have its keys.</summary>
 internal sealed class PartitionWatch(PartitionedStore store, ChangeQuery query)
 {
-    // Progress moves a position past the changes of other keys, before compaction reaches it.
-    private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(2);
-
     private readonly int[] _partitions = store.PartitionsOf(query.Range);
 
     public async Task<PartitionedPosition> ReadEndAsync(CancellationToken cancellationToken)
@@ -71,19 +69,22 @@ internal sealed class PartitionWatch(PartitionedStore store, ChangeQuery query)
         store.Partitions[index].ReadChangesAsync(new(query.Range), stop);
 
     private async Task FollowAsync(
-        int index, StorePosition position, ChannelWriter<(int, ChangeBatch)> output, CancellationToken stop)
+        int index, StorePosition start, ChannelWriter<(int, ChangeBatch)> output, CancellationToken stop)
     {
-        ChangeQuery own =
-            query with { RequireLeader = true, ProgressInterval = query.ProgressInterval ?? ProgressInterval };
+        WatchPosition position = new(query.ContinueAfter(start) with { RequireLeader = true });
         for (Backoff backoff = new(); ; await backoff.DelayAsync(stop).ConfigureAwait(false))
         {
             try
             {
                 await foreach (ChangeBatch batch in
-                    store.Partitions[index].WatchAsync(own.ContinueAfter(position), stop).ConfigureAwait(false))
+                    store.Partitions[index].WatchAsync(position.Query, stop).ConfigureAwait(false))
                 {
-                    await output.WriteAsync((index, batch), stop).ConfigureAwait(false);
-                    position = batch.Position;
+                    // Without an interval, the caller gets the progress that moves its combined position.
+                    bool isWanted = position.Advance(batch);
+                    if (isWanted || query.ProgressInterval is null)
+                    {
+                        await output.WriteAsync((index, batch), stop).ConfigureAwait(false);
+                    }
                 }
             }
             catch (QuorumUnavailableException)

@@ -60,6 +60,11 @@ public sealed partial class FolderLayerTests
             "Replication.WriteFailedException", "Replication.Geo",
         ],
         ["Replication.Geo"] = [.. Groups, .. Revisions],
+        ["Replication.Invoking"] =
+        [
+            .. Seams, "Replication.Kv", "Replication.Log", "Replication.IKeyValueStore", "Replication.IReplicatedLog",
+            "Replication.DelegatingKeyValueStore",
+        ],
         ["Replication.Partitioning"] = ["Replication"],
         ["Replication.Transfer"] = ["Replication"],
         ["Replication.Access"] = Leaves,
@@ -76,7 +81,7 @@ public sealed partial class FolderLayerTests
         [
             .. Groups, "Replication.Kv", "Replication.Log", "Replication.IKeyValueReader", "Replication.IKeyValueStore",
             "Replication.IReplicatedLog", "Replication.Geo", "Replication.Backup",
-            "Replication.Placement",
+            "Replication.Placement", "Replication.Invoking",
             "Replication.Partitioning", "Replication.IKeyValueHistory", "Replication.RetrySchedule",
             "Replication.WriteFailedException",
             "Replication.Catalog", "Replication.Access.AccessDeniedException", "Replication.Recovery",

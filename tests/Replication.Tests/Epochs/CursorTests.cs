@@ -1,4 +1,5 @@
 using Replication.Hosting;
+using Replication.Invoking;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Log;
@@ -145,7 +146,8 @@ public sealed class CursorTests
         await Task.WhenAll(Enumerable.Range(0, keys).Select(key => store.PutAsync($"orders/{key}", "v")));
 
     /// <summary>Moves to another node, as a remote client does.</summary>
-    private sealed class MovingStore(Func<IKeyValueStore> target) : DelegatingKeyValueStore(Store, _ => new(target()))
+    private sealed class MovingStore(Func<IKeyValueStore> target)
+        : DelegatingKeyValueStore(Store, new DirectInvoker<IKeyValueStore>(target))
     {
         public TimeSpan? LastHold { get; private set; }
 

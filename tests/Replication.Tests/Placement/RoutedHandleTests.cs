@@ -61,8 +61,8 @@ public sealed class RoutedHandleTests
             await PlacedCluster.StartAsync(1, options => options.WriteTimeout = TimeSpan.FromSeconds(1));
         using CancellationTokenSource patience = new(HostCluster.Patience);
 
-        IAsyncEnumerable<int> stream = new RoutedCalls(cluster.Node(1).Router, "a").StreamAsync<int>(
-            _ => throw new QuorumUnavailableException("", RejectReason.NotLeader, default), true, patience.Token);
+        IAsyncEnumerable<int> stream = CallsOf(cluster).StreamAsync<int>(
+            (_, _) => throw new QuorumUnavailableException("", RejectReason.NotLeader, default), true, patience.Token);
 
         await Assert.ThrowsAsync<QuorumUnavailableException>(async () => await stream.AnyAsync());
     }
@@ -75,10 +75,12 @@ public sealed class RoutedHandleTests
         await using HostCluster cluster = await PlacedCluster.StartAsync(1);
         int made = 0;
 
-        WriteOutcome outcome = await new RoutedCalls(cluster.Node(1).Router, "a").WriteAsync(
-            _ => new(++made == 1 ? WriteOutcome.Indeterminate : WriteOutcome.Rejected), new(id, id, id),
-            result => (result, RejectReason.NoQuorum), WriteOutcome.Rejected, default);
+        WriteOutcome outcome = await CallsOf(cluster).WriteAsync<WriteOutcome>(
+            (_, _, _) => new(++made == 1 ? WriteOutcome.Indeterminate : WriteOutcome.Rejected), new(id, id, id),
+            new(result => (result, RejectReason.NoQuorum), (failed, _) => failed), default);
 
         Assert.Equal((WriteOutcome.Indeterminate, attempts), (outcome, made));
     }
+
+    private static RoutedCalls<int> CallsOf(HostCluster cluster) => new(cluster.Node(1).Router, "a", (_, _) => 0);
 }

@@ -2,6 +2,7 @@ using Replication.Backup.Creating;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting.Placing;
+using Replication.Invoking;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Transport.InMemory;
@@ -139,22 +140,22 @@ internal sealed class GroupRouter : IGroupAccess
     // Programs cast the handle of an unplaced group to its class, and the group may be placed while it is in use.
     public IKeyValueStore OpenStore(string group) => FindUnplaced(group) switch
     {
-        null => new RoutedStore(CallsOf(group, "key-value store")),
-        { Store: { } store } own => own.FollowingStore ??= store.Following(new RoutedStore(CallsOf(own))),
+        null => PartitionCountOf(group) is null ? RouteStore(group) : throw Missing("key-value store", group),
+        { Store: { } store } own => own.FollowingStore ??= store.Following(RouteStore(group, new(own, this))),
         _ => throw Missing("key-value store", group),
     };
 
     public IReplicatedLog OpenLog(string group) => FindUnplaced(group) switch
     {
-        null => new RoutedLog(CallsOf(group, "replicated log"), default),
-        { Log: { } log } own => own.FollowingLog ??= log.Following(new RoutedLog(CallsOf(own), default)),
+        null => PartitionCountOf(group) is null ? RouteLog(group) : throw Missing("replicated log", group),
+        { Log: { } log } own => own.FollowingLog ??= log.Following(RouteLog(group, new(own, this))),
         _ => throw Missing("replicated log", group),
     };
 
     public GroupLinks Links(string group) => !IsPlaced(group)
         ? ((IGroupAccess)this).Links(group)
-        : new((message, token) =>
-            new RoutedCalls(this, group).RunAsync(at => at.Links(group).SendAsync(message, token), token));
+        : new((message, token) => new RoutedCalls<GroupLinks>(this, group, (at, name) => at.Links(name))
+            .CallAsync((links, end) => links.SendAsync(message, end), token));
 
     public IBackupSource BackupSourceOf(string group) =>
         (Find(group, attempt: 0) ?? throw Unreachable(group)).Backups;
@@ -227,8 +228,9 @@ internal sealed class GroupRouter : IGroupAccess
         return _host.FindGroup(group) is { Record.IsPlaced: false } own ? own : null;
     }
 
-    private RoutedCalls CallsOf(HostedGroup own) => new(this, own.Name, new OwnGroup(own, this));
+    private InvokedStore RouteStore(string group, OwnGroup? own = null) =>
+        new(group, new RoutedCalls<IKeyValueStore>(this, group, (at, name) => at.Store(name), own));
 
-    private RoutedCalls CallsOf(string group, string kind) =>
-        PartitionCountOf(group) is null ? new(this, group) : throw Missing(kind, group);
+    private InvokedLog RouteLog(string group, OwnGroup? own = null) =>
+        new(group, new RoutedCalls<IReplicatedLog>(this, group, (at, name) => at.Log(name), own));
 }

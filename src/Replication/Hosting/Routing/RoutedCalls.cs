@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Replication.Errors;
+using Replication.Invoking;
 using Replication.Primitives;
 using Replication.Sessions;
 
@@ -8,17 +9,19 @@ namespace Replication.Hosting.Routing;
 /// <summary>Runs a host's calls on a replica of one group, and on another if that one leaves. Thread-safe.</summary>
 /// <param name="router">The host's router.</param>
 /// <param name="group">The group's name.</param>
+/// <param name="handleOf">Opens the named group on a replica.</param>
 /// <param name="own">The group, if it is unplaced. It gets all streams, without retries, until it is placed.</param>
-internal sealed class RoutedCalls(GroupRouter router, string group, OwnGroup? own = null)
+internal sealed class RoutedCalls<THandle>(
+    GroupRouter router, string group, Func<IGroupAccess, string, THandle> handleOf, OwnGroup? own = null)
+    : Invoker<THandle>
 {
     private static readonly RetrySchedule Retries = new(TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(50));
-
-    public string Group => group;
 
     private OwnGroup? Unplaced => own is { IsPlaced: false } ? own : null;
 
     /// <summary>Runs a call that throws if it fails. It is repeated only if it had no effect.</summary>
-    public async ValueTask<T> RunAsync<T>(Func<IGroupAccess, ValueTask<T>> call, CancellationToken token)
+    public override async ValueTask<T> CallAsync<T>(
+        Func<THandle, CancellationToken, ValueTask<T>> call, CancellationToken token)
     {
         long start = router.Time.GetTimestamp();
         await router.RefreshIfUnknownAsync(group, token).ConfigureAwait(false);
@@ -28,7 +31,7 @@ internal sealed class RoutedCalls(GroupRouter router, string group, OwnGroup? ow
             {
                 try
                 {
-                    return await call(replica).ConfigureAwait(false);
+                    return await call(handleOf(replica, group), token).ConfigureAwait(false);
                 }
                 catch (Exception e) when (HasLeft(replica, e))
                 {
@@ -40,36 +43,27 @@ internal sealed class RoutedCalls(GroupRouter router, string group, OwnGroup? ow
         }
     }
 
-    public async ValueTask ExecuteAsync(Func<IGroupAccess, ValueTask> call, CancellationToken token) =>
-        await RunAsync<bool>(
-            async replica =>
-            {
-                await call(replica).ConfigureAwait(false);
-                return true;
-            },
-            token).ConfigureAwait(false);
-
     /// <summary>Runs a write that returns its outcome. An unknown one is retried only with a request id.</summary>
-    public async ValueTask<T> WriteAsync<T>(
-        Func<IGroupAccess, ValueTask<T>> write, RequestId request, Func<T, (WriteOutcome, RejectReason)> outcomeOf,
-        T rejected, CancellationToken token)
+    public override async ValueTask<T> WriteAsync<T>(
+        Func<THandle, RequestId, CancellationToken, ValueTask<T>> write, RequestId request, OutcomeShape<T> shape,
+        CancellationToken token)
     {
         long start = router.Time.GetTimestamp();
-        (T last, bool isUnknown) = (rejected, false);
+        (T last, bool isUnknown) = (shape.Rejected(RejectReason.NoQuorum), false);
         for (int attempt = 0; attempt == 0 || !IsLate(start); attempt++)
         {
             T result;
             try
             {
                 await PauseAsync(attempt, token).ConfigureAwait(false);
-                result = await RunAsync(write, token).ConfigureAwait(false);
+                result = await CallAsync((at, end) => write(at, request, end), token).ConfigureAwait(false);
             }
             catch (Exception e) when (isUnknown || e is QuorumUnavailableException)
             {
                 break;
             }
 
-            (WriteOutcome outcome, RejectReason reason) = outcomeOf(result);
+            (WriteOutcome outcome, RejectReason reason) = shape.OutcomeOf(result);
             if (outcome is WriteOutcome.Committed or WriteOutcome.ConditionFailed)
             {
                 return result;
@@ -87,12 +81,9 @@ internal sealed class RoutedCalls(GroupRouter router, string group, OwnGroup? ow
         return last;
     }
 
-    /// <summary>Runs a stream. Each call of <paramref name="open"/> must continue after the last item.</summary>
-    /// <param name="open">Opens the stream on a replica.</param>
-    /// <param name="waits">Whether a stream that has begun waits through an outage.</param>
-    /// <param name="token">Ends the stream.</param>
-    public async IAsyncEnumerable<T> StreamAsync<T>(
-        Func<IGroupAccess, IAsyncEnumerable<T>> open, bool waits, [EnumeratorCancellation] CancellationToken token)
+    public override async IAsyncEnumerable<T> StreamAsync<T>(
+        Func<THandle, CancellationToken, IAsyncEnumerable<T>> open, bool waits,
+        [EnumeratorCancellation] CancellationToken token)
     {
         await router.RefreshIfUnknownAsync(group, token).ConfigureAwait(false);
         (long start, bool hasBegun) = (router.Time.GetTimestamp(), false);
@@ -108,7 +99,7 @@ internal sealed class RoutedCalls(GroupRouter router, string group, OwnGroup? ow
                     {
                         try
                         {
-                            items ??= open(replica).GetAsyncEnumerator(token);
+                            items ??= open(handleOf(replica, group), token).GetAsyncEnumerator(token);
                             if (!await items.MoveNextAsync().ConfigureAwait(false))
                             {
                                 yield break;

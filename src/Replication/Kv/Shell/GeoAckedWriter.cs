@@ -14,7 +14,9 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
     {
         IEnumerable<KeyRange> written = transaction.Operations
             .Where(operation => operation.Kind is not (TxnOperationKind.Get or TxnOperationKind.GetRange))
-            .Select(operation => operation.Query?.Range ?? KeyRange.Key(operation.Key));
+            .Select(operation => operation.Query is null
+                ? KeyRange.Key(operation.Key.ToArray())
+                : operation.Copy().Query!.Range);
         Link link = await FindAsync(options, [.. written], cancellationToken).ConfigureAwait(false);
         TransactionResult result = await writer.CommitAsync(command, options, cancellationToken).ConfigureAwait(false);
         return await ConfirmAsync(link, result.Position, cancellationToken).ConfigureAwait(false)
@@ -27,7 +29,7 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
     {
         IEnumerable<KeyRange> written = batch.Operations
             .Where(operation => operation.Kind is >= KeyValueOperationKind.Put and <= KeyValueOperationKind.Append)
-            .Select(operation => KeyRange.Key(operation.Key));
+            .Select(operation => KeyRange.Key(operation.Key.ToArray()));
         Link link = await FindAsync(options, [.. written], cancellationToken).ConfigureAwait(false);
         var result = await writer.CommitBatchAsync(command, options, cancellationToken).ConfigureAwait(false);
         return await ConfirmAsync(link, result.Position, cancellationToken).ConfigureAwait(false)
@@ -35,6 +37,7 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
             : result with { Outcome = WriteOutcome.Indeterminate, Operations = [] };
     }
 
+    // The ranges must be copies, because the caller may reuse its buffers while this waits.
     private async ValueTask<Link> FindAsync(
         CommitOptions options, KeyRange[] written, CancellationToken cancellationToken)
     {

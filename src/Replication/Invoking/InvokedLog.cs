@@ -1,0 +1,99 @@
+using System.Runtime.CompilerServices;
+using Replication.Kv;
+using Replication.Log;
+using Replication.Sessions;
+
+namespace Replication.Invoking;
+
+/// <summary>A log whose calls an invoker runs.</summary>
+internal sealed class InvokedLog(string group, Invoker<IReplicatedLog> invoker, WriteDurability level = default)
+    : IReplicatedLog
+{
+    public string Name => group;
+
+    public IReplicatedLog WithDurability(WriteDurability durability) => new InvokedLog(group, invoker, durability);
+
+    public ValueTask<LogAppendResult> AppendAsync(
+        ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken) => invoker.SendAsync(
+            (log: this, record: invoker.Keep(record)),
+            static (at, args, id, end) => args.log.Durable(at).AppendAsync(args.record, id, end),
+            request, OutcomeShape.Append, cancellationToken);
+
+    public ValueTask<LogAppendResult> AppendBatchAsync(
+        IReadOnlyList<LogMessage> records, LogAppendCondition condition, RequestId request,
+        CancellationToken cancellationToken) => invoker.SendAsync(
+            (log: this, records: invoker.Direct is null ? Copy(records) : records, condition),
+            static (at, args, id, end) => args.log.Durable(at).AppendBatchAsync(args.records, args.condition, id, end),
+            request, OutcomeShape.Append, cancellationToken);
+
+    public ValueTask<LogAppendResult> TrimAsync(long before, RequestId request, CancellationToken cancellationToken) =>
+        invoker.WriteAsync(
+            (at, id, end) => Durable(at).TrimAsync(before, id, end), request, OutcomeShape.Append, cancellationToken);
+
+    public IAsyncEnumerable<LogRecord> ReadAsync(
+        long from, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        StreamAsync(ReaderPosition.At(from), consistency, cancellationToken);
+
+    public IAsyncEnumerable<LogRecord> ReadAfterAsync(
+        LogCursor cursor, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        StreamAsync(ReaderPosition.After(cursor), consistency, cancellationToken);
+
+    public IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken cancellationToken) =>
+        StreamAsync(ReaderPosition.At(from), consistency: null, cancellationToken);
+
+    public IAsyncEnumerable<LogRecord> SubscribeAfterAsync(LogCursor cursor, CancellationToken cancellationToken) =>
+        StreamAsync(ReaderPosition.After(cursor), consistency: null, cancellationToken);
+
+    public ValueTask<LogInfo> GetInfoAsync(ReadConsistency consistency, CancellationToken cancellationToken) =>
+        invoker.CallAsync((at, end) => at.GetInfoAsync(consistency, end), cancellationToken);
+
+    public ValueTask<LogCursor> SeekAsync(
+        LogStart start, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        invoker.CallAsync((at, end) => at.SeekAsync(start, consistency, end), cancellationToken);
+
+    public ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken) =>
+        invoker.ExecuteAsync((at, end) => Durable(at).SetRetentionAsync(retention, end), cancellationToken);
+
+    public ValueTask<LogConsumerClaim?> ClaimConsumerAsync(
+        string name, string instance, TimeSpan timeout, LogStart start, CancellationToken cancellationToken) =>
+        invoker.ChangeAsync(
+            (at, end) => Durable(at).ClaimConsumerAsync(name, instance, timeout, start, end), cancellationToken);
+
+    public ValueTask<bool> CommitConsumerAsync(
+        LogConsumerClaim claim, LogCursor cursor, bool release, CancellationToken cancellationToken) =>
+        invoker.ChangeAsync(
+            (at, end) => Durable(at).CommitConsumerAsync(claim, cursor, release, end), cancellationToken);
+
+    public ValueTask<bool> ResetConsumerAsync(string name, LogStart start, CancellationToken cancellationToken) =>
+        invoker.ChangeAsync((at, end) => Durable(at).ResetConsumerAsync(name, start, end), cancellationToken);
+
+    public ValueTask<bool> DeleteConsumerAsync(string name, CancellationToken cancellationToken) =>
+        invoker.ChangeAsync((at, end) => Durable(at).DeleteConsumerAsync(name, end), cancellationToken);
+
+    public ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
+        invoker.OpenSessionAsync((at, end) => at.OpenSessionAsync(timeout, end), cancellationToken);
+
+    public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken) =>
+        invoker.CloseSessionAsync((at, own, end) => at.CloseSessionAsync(own, end), session, cancellationToken);
+
+    private static LogMessage[] Copy(IReadOnlyList<LogMessage> records)
+    {
+        ArgumentNullException.ThrowIfNull(records);
+        return [.. records.Select(record => new LogMessage(record.Value.ToArray(), record.Headers?.ToDictionary()))];
+    }
+
+    private IReplicatedLog Durable(IReplicatedLog log) => level == default ? log : log.WithDurability(level);
+
+    private async IAsyncEnumerable<LogRecord> StreamAsync(
+        ReaderPosition position, ReadConsistency? consistency, [EnumeratorCancellation] CancellationToken token)
+    {
+        IAsyncEnumerable<LogRecord> records = invoker.Direct is { } direct
+            ? position.OpenAsync(direct(), consistency, token)
+            : invoker.StreamAsync((at, end) => position.OpenAsync(at, consistency, end), consistency is null, token);
+        await foreach (LogRecord record in records.ConfigureAwait(false))
+        {
+            position = position.Advance(1, record.Cursor);
+            yield return record;
+        }
+    }
+}
