@@ -26,6 +26,7 @@ public sealed class KeyValueStoreSuite : ConformanceSuite
         WatchCases.AddTo(Case);
         LeaseCases.AddTo(Case);
         ConsistencyCases.AddTo(Case);
+        Case(BufferCases.Name, BufferCases.StoreAsync);
 
         void Case(string name, Func<IKeyValueStore, Task> run) =>
             Add(name, async () => await run(await create()));

@@ -23,6 +23,7 @@ public sealed class ReplicatedLogSuite : ConformanceSuite
         Case("A request id is executed once, until its session closes", SessionAsync);
         Case("Invalid and cancelled calls have no effect", InvalidAsync);
         EventStreamCases.AddTo((name, run) => Case(name, log => RunIfSupportedAsync(run, log)));
+        Case(BufferCases.Name, log => RunIfSupportedAsync(BufferCases.LogAsync, log));
 
         void Case(string name, Func<IReplicatedLog, Task> run) =>
             Add(name, async () => await run(await create()).WaitAsync(TimeSpan.FromMinutes(2)));
