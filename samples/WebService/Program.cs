@@ -1,24 +1,57 @@
+using Microsoft.AspNetCore.Mvc;
+using OpenTelemetry;
 using Replication;
-using WebService;
 
 var builder = WebApplication.CreateBuilder(args);
-builder.Services.AddReplicationNode(builder.Configuration.GetSection("Replication"))
+
+// snippet: register
+var node = builder.Services.AddReplicationNode(builder.Configuration.GetSection("Replication"))
     .AddKeyValueStore("orders")
     .AddReplicatedLog("events");
-builder.Services.AddHostedService<LeaderWorker>();
+builder.Services.AddJsonCollection<Order>(store: "orders", prefix: "orders/", outbox: "events");
+// end
 
-// snippet: sessions
-builder.Services.AddReplicationSessions(builder.Configuration.GetSection("Sessions"));
+// This stands for a later version of the service, which needs one more store.
+if (builder.Configuration["ExtraStore"] is { } extra)
+{
+    node.AddKeyValueStore(extra);
+}
+
+if (builder.Configuration["OTEL_EXPORTER_OTLP_ENDPOINT"] is not null)
+{
+    builder.Services.AddOpenTelemetry().UseOtlpExporter().WithLogging()
+        .WithMetrics(metrics => metrics.AddMeter("Replication", "Microsoft.AspNetCore.Hosting"))
+        .WithTracing(traces => traces.AddSource("Replication", "Microsoft.AspNetCore"));
+}
 
 var app = builder.Build();
-app.UseReplicationSessions();
-app.MapPut("/orders/{id}", (string id, Order order, IKeyValueStore store) => store.PutJsonAsync(id, order));
-app.MapGet("/orders/{id}", async (string id, IKeyValueStore store) =>
-    await store.GetJsonAsync<Order>(id) is { } order ? Results.Ok(order) : Results.NotFound());
+var orders = app.Services.GetRequiredService<JsonCollection<Order>>();
+var api = app.MapGroup("/orders").AddEndpointFilter(async (context, next) =>
+{
+    try
+    {
+        return await next(context);
+    }
+    catch (ArgumentException error) // An invalid id, ETag, token or page size.
+    {
+        return Results.Problem(error.Message, statusCode: StatusCodes.Status400BadRequest);
+    }
+});
+
+// snippet: write
+api.MapPut("/{id}", async (string id, Order order, [FromHeader(Name = "If-Match")] string? etag, HttpResponse http) =>
+    Written(http, etag is null
+        ? await orders.AddAsync(id, order, [OutboxEvent.Create("placed", order)])
+        : await orders.ReplaceAsync(id, order, etag, [OutboxEvent.Create("changed", order)])));
+api.MapPost("/{id}/ship", async (string id, HttpResponse http) => Written(http, await orders.UpdateAsync(
+    id, order => order with { Shipped = true }, order => [OutboxEvent.Create("shipped", order)])));
 // end
-app.MapGet("/orders", (IKeyValueReader store) => store.EnumerateJsonAsync<Order>(""));
-app.MapGet("/events", ([FromKeyedServices("events")] IReplicatedLog log) =>
-    log.ReadAsync(1).Select(record => record.ReadJson<string>()));
+api.MapDelete("/{id}", async (string id, [FromHeader(Name = "If-Match")] string etag, HttpResponse http) =>
+    Written(http, await orders.DeleteAsync(id, etag, [OutboxEvent.Create("canceled", id)])));
+api.MapGet("/{id}", async (string id, HttpResponse http, CancellationToken stop) =>
+    await orders.GetAsync(id, stop) is { } item ? Found(http, item) : Results.NotFound());
+api.MapGet("/", (int? size, string? next, CancellationToken stop) => orders.GetPageAsync(size ?? 100, next, stop));
+app.MapGet("/events", (IReplicatedLog events) => events.ReadAsync(1).Select(record => record.Headers));
 
 // snippet: health
 app.MapHealthChecks("/health/live", new() { Predicate = check => check.Tags.Contains("live") });
@@ -30,4 +63,18 @@ app.MapReplicationDashboard("/replication");
 // end
 app.Run();
 
-internal sealed record Order(string Item, int Quantity);
+static IResult Found(HttpResponse http, JsonItem<Order> item)
+{
+    http.Headers.ETag = item.ETag;
+    return Results.Ok(item.Value);
+}
+
+static IResult Written(HttpResponse http, JsonWriteResult<Order> result) => result.Status switch
+{
+    JsonWriteStatus.Succeeded => result.Item is { } item ? Found(http, item) : Results.NoContent(),
+    JsonWriteStatus.AlreadyExists => Results.Conflict(),
+    JsonWriteStatus.NotFound => Results.NotFound(),
+    _ => Results.StatusCode(StatusCodes.Status412PreconditionFailed),
+};
+
+internal sealed record Order(string Item, int Quantity, bool Shipped = false);

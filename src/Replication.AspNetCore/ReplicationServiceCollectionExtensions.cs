@@ -47,6 +47,9 @@ public static class ReplicationServiceCollectionExtensions
         services.AddSingleton<PartitionedLogOpener>(provider => async (name, token) =>
             await (await provider.GetRequiredService<ReplicationNode>().GetHostAsync(token).ConfigureAwait(false))
                 .OpenPartitionedLogAsync(name, token).ConfigureAwait(false));
+        services.AddSingleton<PartitionedStoreOpener>(provider => async (name, token) =>
+            await (await provider.GetRequiredService<ReplicationNode>().GetHostAsync(token).ConfigureAwait(false))
+                .OpenPartitionedStoreAsync(name, token).ConfigureAwait(false));
         services.AddHostedService<NodeLifetime>();
         services.AddHealthChecks()
             .AddTypeActivatedCheck<NodeHealthCheck>("replication-live", null, tags: ["live"], args: false)

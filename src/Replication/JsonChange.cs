@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace Replication;
 
 /// <summary>The change of one key with a JSON value.</summary>
@@ -9,6 +11,10 @@ public sealed class JsonChange<T>
 
     /// <summary>Gets the new value; the default for a delete.</summary>
     public T? Value { get; init; }
+
+    /// <summary>Gets the new ETag in a watch of a <see cref="JsonCollection{T}"/>; otherwise null.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? ETag { get; init; }
 
     /// <summary>Gets whether the key was deleted or has expired.</summary>
     public bool IsDelete { get; init; }

@@ -10,8 +10,8 @@ namespace Replication;
 /// <summary>JSON values under string keys. The default options are <see cref="JsonSerializerOptions.Web"/>.</summary>
 /// <remarks>Reads throw <see cref="JsonException"/> for a value that does not match the type. Use a nullable type, such
 /// as <c>int?</c>, to tell an absent key from a default value. Types without properties, such as tuples, are stored by
-/// their public fields. Enumerations and watches skip the library's <c>_locks/</c>, <c>_elections/</c> and
-/// <c>_cache/</c> keys, unless the prefix starts with one of these.</remarks>
+/// their public fields. Enumerations and watches skip the library's <c>_locks/</c>, <c>_elections/</c>,
+/// <c>_seeded/</c>, <c>_outbox/</c> and <c>_cache/</c> keys, unless the prefix starts with one of these.</remarks>
 public static class KeyValueJsonExtensions
 {
     /// <summary>Sets a key to a JSON value.</summary>

@@ -83,7 +83,7 @@ public static class KeyValueTransactionExtensions
 
             // A failover may reuse the key's revision for another value, so the write also names its history.
             StorePosition written = read.Position with { Revision = read.ModRevision, Timestamp = default };
-            CommitOptions options = new() { Session = SessionToken.At(written) };
+            CommitOptions options = new() { Session = SessionToken.PinnedAt(written) };
             TransactionResult result =
                 await store.CommitAsync(transaction, options, cancellationToken).ConfigureAwait(false);
             if (result.EnsureCommitted().Succeeded)

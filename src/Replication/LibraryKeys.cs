@@ -9,10 +9,15 @@ internal static class LibraryKeys
     public const string Locks = "_locks";
     public const string Elections = "_elections";
     public const string Seeded = "_seeded";
+    public const string Outbox = "_outbox";
     public const string Cache = "_cache";
 
-    private static readonly byte[][] Prefixes =
-        Array.ConvertAll([Locks, Elections, Seeded, Cache], (string root) => Encoding.UTF8.GetBytes($"{root}/"));
+    private static readonly byte[][] Prefixes = Array.ConvertAll(
+        [Locks, Elections, Seeded, Outbox, Cache], (string root) => Encoding.UTF8.GetBytes($"{root}/"));
+
+    /// <summary>Tells whether a key with a prefix can be the library's.</summary>
+    public static bool Overlaps(byte[] prefix) =>
+        Array.Exists(Prefixes, own => own.AsSpan().StartsWith(prefix) || prefix.AsSpan().StartsWith(own));
 
     /// <summary>Tells whether a key found under a prefix is the library's, and the prefix did not ask for such keys.
     /// </summary>

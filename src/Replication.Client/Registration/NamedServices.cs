@@ -78,3 +78,6 @@ internal delegate IKeyValueStore StoreDecorator(IKeyValueStore store);
 
 /// <summary>Opens a partitioned log through the registered node or client.</summary>
 internal delegate Task<PartitionedLog> PartitionedLogOpener(string name, CancellationToken cancellationToken);
+
+/// <summary>Opens a partitioned store through the registered node or client.</summary>
+internal delegate Task<PartitionedStore> PartitionedStoreOpener(string name, CancellationToken cancellationToken);

@@ -52,6 +52,9 @@ public static class ReplicationClientServiceCollectionExtensions
         services.AddSingleton<PartitionedLogOpener>(provider => (name, token) =>
             provider.GetService<GeoReplicationClient>()?.OpenPartitionedLogAsync(name, token)
             ?? provider.GetRequiredService<ReplicationClient>().OpenPartitionedLogAsync(name, token));
+        services.AddSingleton<PartitionedStoreOpener>(provider => (name, token) =>
+            provider.GetService<GeoReplicationClient>()?.OpenPartitionedStoreAsync(name, token)
+            ?? provider.GetRequiredService<ReplicationClient>().OpenPartitionedStoreAsync(name, token));
         return new ReplicationClientBuilder(services);
     }
 }

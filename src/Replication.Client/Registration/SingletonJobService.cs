@@ -23,7 +23,9 @@ internal sealed class SingletonJobService(
 
     private string DoneKey => $"{LibraryKeys.Seeded}/{name}";
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) => RunAsync(stoppingToken);
+
+    public async Task RunAsync(CancellationToken stoppingToken)
     {
         for (int failures = 0; !stoppingToken.IsCancellationRequested; failures++)
         {

@@ -26,8 +26,10 @@ public sealed class SessionToken : IEquatable<SessionToken>
     private const int FrameBytes = 1 + sizeof(uint);
 
     private readonly StorePosition[] _positions;
+    private readonly StorePosition[] _pinned;
 
-    private SessionToken(StorePosition[] positions) => _positions = positions;
+    private SessionToken(StorePosition[] positions, StorePosition[]? pinned = null) =>
+        (_positions, _pinned) = (positions, pinned ?? []);
 
     /// <summary>Gets the token of a session that has seen nothing. Its text is empty.</summary>
     public static SessionToken Empty { get; } = new([]);
@@ -41,6 +43,11 @@ public sealed class SessionToken : IEquatable<SessionToken>
 
     /// <summary>Gets the token of a session that has seen a position.</summary>
     public static SessionToken At(StorePosition position) => position.HistoryId == 0 ? Empty : new([position]);
+
+    /// <summary>Gets the token of a write that depends on one read. Merging a session into it keeps its history, even
+    /// if the session has seen a later one.</summary>
+    internal static SessionToken PinnedAt(StorePosition position) =>
+        position.HistoryId == 0 ? Empty : new([position], [position]);
 
     /// <summary>Parses the text of a token.</summary>
     /// <exception cref="FormatException">The text is not a token.</exception>
@@ -73,11 +80,12 @@ public sealed class SessionToken : IEquatable<SessionToken>
 
         StorePosition[] merged =
         [
-            .. _positions.Concat(other._positions).OrderBy(StoreOf)
+            .. _positions.Concat(_pinned is [] ? other._positions : other._positions.Where(KeepsPin))
+                .OrderBy(StoreOf)
                 .ThenByDescending(position => (position.HistoryId, position.Revision, position.Timestamp))
                 .DistinctBy(StoreOf),
         ];
-        return merged.Length <= MaxStores ? new(merged) : throw new InvalidOperationException(
+        return merged.Length <= MaxStores ? new(merged, _pinned) : throw new InvalidOperationException(
             $"The merged session token would cover {merged.Length} stores; the limit is {MaxStores}. Keep separate "
             + "tokens for unrelated stores.");
     }
@@ -110,6 +118,9 @@ public sealed class SessionToken : IEquatable<SessionToken>
         BinaryPrimitives.WriteUInt32LittleEndian(rest, Crc32.HashToUInt32(bytes[..^sizeof(uint)]));
         return Base64Url.EncodeToString(bytes);
     }
+
+    private bool KeepsPin(StorePosition position) =>
+        position.StoreId != _pinned[0].StoreId || position.HistoryId == _pinned[0].HistoryId;
 
     private static (long Name, long Lineage) StoreOf(StorePosition position) =>
         (position.StoreId, HistoryIds.LineageOf(position.HistoryId));

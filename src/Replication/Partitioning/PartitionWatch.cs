@@ -11,6 +11,9 @@ internal sealed class PartitionWatch(PartitionedStore store, ChangeQuery query)
 {
     private readonly int[] _partitions = store.PartitionsOf(query.Range);
 
+    /// <summary>Gets whether a running watch waits for a partition that is down, instead of failing.</summary>
+    public bool WaitsOutOutages { get; init; }
+
     public async Task<PartitionedPosition> ReadEndAsync(CancellationToken cancellationToken)
     {
         ChangeBatch[] ends =
@@ -86,6 +89,10 @@ internal sealed class PartitionWatch(PartitionedStore store, ChangeQuery query)
                         await output.WriteAsync((index, batch), stop).ConfigureAwait(false);
                     }
                 }
+            }
+            catch (QuorumUnavailableException) when (WaitsOutOutages)
+            {
+                await Backoff.RetryAsync(() => ReadEndAsync(index, stop).AsTask(), default, stop).ConfigureAwait(false);
             }
             catch (QuorumUnavailableException)
             {

@@ -15,6 +15,10 @@ public sealed class SampleSizeTests
     }
 
     [Fact]
+    public void The_order_service_has_less_than_100_lines() =>
+        Assert.InRange(Repository.Read("samples/WebService/Program.cs").Count(c => c == '\n'), 1, 99);
+
+    [Fact]
     public void Lines_are_counted_without_blank_ones_and_comments() =>
         Assert.Equal(2, Lines("// a\n\nint b;\n/// <summary>c</summary>\n{\n"));
 

@@ -66,6 +66,7 @@ public sealed partial class FolderLayerTests
             "Replication.DelegatingKeyValueStore",
         ],
         ["Replication.Partitioning"] = ["Replication"],
+        ["Replication.JsonCollections"] = ["Replication"],
         ["Replication.Transfer"] = ["Replication"],
         ["Replication.Access"] = Leaves,
         ["Replication.Coordination"] = ["Replication"],

@@ -34,10 +34,18 @@ app.MapGet("/settings", (IOptions<ReplicationNodeOptions> node, IOptions<Replica
 // The client has a container of its own, as in a second application.
 HostApplicationBuilder remote = Host.CreateEmptyApplicationBuilder(null);
 remote.Services.AddReplicationClient(builder.Configuration.GetSection("Client")).AddKeyValueStore("orders");
+remote.Services.AddJsonCollection("orders", "typed/", ShopJson.Default.Order);
 using IHost client = remote.Build();
 IKeyValueStore orders = client.Services.GetRequiredService<IKeyValueStore>();
 app.MapGet("/remote/{id}", async Task<string> (string id) =>
     (await orders.GetJsonAsync(id, ShopJson.Default.Order))!.Item);
+var typed = client.Services.GetRequiredService<JsonCollection<Order>>();
+app.MapGet("/typed", async Task<string> () =>
+{
+    await typed.AddAsync("1", new Order("tea"));
+    await typed.UpdateAsync("1", order => new Order($"green {order.Item}"));
+    return (await typed.GetPageAsync()).Items[0].Value.Item;
+});
 
 await app.StartAsync();
 await client.Services.GetRequiredService<ReplicationClient>().BootstrapAsync();

@@ -48,6 +48,7 @@ public sealed class EmbeddingTests
         using HttpResponseMessage put = await http.PutAsync("/orders/1?item=tea", null);
         Assert.StartsWith("shop=", put.EnsureSuccessStatusCode().Headers.GetValues("Set-Cookie").First());
         Assert.Equal("tea", await http.GetStringAsync("/remote/1"));
+        Assert.Equal("green tea", await http.GetStringAsync("/typed"));
         Assert.Contains("counter", await http.GetStringAsync("/replication/dashboard/state"));
         await Databases.DatabaseServer.UntilAsync(async () => (await http.GetAsync("/health")).IsSuccessStatusCode);
 

@@ -1,0 +1,34 @@
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Replication.JsonCollections;
+using Replication.Partitioning;
+
+namespace Replication;
+
+/// <summary>Resolves a collection at the start, so that a wrong name fails early, and hosts its relay.</summary>
+/// <remarks>Collections with the same store and log share an outbox, and so its lock.</remarks>
+internal sealed class JsonCollectionService<T>(JsonCollection<T> collection, ILogger logger) : BackgroundService
+{
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        if (collection.Outbox is not { } log)
+        {
+            return;
+        }
+
+        // A partitioned store may be created after the service starts.
+        PartitionedStore? store = null;
+        using OutboxRelay relay = new(log, logger);
+        await relay.RepeatAsync(collection.Keys.StoreName, OpenAsync, stoppingToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (store is not null)
+        {
+            string name = $"outbox:{log.Name}";
+            using SingletonJobService job =
+                new(store.PartitionFor($"job:{name}"), name, (_, token) => relay.RunAsync(store, token), logger);
+            await job.RunAsync(stoppingToken).ConfigureAwait(false);
+        }
+
+        async Task OpenAsync() => store = await collection.Keys.OpenAsync(stoppingToken).ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,72 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Text.Json.Serialization.Metadata;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using Replication.JsonCollections;
+using Replication.Stores;
+
+namespace Replication;
+
+/// <summary>Adds typed collections, in a service that embeds a node or in one that is only a client.</summary>
+public static class JsonCollectionServiceCollectionExtensions
+{
+    /// <summary>Adds a <see cref="JsonCollection{T}"/>, keyed by its prefix. The only one of a type needs no key.
+    /// </summary>
+    /// <typeparam name="T">The type of the values.</typeparam>
+    /// <param name="services">The services.</param>
+    /// <param name="store">An injectable store, or the name of a partitioned one.</param>
+    /// <param name="prefix">The start of the keys, such as <c>orders/</c>. No other data may start with it.</param>
+    /// <param name="outbox">An injectable log for the events of writes. One instance at a time relays them.</param>
+    /// <param name="partitioned">Whether the store was created with partitions.</param>
+    /// <returns>The services.</returns>
+    [RequiresUnreferencedCode(ValueFormats.UsesReflection), RequiresDynamicCode(ValueFormats.UsesReflection)]
+    public static IServiceCollection AddJsonCollection<T>(
+        this IServiceCollection services, string store, string prefix, string? outbox = null,
+        bool partitioned = false) =>
+        services.AddJsonCollection(store, prefix, ValueFormats.Json<T>(), outbox, partitioned);
+
+    /// <summary>Adds a <see cref="JsonCollection{T}"/> with custom or source-generated metadata.</summary>
+    /// <inheritdoc cref="AddJsonCollection{T}(IServiceCollection, string, string, string, bool)"/>
+    public static IServiceCollection AddJsonCollection<T>(
+        this IServiceCollection services, string store, string prefix, JsonTypeInfo<T> typeInfo,
+        string? outbox = null, bool partitioned = false)
+    {
+        ArgumentNullException.ThrowIfNull(services);
+        ArgumentException.ThrowIfNullOrEmpty(store);
+        ArgumentNullException.ThrowIfNull(typeInfo);
+        CollectionKeys.CheckPrefix(prefix);
+        services.AddNamed(prefix, provider =>
+            new JsonCollection<T>(KeysOf(provider, store, prefix, partitioned), typeInfo)
+            {
+                Outbox = outbox is null ? null : LogOf(provider, outbox, prefix),
+            });
+        return services.AddSingleton<IHostedService>(provider => new JsonCollectionService<T>(
+            provider.GetRequiredKeyedService<JsonCollection<T>>(prefix),
+            provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Outbox") ?? NullLogger.Instance));
+    }
+
+    private static CollectionKeys KeysOf(IServiceProvider provider, string store, string prefix, bool partitioned)
+    {
+        if (partitioned)
+        {
+            return provider.GetServices<PartitionedStoreOpener>().ToArray() is [var open]
+                ? new(store, prefix, token => open(store, token))
+                : throw new InvalidOperationException(
+                    $"Collection '{prefix}' cannot tell which cluster has store '{store}'. Register either a node or "
+                    + "a client, or construct the collection yourself.");
+        }
+
+        return provider.GetKeyedService<IKeyValueStore>(store) is { } found
+            ? CollectionKeys.Of(found, prefix)
+            : throw new InvalidOperationException(
+                $"Collection '{prefix}' needs a store that is not registered. Call AddKeyValueStore(\"{store}\") on "
+                + "the builder of the node or client, or pass partitioned: true.");
+    }
+
+    private static IReplicatedLog LogOf(IServiceProvider provider, string log, string prefix) =>
+        provider.GetKeyedService<IReplicatedLog>(log) ?? throw new InvalidOperationException(
+            $"Collection '{prefix}' needs a log that is not registered. Call AddReplicatedLog(\"{log}\") on the "
+            + "builder of the node or client.");
+}

@@ -1,0 +1,67 @@
+namespace Replication;
+
+/// <summary>One version of an item in a <see cref="JsonCollection{T}"/>.</summary>
+/// <typeparam name="T">The type of the value.</typeparam>
+public sealed class JsonItem<T>
+{
+    /// <summary>Gets the key without the collection's prefix.</summary>
+    public required string Id { get; init; }
+
+    /// <summary>Gets the value.</summary>
+    public required T Value { get; init; }
+
+    /// <summary>Gets what identifies this version, in quotes, as the HTTP header needs it.</summary>
+    public required string ETag { get; init; }
+}
+
+/// <summary>Consecutive items of a <see cref="JsonCollection{T}"/>.</summary>
+/// <typeparam name="T">The type of the values.</typeparam>
+public sealed class JsonPage<T>
+{
+    /// <summary>Gets the items, ordered by the UTF-8 bytes of their ids.</summary>
+    public required IReadOnlyList<JsonItem<T>> Items { get; init; }
+
+    /// <summary>Gets the URL-safe token of the next page; null after the last.</summary>
+    public string? ContinuationToken { get; init; }
+}
+
+/// <summary>Changes of a <see cref="JsonCollection{T}"/>, in whole transactions.</summary>
+/// <typeparam name="T">The type of the values.</typeparam>
+public sealed class JsonChangeBatch<T>
+{
+    /// <summary>Gets the changes, whose keys are item ids; empty if only the token is new.</summary>
+    public required IReadOnlyList<JsonChange<T>> Changes { get; init; }
+
+    /// <summary>Gets the URL-safe token that resumes the watch after this batch.</summary>
+    public required string ContinuationToken { get; init; }
+}
+
+/// <summary>The outcome of a write to a <see cref="JsonCollection{T}"/>.</summary>
+/// <typeparam name="T">The type of the value.</typeparam>
+public sealed class JsonWriteResult<T>
+{
+    /// <summary>Gets whether the write took effect, or why not.</summary>
+    public required JsonWriteStatus Status { get; init; }
+
+    /// <summary>Gets whether the write and its events were committed. Otherwise nothing changed.</summary>
+    public bool Succeeded => Status == JsonWriteStatus.Succeeded;
+
+    /// <summary>Gets the item as written; null after a delete, or if the write did not succeed.</summary>
+    public JsonItem<T>? Item { get; init; }
+}
+
+/// <summary>Whether a write to a <see cref="JsonCollection{T}"/> took effect.</summary>
+public enum JsonWriteStatus
+{
+    /// <summary>The write and its events were committed.</summary>
+    Succeeded = 0,
+
+    /// <summary>An item with the id exists.</summary>
+    AlreadyExists = 1,
+
+    /// <summary>No item has the id.</summary>
+    NotFound = 2,
+
+    /// <summary>The item has another ETag.</summary>
+    ETagMismatch = 3,
+}

@@ -1,0 +1,54 @@
+using Replication.Kv;
+using Replication.Partitioning;
+
+namespace Replication.JsonCollections;
+
+/// <summary>Where a collection's items are. An ordinary store counts as one partition.</summary>
+internal sealed class CollectionKeys(
+    string storeName, string prefix, Func<CancellationToken, Task<PartitionedStore>> open)
+{
+    private readonly byte[] _prefix = CheckPrefix(prefix);
+    private volatile PartitionedStore? _store;
+
+    public string StoreName => storeName;
+
+    public string Prefix { get; } = prefix;
+
+    public static CollectionKeys Of(IKeyValueStore store, string prefix)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        return Of(new PartitionedStore(store.Name, [store]), prefix);
+    }
+
+    public static CollectionKeys Of(PartitionedStore store, string prefix)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        return new(store.Name, prefix, _ => Task.FromResult(store));
+    }
+
+    /// <summary>Encodes a prefix under which no id can name a key of the library.</summary>
+    public static byte[] CheckPrefix(string prefix)
+    {
+        byte[] bytes = ValueFormats.Encode(prefix);
+        return LibraryKeys.Overlaps(bytes)
+            ? throw new ArgumentException(
+                $"The prefix '{prefix}' includes keys that the library uses. Choose one such as 'orders/'.",
+                nameof(prefix))
+            : bytes;
+    }
+
+    public async ValueTask<PartitionedStore> OpenAsync(CancellationToken token) =>
+        _store ??= await open(token).ConfigureAwait(false);
+
+    public byte[] KeyOf(string id)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(id);
+        return [.. _prefix, .. ValueFormats.Encode(id)];
+    }
+
+    public string IdOf(ReadOnlyMemory<byte> key) => ValueFormats.Decode(key[_prefix.Length..]);
+
+    /// <summary>Gets the keys of the items after an id; all of them for the empty id.</summary>
+    public KeyRange After(string id) =>
+        KeyRange.Prefix(_prefix).After(ValueFormats.Encode(Prefix + id), reverse: false);
+}

@@ -1,0 +1,43 @@
+using System.Buffers.Text;
+using System.IO.Hashing;
+using System.Text;
+using Replication.Kv.Machine;
+
+namespace Replication.JsonCollections;
+
+/// <summary>The tokens of one collection's pages or watches: base64url of a version, a text and a checksum.</summary>
+/// <remarks>The checksum detects mistakes, not forgery. The text never has the prefix, so a forged token can only
+/// choose another place in the same collection.</remarks>
+internal sealed class ContinuationTokens(CollectionKeys keys, string kind)
+{
+    private const byte Version = 1;
+    private const int ChecksumBytes = sizeof(long);
+    private const int MaxLength = 2 * KeyValueFormat.KeyBytesMax;
+
+    public string Encode(string text)
+    {
+        byte[] checksum = XxHash3.Hash(Encoding.UTF8.GetBytes($"{kind}\0{keys.StoreName}\0{keys.Prefix}\0{text}"));
+        return Base64Url.EncodeToString([Version, .. Encoding.UTF8.GetBytes(text), .. checksum]);
+    }
+
+    public string Decode(string continuationToken)
+    {
+        byte[] bytes;
+        try
+        {
+            bytes = continuationToken.Length <= MaxLength ? Base64Url.DecodeFromChars(continuationToken) : [];
+        }
+        catch (FormatException)
+        {
+            throw Invalid(continuationToken);
+        }
+
+        // Encoding it again checks the version, the UTF-8 and the checksum.
+        string text = bytes.Length > ChecksumBytes ? Encoding.UTF8.GetString(bytes.AsSpan(1..^ChecksumBytes)) : "";
+        return Encode(text) == continuationToken ? text : throw Invalid(continuationToken);
+    }
+
+    public ArgumentException Invalid(string continuationToken) => new(
+        $"The continuation token ({continuationToken.Length} characters) is not from a {kind} of this collection. "
+        + "Pass the last token unchanged, or start again without one.", nameof(continuationToken));
+}

@@ -1,0 +1,104 @@
+using System.Buffers;
+using System.Collections.Concurrent;
+using System.Runtime.InteropServices;
+using System.Text;
+using System.Text.Json;
+using Replication.Codecs;
+using Replication.Errors;
+using Replication.Kv;
+using Replication.Kv.Transactions;
+using Replication.Log;
+using Replication.Primitives;
+
+namespace Replication.JsonCollections;
+
+/// <summary>The stored form of events that wait for their relay.</summary>
+/// <remarks>A key is <c>_outbox/LOG/{TAG}/~REVISION/WRITE/INDEX</c>. The tag selects its item's partition. The store
+/// fills in the revision, so key order is commit order. The random write id keeps keys unique across histories, so a
+/// late delete cannot remove another event.</remarks>
+internal static class OutboxRows
+{
+    private const int Version = 1;
+
+    private static readonly ConcurrentDictionary<(int Index, int Count), int> Tags = new();
+
+    public static KeyRange RangeOf(string log) => KeyRange.Prefix(PrefixOf(log));
+
+    public static TxnOperation[] PutsOf(string store, string log, byte[][] rows)
+    {
+        string start = $"{PrefixOf(log)}{{{TagOf(store)}}}/";
+        string write = $"{start}~0000000000000000/{Guid.NewGuid():N}";
+        return
+        [
+            .. rows.Select((row, index) => TxnOperation.Put($"{write}/{index:x8}", row).StampedAt(start.Length)),
+
+            // This changes nothing. A store in the format of release 0.2 would ignore the stamps, but refuses this.
+            TxnOperation.Persist(write),
+        ];
+    }
+
+    /// <summary>Gives an event its id. Refuses one that the log would refuse, since it would block the rest.</summary>
+    public static byte[] Encode(OutboxEvent outboxEvent, string key)
+    {
+        ArgumentNullException.ThrowIfNull(outboxEvent);
+        Dictionary<string, string> headers = new()
+        {
+            [OutboxEvent.IdHeader] = Guid.NewGuid().ToString(),
+            [OutboxEvent.TypeHeader] = outboxEvent.Type,
+            [OutboxEvent.KeyHeader] = key,
+        };
+        if (HeaderCodec.Check(headers, out _) is { } problem)
+        {
+            throw new ArgumentException($"The event has {problem}. Shorten its type or the item's id.");
+        }
+
+        ArrayBufferWriter<byte> buffer = new();
+        using (Utf8JsonWriter writer = new(buffer))
+        {
+            writer.WriteStartObject();
+            writer.WriteNumber("version", Version);
+            writer.WriteStartObject("headers");
+            foreach ((string name, string value) in headers)
+            {
+                writer.WriteString(name, value);
+            }
+
+            writer.WriteEndObject();
+            writer.WritePropertyName("data");
+            writer.WriteRawValue(outboxEvent.Data);
+            writer.WriteEndObject();
+        }
+
+        return buffer.WrittenSpan.ToArray();
+    }
+
+    public static LogMessage Decode(KeyValueItem row)
+    {
+        try
+        {
+            using var document = JsonDocument.Parse(row.Value, new() { MaxDepth = int.MaxValue });
+            JsonElement root = document.RootElement;
+            return root.GetProperty("version").GetInt32() == Version
+                ? new(
+                    JsonMarshal.GetRawUtf8Value(root.GetProperty("data")).ToArray(),
+                    root.GetProperty("headers").EnumerateObject()
+                        .ToDictionary(header => header.Name, header => header.Value.ToString()))
+                : throw new JsonException($"Its version is not {Version}.");
+        }
+        catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException
+            or FormatException or ArgumentException)
+        {
+            throw new ReplicationException(
+                $"Key '{Encoding.UTF8.GetString(row.Key.Span)}' is not an event that this release can read, and later "
+                + "events wait behind it. Upgrade this instance, or delete the key.", error);
+        }
+    }
+
+    // Escaping leaves only ASCII, without slashes or braces.
+    private static string PrefixOf(string log) => $"{LibraryKeys.Outbox}/{Uri.EscapeDataString(log)}/";
+
+    private static int TagOf(string store) => PartitionName.TryParse(store, out PartitionName name)
+        ? Tags.GetOrAdd((name.Index, name.Count), static partition => Enumerable.Range(0, int.MaxValue)
+            .First(tag => PartitionKey.PartitionOf($"{tag}", partition.Count) == partition.Index))
+        : 0;
+}

@@ -1,0 +1,227 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Time.Testing;
+using Replication.Grpc;
+using Replication.Hosting;
+using Replication.JsonCollections;
+using Replication.Kv;
+using Replication.Log;
+using Replication.Partitioning;
+using Replication.Primitives;
+
+namespace Replication.AspNetCore.Tests;
+
+public sealed class OutboxTests : Applications
+{
+    private const string Timeouts = "Host:WriteTimeout=00:01:00 Host:ReadTimeout=00:01:00";
+    private readonly FakeTimeProvider _time = new();
+
+    [Fact]
+    public async Task Only_committed_writes_have_events_and_these_keep_their_order()
+    {
+        (IKeyValueStore store, IReplicatedLog log, JsonCollection<int> numbers) =
+            await OpenAsync("Host:KeyValue:BatchOperationsMax=8");
+        string etag = (await numbers.AddAsync("a", 0, Events(0))).Item!.ETag;
+        await Task.WhenAll(Enumerable.Range(0, 10).Select(_ =>
+            numbers.UpdateAsync("a", number => number + 2, number => Events(number - 1, number))));
+        await numbers.AddAsync("a", 0, Events(-1));
+        await numbers.ReplaceAsync("a", 0, etag, Events(-1));
+        await numbers.DeleteAsync("a", "*", Events(21));
+        Assert.Empty(await store.EnumerateJsonAsync<int>().ToListAsync());
+
+        await MoveAsync(store, log);
+
+        Assert.Equal(Enumerable.Range(0, 22), await ValuesAsync(log));
+        Assert.Equal(0, await store.CountAsync(KeyRange.All));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(3)]
+    public async Task A_paused_relay_appends_nothing_after_its_successor(int foreignAppends)
+    {
+        (IKeyValueStore store, IReplicatedLog log, JsonCollection<int> numbers) = await OpenAsync();
+        await numbers.AddAsync("a", 0, Events(1));
+        int reads = 0;
+        Hooked paused = new(store, async () =>
+        {
+            if (++reads <= foreignAppends)
+            {
+                await log.AppendJsonAsync(0);
+            }
+            else if (reads == foreignAppends + 1)
+            {
+                _time.Advance(TimeSpan.FromSeconds(10));
+                await numbers.AddAsync("b", 0, Events(2));
+                await MoveAsync(store, log);
+            }
+        });
+
+        Exception? error = await Record.ExceptionAsync(() => MoveAsync(paused, log));
+
+        Assert.True(error is null or WriteFailedException { Reason: RejectReason.SessionExpired }, $"{error}");
+        Assert.Equal([1, 2], (await ValuesAsync(log)).Skip(foreignAppends));
+    }
+
+    [Fact]
+    public async Task Other_writers_of_the_log_do_not_starve_the_relay()
+    {
+        (IKeyValueStore store, IReplicatedLog log, JsonCollection<int> numbers) = await OpenAsync();
+        await numbers.AddAsync("a", 0, Events(1));
+
+        await MoveAsync(new Hooked(store, () => log.AppendJsonAsync(0)), log);
+
+        Assert.Single(await ValuesAsync(log), 1);
+    }
+
+    [Fact]
+    public async Task An_event_keeps_its_id_when_a_relay_dies_before_deleting_it()
+    {
+        (IKeyValueStore store, IReplicatedLog log, JsonCollection<int> numbers) = await OpenAsync();
+        await numbers.AddAsync("a", 0, Events(1, 1));
+
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => MoveAsync(new DiesAtCommit(store), log));
+        await MoveAsync(store, log);
+
+        string[] ids = await log.ReadAsync(1).Select(record => record.Headers[OutboxEvent.IdHeader]).ToArrayAsync();
+        Assert.Equal(ids[..2], ids[2..]);
+        Assert.NotEqual(ids[0], ids[1]);
+    }
+
+    [Fact]
+    public async Task Large_events_are_delivered_or_refused_with_their_write()
+    {
+        (IKeyValueStore store, IReplicatedLog log, JsonCollection<int> numbers) = await OpenAsync();
+        OutboxEvent large = OutboxEvent.Create("t", new string('x', 700_000));
+        await Assert.ThrowsAsync<ArgumentException>(
+            () => numbers.AddAsync("a", 0, [OutboxEvent.Create("t", new string('x', 1 << 20))]));
+        await Assert.ThrowsAsync<ArgumentException>(
+            () => numbers.AddAsync("a", 0, [OutboxEvent.Create(new string('t', LogLimits.MaxHeaderBytes), 0)]));
+        await Assert.ThrowsAsync<InvalidOperationException>(
+            () => new JsonCollection<int>(store, "n/").AddAsync("a", 0, Events(1)));
+        Assert.True((await numbers.AddAsync("a", 0, [large, large])).Succeeded);
+
+        using CancellationTokenSource stop = new();
+        Task relay = numbers.RunOutboxRelayAsync(null, stop.Token);
+        await Waiting.UntilAsync(async () => await store.CountAsync(KeyRange.All) == 1);
+        await stop.CancelAsync();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => relay);
+        Assert.Equal(2, (await log.GetInfoAsync()).Count);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_partitioned_collection_pages_watches_and_relays(bool remote)
+    {
+        IHost node = Build(
+            $"ClusterName=shop NodeId=1 Members:1={Address(1)} Transport:StopGrace=00:00:00.1 {Timeouts}",
+            (services, section) => (remote ? services : Add(services))
+                .AddReplicationNode(section).AddReplicatedLog("events"));
+        await node.StartAsync();
+        using ReplicationClient client = Client(1);
+        await client.BootstrapAsync();
+        await ReadyAsync(node);
+        await client.CreateStoreAsync("shop", GroupKind.KeyValueStore, new StoreLayout { Partitions = 3 });
+        IHost app = node;
+        if (remote)
+        {
+            app = Build(
+                $"Endpoints={Address(1)} CallTimeout=00:01:00",
+                (services, section) => Add(services).AddReplicationClient(section).AddReplicatedLog("events"));
+            await app.StartAsync();
+        }
+
+        var numbers = app.Services.GetRequiredService<JsonCollection<int>>();
+        string start = (await numbers.WatchAsync().FirstAsync()).ContinuationToken;
+        string[] ids = [.. Enumerable.Range(10, 24).Select(i => i < 20 ? $"{i}" : $"{{tag}}{i}")];
+        await Task.WhenAll(ids.Select(id => numbers.AddAsync(id, 1, Events(1))));
+        await Task.WhenAll(ids.Select(id => numbers.ReplaceAsync(id, 2, "*", Events(2))));
+
+        JsonPage<int> first = await numbers.GetPageAsync(12);
+        JsonPage<int> last = await numbers.GetPageAsync(12, first.ContinuationToken);
+        Assert.Equal(ids, first.Items.Concat(last.Items).Select(item => item.Id));
+        Assert.Null(last.ContinuationToken);
+        var changes = await numbers.WatchAsync(start).SelectMany(batch => batch.Changes).Take(48).ToListAsync();
+        Assert.All(ids, id => Assert.Equal([1, 2], changes.Where(each => each.Key == id).Select(each => each.Value)));
+
+        PartitionedStore shop = await client.OpenPartitionedStoreAsync("shop");
+        await Waiting.UntilAsync(async () => await shop.CountAsync(KeyRange.Prefix("_outbox/")) == 0);
+        ILookup<string, int> events = await numbers.Outbox!.ReadAsync(1)
+            .DistinctBy(record => record.Headers[OutboxEvent.IdHeader])
+            .ToLookupAsync(record => record.Headers[OutboxEvent.KeyHeader], record => record.ReadJson<int>());
+        Assert.All(ids, id => Assert.Equal([1, 2], events[$"n/{id}"]));
+        await app.StopAsync();
+
+        static IServiceCollection Add(IServiceCollection services) =>
+            services.AddJsonCollection<int>("shop", "n/", outbox: "events", partitioned: true);
+    }
+
+    [Theory]
+    [InlineData("typo", null)]
+    [InlineData("orders", "typo")]
+    public async Task A_wrong_name_fails_the_start(string store, string? log)
+    {
+        IHost app = Build($"Endpoints={Address(1)}", (services, section) =>
+            services.AddJsonCollection<int>(store, "n/", log).AddReplicationClient(section).AddKeyValueStore("orders"));
+
+        Assert.Contains("typo", (await Assert.ThrowsAsync<InvalidOperationException>(() => app.StartAsync())).Message);
+    }
+
+    [Fact]
+    public void The_stored_formats_are_stable()
+    {
+        byte[] row = """{"version":1,"headers":{"event-id":"7"},"data":{"a": 1}}"""u8.ToArray();
+
+        LogMessage record = OutboxRows.Decode(new() { Value = row });
+
+        Assert.Equal(("""{"a": 1}""", "7"), (ValueFormats.Decode(record.Value), record.Headers!["event-id"]));
+        Assert.Matches(
+            @"^_outbox/a%2Fb/\{0\}/~0{16}/[0-9a-f]{32}/0{8}$",
+            ValueFormats.Decode(OutboxRows.PutsOf("orders", "a/b", [row])[0].Key));
+        row[Array.IndexOf(row, (byte)'1')]++;
+        Assert.Throws<Errors.ReplicationException>(() => OutboxRows.Decode(new() { Value = row }));
+    }
+
+    private static OutboxEvent[] Events(params int[] values) =>
+        Array.ConvertAll(values, value => OutboxEvent.Create("number", value));
+
+    private static ValueTask<int[]> ValuesAsync(IReplicatedLog log) =>
+        log.ReadAsync(1).Select(record => record.ReadJson<int>()).ToArrayAsync();
+
+    private static async Task MoveAsync(IKeyValueStore store, IReplicatedLog log)
+    {
+        using OutboxRelay relay = new(log, null);
+        using CancellationTokenSource limit = new(Patience);
+        await relay.MoveBatchAsync(store, limit.Token);
+    }
+
+    private async Task<(IKeyValueStore, IReplicatedLog, JsonCollection<int>)> OpenAsync(string settings = "")
+    {
+        IHost app = Build($"{Timeouts} {settings}", (services, section) => services.UseInMemoryReplicationNode(_time)
+            .AddReplicationNode(section).AddKeyValueStore("orders").AddReplicatedLog("events"));
+        await app.StartAsync();
+        var log = app.Services.GetRequiredService<IReplicatedLog>();
+        await log.SetRetentionAsync(default); // From now on the log has its history id.
+        return (Store(app), log, new(Store(app), "n/") { Outbox = log });
+    }
+
+    private sealed class Hooked(IKeyValueStore store, Func<Task> afterRead) : DelegatingKeyValueStore(store)
+    {
+        public override async ValueTask<KeyValuePage> ReadRangeAsync(
+            RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken)
+        {
+            KeyValuePage page = await base.ReadRangeAsync(query, consistency, cancellationToken);
+            await afterRead();
+            return page;
+        }
+    }
+
+    private sealed class DiesAtCommit(IKeyValueStore store) : DelegatingKeyValueStore(store)
+    {
+        public override ValueTask<TransactionResult> CommitAsync(
+            KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken) =>
+            throw new ObjectDisposedException(Name);
+    }
+}
