@@ -77,8 +77,9 @@ public sealed partial class SolutionTests
             rows.Where(r => !packages.Contains(r)), "The docs name a package that is not used: remove the row.");
     }
 
-    // The engine benchmark needs RocksDB's native libraries. The lint step builds it.
+    // The engine benchmark needs RocksDB's native libraries. The lint step builds it. The app host needs Aspire.
     private static bool IsSystemTest(string project) => project.StartsWith("tests/system/", StringComparison.Ordinal)
+        || project.EndsWith(".AppHost.csproj", StringComparison.Ordinal)
         || project.StartsWith("benchmarks/Replication.Engines/", StringComparison.Ordinal);
 
     [GeneratedRegex("\"([^\"]+\\.csproj)\"")]
