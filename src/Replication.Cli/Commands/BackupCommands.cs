@@ -108,6 +108,7 @@ internal static class BackupCommands
         (options.Compress, options.AllowPlainText) = (parsed.GetValue(Compress), parsed.GetValue(AllowPlainText));
         options.KeyWrapper = context.Settings.Host.Keys;
         await context.GetGroupsAsync();
+        Warn(PrivateFiles.FindExposure(parsed.GetValue(To)) is { } exposure ? [exposure] : []);
         if (options is { KeyWrapper: null, AllowPlainText: false })
         {
             await RequirePlainClusterAsync(context);

@@ -82,7 +82,7 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
     {
         try
         {
-            DirectoryInfo root = Directory.CreateDirectory(Root);
+            DirectoryInfo root = PrivateFiles.CreateDirectory(Root);
             if (!root.EnumerateFileSystemInfos().Any())
             {
                 ClusterId = new(IdPrefix + $"{Guid.NewGuid()}"[IdPrefix.Length..]);

@@ -129,7 +129,7 @@ internal static class DivergenceCommand
         {
             await using (FileStream output = Path.Exists(file)
                 ? throw new IOException("It already exists. Choose another name.")
-                : new FileStream(partial, FileMode.CreateNew))
+                : PrivateFiles.Create(partial))
             {
                 foreach (Found found in reports)
                 {

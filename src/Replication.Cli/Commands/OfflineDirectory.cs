@@ -7,8 +7,8 @@ namespace Replication.Cli.Commands;
 /// <summary>The data directory for commands that work on it while its node doesn't run.</summary>
 internal static class OfflineDirectory
 {
-    public static Task<IFileSystem> OpenAsync(NodeSettings settings) =>
-        EncryptedDirectory.UnlockAsync(new PhysicalFileSystem(PathOf(settings)), settings.Host.Keys);
+    public static Task<IFileSystem> OpenAsync(NodeSettings settings) => EncryptedDirectory.UnlockAsync(
+        new PhysicalFileSystem(PathOf(settings)) { KeepsPermissions = true }, settings.Host.Keys);
 
     public static string PathOf(NodeSettings settings)
     {

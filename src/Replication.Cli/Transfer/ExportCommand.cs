@@ -109,7 +109,7 @@ internal static class ExportCommand
 
         string partial = $"{Path.GetFullPath(path)}.{Random.Shared.Next():x8}.partial";
         using StopSignals signals = new();
-        FileStream output = new(partial, FileMode.CreateNew, FileAccess.Write);
+        FileStream output = PrivateFiles.Create(partial);
         try
         {
             ExportResult result;

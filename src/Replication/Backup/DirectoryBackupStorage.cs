@@ -23,7 +23,8 @@ public sealed class DirectoryBackupStorage(string path) : IBackupStorage
     public Task CreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken = default) =>
         RunAsync("create", name, full =>
         {
-            PhysicalFileSystem files = new(_root);
+            // Nodes that share such a directory may have neither a user nor a group in common.
+            PhysicalFileSystem files = new(_root) { IsShared = PrivateFiles.IsSharedByAll(_root) };
             string temporary = name + AtomicFile.TemporaryEnding;
 
             // Only one writer can create the temporary file, so nobody takes the name between the check and the rename.

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Replication.Diagnostics;
 
-/// <summary>Log events about encryption at rest, 3820 to 3849.</summary>
+/// <summary>Log events about the protection of data at rest, 3820 to 3849.</summary>
 internal static partial class EncryptionEvents
 {
     [LoggerMessage(3820, LogLevel.Information, "New data is encrypted. Older files are rewritten in the background.")]
@@ -17,4 +17,7 @@ internal static partial class EncryptionEvents
 
     [LoggerMessage(3823, LogLevel.Warning, "{Problem} The node keeps running, and tries again.")]
     public static partial void EncryptionProblem(this ILogger logger, string problem);
+
+    [LoggerMessage(3824, LogLevel.Warning, "{Exposure}")]
+    public static partial void DirectoryExposed(this ILogger logger, string exposure);
 }

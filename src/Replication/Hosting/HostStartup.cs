@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 using Replication.Hosting.Scrubbing;
 using Replication.Storage.Encrypting;
@@ -34,8 +35,15 @@ internal static class HostStartup
     public static NodeFiles WrapFiles(ReplicaHostDefinition definition)
     {
         IFileSystem given = definition.Directory.View;
-        NodeFiles files = new(
-            (given as EncryptedFileSystem)?.Stored ?? given, definition.LoggerFactory.CreateLogger("Replication"));
+        IFileSystem stored = (given as EncryptedFileSystem)?.Stored ?? given;
+        ILogger logger = definition.LoggerFactory.CreateLogger("Replication");
+        string?[] directories = [(stored as PhysicalFileSystem)?.Root, definition.Options.Backup.To];
+        foreach (string exposure in directories.Select(PrivateFiles.FindExposure).OfType<string>())
+        {
+            logger.DirectoryExposed(exposure);
+        }
+
+        NodeFiles files = new(stored, logger);
         files.Copies = definition.Options.ScrubInterval > TimeSpan.Zero ? new(files) : null;
         definition.Directory.View = files;
         return files;

@@ -9,13 +9,15 @@ namespace Replication.Storage.Files;
 /// <remarks>
 /// Syncs by the system's own calls (fdatasync, fsync of directories; the like on macOS and Windows), because the
 /// framework's flush hides
-/// their errors. Callable from any thread.
+/// their errors. On Unix, what it creates is closed to other users, except for the group.
+/// Callable from any thread.
 /// </remarks>
 public sealed class PhysicalFileSystem : IFileSystem
 {
     private const int NoSpace = 28;
     private const int WouldBlockLinux = 11;
     private const int WouldBlockMac = 35;
+    private const FileShare Sharing = FileShare.ReadWrite | FileShare.Delete;
 
     private readonly string _root;
 
@@ -26,8 +28,16 @@ public sealed class PhysicalFileSystem : IFileSystem
     {
         ArgumentException.ThrowIfNullOrEmpty(root);
         _root = Path.GetFullPath(root);
-        CreateDurably(_root);
+        CreateDurably(Path.TrimEndingDirectorySeparator(_root), isPrivate: true);
     }
+
+    internal string Root => _root;
+
+    /// <summary>Gets whether the umask alone decides who may read new files.</summary>
+    internal bool IsShared { get; init; }
+
+    /// <summary>Gets whether a file that is rewritten atomically keeps its owner and mode.</summary>
+    internal bool KeepsPermissions { get; init; }
 
     /// <inheritdoc/>
     public IFile Open(string path, FileOpenMode mode)
@@ -39,7 +49,7 @@ public sealed class PhysicalFileSystem : IFileSystem
             FileOpenMode.New => FileMode.CreateNew,
             _ => FileMode.OpenOrCreate,
         };
-        return new PhysicalFile(full, Guard("open", full, () => OpenHandle(full, fileMode)));
+        return Guard("open", full, () => OpenFile(full, fileMode));
     }
 
     /// <inheritdoc/>
@@ -60,7 +70,11 @@ public sealed class PhysicalFileSystem : IFileSystem
     public void CreateDirectory(string directory)
     {
         string full = Full(directory);
-        Guard("create directory", full, () => Directory.CreateDirectory(full));
+        Guard("create directory", full, () =>
+        {
+            CreateBelowRoot(full);
+            return 0;
+        });
     }
 
     /// <inheritdoc/>
@@ -115,8 +129,7 @@ public sealed class PhysicalFileSystem : IFileSystem
 
         if (!File.Exists(full))
         {
-            using SafeFileHandle created = Guard("create", full, () => File.OpenHandle(
-                full, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.ReadWrite));
+            Guard("create", full, () => OpenFile(full, FileMode.OpenOrCreate)).Dispose();
         }
 
         // Opened by the system's own call: the framework would take a shared lock of its own on the file.
@@ -163,15 +176,13 @@ public sealed class PhysicalFileSystem : IFileSystem
             : Advice((exception.HResult & 0xFFFF) is NoSpace or 112 or 39)),
         exception);
 
-    private static SafeFileHandle OpenHandle(string full, FileMode mode)
+    private static void CreateBelowRoot(string full)
     {
-        try
+        if (!Directory.Exists(full) && Path.GetDirectoryName(full) is { } parent)
         {
-            return File.OpenHandle(full, mode, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
-        }
-        catch (UnauthorizedAccessException) when (Directory.Exists(full))
-        {
-            throw new IOException("It is a directory.");
+            CreateBelowRoot(parent);
+            PrivateFiles.CreateDirectory(full);
+            FileOwners.Inherit(full);
         }
     }
 
@@ -180,7 +191,7 @@ public sealed class PhysicalFileSystem : IFileSystem
         || (new DirectoryInfo(full).Attributes is not (FileAttributes)(-1) and var found
             && found.HasFlag(FileAttributes.Directory));
 
-    private static void CreateDurably(string directory)
+    private static void CreateDurably(string directory, bool isPrivate)
     {
         if (Directory.Exists(directory))
         {
@@ -190,10 +201,12 @@ public sealed class PhysicalFileSystem : IFileSystem
         string? parent = Path.GetDirectoryName(directory);
         if (parent is not null)
         {
-            CreateDurably(parent);
+            // The directory may be handed to another user, who must then be able to reach it.
+            CreateDurably(parent, isPrivate: false);
         }
 
-        Guard("create directory", directory, () => Directory.CreateDirectory(directory));
+        Guard("create directory", directory,
+            () => isPrivate ? PrivateFiles.CreateDirectory(directory) : Directory.CreateDirectory(directory));
         Sync("sync directory", parent ?? directory);
     }
 
@@ -231,11 +244,47 @@ public sealed class PhysicalFileSystem : IFileSystem
         }
     }
 
+    private PhysicalFile OpenFile(string full, FileMode mode)
+    {
+        try
+        {
+            return IsShared || mode == FileMode.Open || (mode == FileMode.OpenOrCreate && File.Exists(full))
+                ? new(full, File.OpenHandle(full, mode, FileAccess.ReadWrite, Sharing))
+                : CreateFile(full, mode);
+        }
+        catch (UnauthorizedAccessException) when (Directory.Exists(full))
+        {
+            throw new IOException("It is a directory.");
+        }
+    }
+
+    private PhysicalFile CreateFile(string full, FileMode mode)
+    {
+        // Only a stream can be created with permissions.
+        FileStream stream = PrivateFiles.Open(
+            full, new() { Mode = mode, Access = FileAccess.ReadWrite, Share = Sharing, BufferSize = 0 });
+        try
+        {
+            FileOwners.Inherit(full);
+            if (KeepsPermissions && full.EndsWith(AtomicFile.TemporaryEnding, StringComparison.Ordinal))
+            {
+                FileOwners.Copy(full[..^AtomicFile.TemporaryEnding.Length], full, stream.SafeFileHandle);
+            }
+
+            return new(full, stream.SafeFileHandle, stream);
+        }
+        catch
+        {
+            stream.Dispose();
+            throw;
+        }
+    }
+
     private string Full(string path) => Path.Combine(_root, FilePath.Check(path));
 }
 
 /// <summary>An open file of the machine's disk.</summary>
-internal sealed class PhysicalFile(string path, SafeFileHandle handle) : IFile
+internal sealed class PhysicalFile(string path, SafeFileHandle handle, FileStream? owner = null) : IFile
 {
     private DirectWriter? _direct;
     private bool _hasTriedDirect;
@@ -312,6 +361,7 @@ internal sealed class PhysicalFile(string path, SafeFileHandle handle) : IFile
     public void Dispose()
     {
         _direct?.Dispose();
+        owner?.Dispose();
         handle.Dispose();
     }
 
