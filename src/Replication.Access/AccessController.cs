@@ -44,6 +44,8 @@ public sealed class AccessController : IAsyncDisposable
     /// <inheritdoc cref="AccessPolicy.IsOrdinaryGroup"/>
     internal Func<string, bool>? IsOrdinaryGroup { get; set => field = _policy.IsOrdinaryGroup = value; }
 
+    internal string? FileProblem => _watcher?.Problem;
+
     /// <summary>Enforces a policy file, and applies its changes within about a second.</summary>
     /// <exception cref="YamlFileException">The file is unreadable or invalid. Later errors are audited instead.
     /// </exception>

@@ -43,7 +43,7 @@ public sealed class AccessPolicy
 
     internal string Source { get; }
 
-    internal IEnumerable<string> NamedStores => _stores.Where(store => store != AllStores);
+    internal IEnumerable<string> NamedStores => _stores.Where(store => store is not (AllStores or ""));
 
     internal PolicyDocument Document { get; }
 

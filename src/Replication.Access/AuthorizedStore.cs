@@ -228,7 +228,7 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
     {
         AccessCheck check = Check(revokes ? "RevokeLease" : "KeepAlive");
         LeaseCheck.ThrowIfRejected(
-            await LeaseCheck.BeforeWriteAsync(check, store, [leaseId], token).ConfigureAwait(false));
-        return LeaseBinding.DemandUse(check, store, leaseId, revokes);
+            await LeaseCheck.BeforeWriteAsync(check, store, [leaseId], token, revokes).ConfigureAwait(false));
+        return LeaseCheck.Admit(check, store, leaseId, revokes);
     }
 }

@@ -22,6 +22,9 @@ internal sealed class PolicyFileWatcher : IAsyncDisposable
         _timer = time.CreateTimer(_ => Poll(), null, Interval, Interval);
     }
 
+    /// <summary>Gets why the file was last rejected; null if it is in force.</summary>
+    public string? Problem { get; private set; }
+
     public bool Reload()
     {
         lock (_lock)
@@ -76,6 +79,7 @@ internal sealed class PolicyFileWatcher : IAsyncDisposable
             if (contents.Text is { } text)
             {
                 _access.Update(AccessPolicy.Parse(text, _path));
+                Problem = null;
                 return true;
             }
         }
@@ -84,6 +88,7 @@ internal sealed class PolicyFileWatcher : IAsyncDisposable
             error = e.Message;
         }
 
+        Problem = error;
         _access.Audit.Record(new(AuditKind.PolicyRejected)
         {
             Detail = $"{error} The previous policy ({_access.Policy.Fingerprint}) stays in force.",

@@ -7,6 +7,7 @@ using Replication.Etcd.Calls;
 using Replication.Etcd.Members;
 using Replication.Etcd.Serving;
 using Replication.Grpc;
+using Replication.Grpc.Surveys;
 using Replication.Hosting;
 using Replication.Kv.EtcdMode.Shell;
 
@@ -20,6 +21,7 @@ public sealed class EtcdServer : IAsyncDisposable
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly EtcdStore _store;
+    private readonly NodeReporter _reporter;
     private readonly PasswordFile? _passwords;
     private readonly LeaderMonitor _leader;
     private readonly MemberDirectory _members;
@@ -34,13 +36,17 @@ public sealed class EtcdServer : IAsyncDisposable
         PortResources shared = transport.Resources;
         _store = new(host.KeyValueStore(options.Store), shared.Time, shared.Loggers.CreateLogger("Replication.Etcd"));
         _passwords = options.PasswordFile is { } path ? new(path, _store.Logger) : null;
+        _reporter = transport.Reporter;
         _leader = new(_store);
         _members = new(_store, transport, _stopping.Token);
         _meter = new(Instruments.OfNode(transport.Reporter.ClusterId, host.NodeId));
-        EtcdAuthenticator authenticator = new(_store, shared.Gate, _passwords);
+        EtcdAuthenticator authenticator = new(_store, shared.Gate, _passwords, options.TokenLifetime);
         CallPipeline pipeline = new(_store, authenticator, _leader, _meter, _stopping.Token);
-        _listener = new(
-            options.Listen, shared, new EtcdRoutes(pipeline, _store, authenticator, _members, new(_store, host)));
+        EtcdRoutes routes = new(pipeline, _store, authenticator, _members, new(_store, host), _stopping.Token)
+        {
+            Metrics = options.Metrics,
+        };
+        _listener = new(options.Listen, shared, routes);
         _closed = new(CloseAsync);
     }
 
@@ -76,7 +82,7 @@ public sealed class EtcdServer : IAsyncDisposable
         try
         {
             await server._listener.StartAsync(cancellationToken).ConfigureAwait(false);
-            server.Begin(options.AdvertisedAddress);
+            server.Begin(options, transport.Resources.Options);
             return server;
         }
         catch
@@ -99,20 +105,38 @@ public sealed class EtcdServer : IAsyncDisposable
             + "AllowPlaintextBeyondLoopback to allow unencrypted access.",
         { PasswordFile: not null } when !node.Access.HasPolicy =>
             "A password file has no effect without an access policy. Set PolicyFile (--policy).",
+        { TokenLifetime: not null, PasswordFile: null } =>
+            "A token lifetime has no effect without a password file. Set PasswordFile (--etcd-passwords).",
+        { TokenLifetime: { TotalSeconds: < 1 } or { TotalDays: > 365 } } =>
+            $"The token lifetime is {options.TokenLifetime}; it must be from 1 second to 365 days.",
         { AdvertisedAddress: { } url and not { IsAbsoluteUri: true, Scheme: "http" or "https" } } =>
             $"The advertised address '{url}' must start with http:// or https://.",
         _ => null,
     };
 
-    private void Begin(Uri? advertised)
+    private void Begin(EtcdServerOptions options, GrpcTransportOptions node)
     {
-        _members.Advertise(advertised, Address);
+        _members.Advertise(options.AdvertisedAddress, Address);
         _store.Logger.EtcdListening(_store.Store.Name, Address);
+        if (!options.ExpectAnonymousClients
+            && node is { UsesTls: true, RequireClientCertificate: false, Access.HasPolicy: false })
+        {
+            // With an authority, etcd itself requires certificates, so its operators expect that.
+            _reporter.OpenEtcdPorts[this] = true;
+            _store.Logger.EtcdPortOpen(Address);
+        }
+
         _upkeep = Task.WhenAll(
             RepeatAsync(EnableModeAsync, CheckInterval),
             RepeatAsync(() => Task.Run(_leader.Check), LeaderMonitor.Interval),
             RepeatAsync(_members.CompleteAsync, TimeSpan.FromSeconds(10)),
-            _passwords is null ? Task.CompletedTask : RepeatAsync(() => Task.Run(_passwords.Reload), new(0, 0, 1)));
+            _passwords is null ? Task.CompletedTask : RepeatAsync(() => Task.Run(ReloadPasswords), new(0, 0, 1)));
+    }
+
+    private void ReloadPasswords()
+    {
+        _passwords!.Reload();
+        _reporter.Files?.PasswordProblems[this] = _passwords.Problem;
     }
 
     // A standby takes its source's mode, so the need may only arise with a promotion.
@@ -168,6 +192,8 @@ public sealed class EtcdServer : IAsyncDisposable
         await _listener.DisposeAsync().ConfigureAwait(false);
         await _upkeep.ConfigureAwait(false);
         await _members.StopAsync().ConfigureAwait(false);
+        _reporter.OpenEtcdPorts.TryRemove(this, out _);
+        _reporter.Files?.PasswordProblems.TryRemove(this, out _);
         _meter.Dispose();
         _stopping.Dispose();
     }

@@ -1,4 +1,5 @@
 using System.Net;
+using Microsoft.AspNetCore.Http;
 
 namespace Replication.Etcd;
 
@@ -18,4 +19,17 @@ public sealed class EtcdServerOptions
     /// <summary>Gets or sets the file that <c>replication etcd-password</c> has made. It needs an access policy, must
     /// be the same on all nodes, and is read again when it changes. By default, no password is accepted.</summary>
     public string? PasswordFile { get; set; }
+
+    /// <summary>Gets or sets how long the token of a login is valid, from 1 second to 365 days. Use the same value on
+    /// all nodes. By default a token lasts until its password is set again, because some clients lose their watches
+    /// or leases when it expires.</summary>
+    public TimeSpan? TokenLifetime { get; set; }
+
+    /// <summary>Gets or sets whether the port is meant to serve callers without credentials over TLS. It only turns
+    /// off the warning about a node that has no policy and requires no client certificate. The default is false.
+    /// </summary>
+    public bool ExpectAnonymousClients { get; set; }
+
+    /// <summary>Gets or sets what authorizes and serves <c>/metrics</c>. The library has no exporter.</summary>
+    internal RequestDelegate? Metrics { get; set; }
 }

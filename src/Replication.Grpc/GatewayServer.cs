@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Access;
+using Replication.Diagnostics;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Dashboard;
 using Replication.Grpc.Gateways;
@@ -28,6 +29,7 @@ public sealed class GatewayServer : IAsyncDisposable
     private readonly DashboardSlot _dashboard = new();
     private readonly RequestCounter _requests;
     private CertificateMonitor? _monitor;
+    private StartupFiles? _files;
     private GrpcListener? _listener;
     private bool _isDisposed;
 
@@ -102,8 +104,9 @@ public sealed class GatewayServer : IAsyncDisposable
             _options.Listen, services, _options.UsesTls ? tls.Server(_options.RequireClientCertificate) : null,
             _loggers, _options.StopGrace,
             limiter: new(open => ConnectionBudget.OfProcess(_options.MaxClientConnections, open), _time, _logger),
-            gate: _gate);
+            gate: _gate, time: _time);
         await _listener.StartAsync(cancellationToken).ConfigureAwait(false);
+        _files = new(new(MetricNames.Meter), _certificates, _gate, keyProblem: () => null);
         _monitor = _options.UsesTls ? new CertificateMonitor(_certificates, _time, _logger) : null;
         if (_gate is null)
         {
@@ -129,6 +132,7 @@ public sealed class GatewayServer : IAsyncDisposable
             _health.IsServing = false;
             await _dashboard.DisposeAsync().ConfigureAwait(false);
             _requests.Dispose();
+            _files?.Dispose();
             await (_monitor?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
             await (_listener?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
             await (_gate?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);

@@ -135,6 +135,9 @@ public sealed class GrpcTransport
         _memory = new(_logger);
         _forwarder = new(
             new(identity.NodeId, options, _tls, _reporter, _addresses, _time), _gate, _errors, _memory, _time);
+        _reporter.Files = new(
+            Instruments.OfNode(identity.ClusterId, identity.NodeId), _certificates, _gate,
+            () => _reporter.Host?.KeyProblem);
     }
 
     /// <summary>Gets the current policy and the audit trail; null if the node has no policy.</summary>
@@ -291,7 +294,8 @@ public sealed class GrpcTransport
             limiter: _connections,
             gate: _gate,
             forwarder: _forwarder,
-            memory: _memory);
+            memory: _memory,
+            time: _time);
         _listener = listener;
         await listener.StartAsync(cancellationToken).ConfigureAwait(false);
         NodeIdentity self = _judge.Hello.Identity;
@@ -396,6 +400,7 @@ public sealed class GrpcTransport
         await _faultWatch.DisposeAsync().ConfigureAwait(false);
         await _dashboard.DisposeAsync().ConfigureAwait(false);
         _requests.Dispose();
+        _reporter.Files?.Dispose();
         _linkRoutes.Dispose();
         _peerChannels.Dispose();
 

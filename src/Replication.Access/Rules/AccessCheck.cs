@@ -109,7 +109,7 @@ internal readonly struct AccessCheck(AccessController access, Principal principa
         || (receiver.Region?.Equals(access.Region, StringComparison.OrdinalIgnoreCase) == true
             && IsLocal(receiver.Gateway) && IsLocal(receiver.Relay));
 
-    private void Record(AccessRights rights, string target) => access.Audit.Record(AuditEvent.Of(
+    public void Record(AccessRights rights, string target) => access.Audit.Record(AuditEvent.Of(
         (rights & AccessRights.Admin) != 0 ? AuditKind.Admin : AuditKind.Allowed,
         principal, access.Policy.StoreOf(store), operation, target));
 }

@@ -70,7 +70,7 @@ internal static class CertsCommand
         Console.WriteLine($"Created development certificates in {path} for --cluster-id {cluster}");
         Terminal.WriteTable(["For", "Options, besides --authority ca.pem"],
         [
-            ["node N", "--certificate nodeN.pem --certificate-key nodeN.key"],
+            ["node N", "--certificate nodeN.pem --certificate-key nodeN.key --require-client-certificate true"],
             ["clients", $"--certificate {clients[0]}.pem --certificate-key {clients[0]}.key"],
             ["operators", "--certificate operator.pem --certificate-key operator.key"],
         ]);

@@ -23,7 +23,7 @@ internal static class DevCommand
         Command command = new("dev", "Run a local cluster until Ctrl+C.") { Nodes, Port, directory };
         command.WithSettings(["Stores", "Logs", "LogLevel", "LeaseDuration", .. StoreSettings.All.Select(s => s.Name)]);
         command.WithSettings(["Http", .. AccessSettings.Server.Select(s => s.Name)]);
-        command.WithSettings(["Etcd", "EtcdStore", "EtcdPasswords"]);
+        command.WithSettings(["Etcd", "EtcdStore", "EtcdPasswords", "EtcdTokenLifetime"]);
         command.Options.Single(o => o.Name == "--stores").Aliases.Add("--store");
         return command.WithSettings("EncryptionKey").Runs(ExecuteAsync);
     }
@@ -45,6 +45,7 @@ internal static class DevCommand
         using ILoggerFactory loggers =
             RunCommand.CreateLoggers(parsed.ValuesOf("--log-level").Any() ? settings.LogLevel : LogLevel.Error);
         await using OperationsServer operations = await OperationsServer.StartAsync(settings, loggers);
+        settings.Etcd.Metrics = operations.ServeMetricsAsync;
         await using DevCluster cluster = new(settings.DataDirectory, addresses, settings, loggers)
         {
             NodeStarted = operations.Attach,

@@ -49,6 +49,7 @@ internal static partial class RunCommand
         }
 
         await using OperationsServer operations = await OperationsServer.StartAsync(settings, loggers);
+        settings.Etcd.Metrics = operations.ServeMetricsAsync;
         ReportLine.Http(operations.Address);
         if (settings.WaitForBootstrap && !await BootstrapWait.RunAsync(settings, loggers, signals))
         {

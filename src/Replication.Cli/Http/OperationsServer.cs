@@ -13,6 +13,7 @@ using Replication.Cli.Settings;
 using Replication.Cli.Telemetry;
 using Replication.Grpc;
 using Replication.Grpc.Dashboard;
+using Replication.Grpc.Security;
 using Replication.Hosting;
 
 namespace Replication.Cli.Http;
@@ -28,11 +29,13 @@ internal sealed class OperationsServer : IAsyncDisposable
 
     private readonly TelemetryExport _export;
     private readonly bool _hasPolicy;
+    private readonly Lazy<RequestDelegate> _scrape;
     private WebApplication? _app;
     private volatile IReadOnlyList<(ReplicaHost Host, GrpcTransport Transport)> _nodes = [];
     private volatile GatewayServer? _gateway;
 
-    private OperationsServer(TelemetryExport export, bool hasPolicy) => (_export, _hasPolicy) = (export, hasPolicy);
+    private OperationsServer(TelemetryExport export, bool hasPolicy) =>
+        (_export, _hasPolicy, _scrape) = (export, hasPolicy, new(CreateScraper));
 
     /// <summary>Gets the bound address; null without <c>--http</c>.</summary>
     public Uri? Address => _app is null ? null : new(_app.Urls.First());
@@ -74,6 +77,9 @@ internal sealed class OperationsServer : IAsyncDisposable
         _gateway = gateway;
         StartDashboard();
     }
+
+    /// <summary>Serves <c>/metrics</c> on another port, to the same callers as on this one.</summary>
+    public Task ServeMetricsAsync(HttpContext context) => GuardAsync(context, admitted => _scrape.Value(admitted));
 
     public async ValueTask DisposeAsync()
     {
@@ -127,6 +133,19 @@ internal sealed class OperationsServer : IAsyncDisposable
         {
             app.MapPrometheusScrapingEndpoint("/metrics", meters, branch => branch.Use(GuardAsync), optionsName: null);
         }
+    }
+
+    // An empty pipeline responds with 404.
+    private RequestDelegate CreateScraper()
+    {
+        ApplicationBuilder app = new(new ServiceCollection().AddOptions().BuildServiceProvider());
+        if (_export.StartScraping() is { } meters)
+        {
+            app.UseOpenTelemetryPrometheusScrapingEndpoint(
+                meters, _ => true, path: null, configureBranchedPipeline: null, optionsName: null);
+        }
+
+        return app.Build();
     }
 
     // Metrics name every store, so a policy applies to them.
@@ -192,6 +211,7 @@ internal sealed class OperationsServer : IAsyncDisposable
                 if (tls is not null)
                 {
                     listen.UseHttps(tls);
+                    listen.Use(next => CertificateExpiry.Enforce(next, TimeProvider.System));
                 }
             });
         });

@@ -1,4 +1,5 @@
 using System.Net;
+using Microsoft.AspNetCore.Http;
 using Replication.Etcd;
 using Replication.Hosting;
 using Replication.Parsing;
@@ -18,12 +19,21 @@ internal sealed class EtcdSettings
             (s, t) => s.Etcd._advertised = SettingText.Address(t, s.DefaultScheme)),
         new("EtcdPasswords", "PATH", "users of etcd clients, from 'replication etcd-password'; needs --policy",
             (s, t) => s.Etcd._passwords = SettingText.Path(t)),
+        new("EtcdTokenLifetime", "DURATION", "how long a login's token is valid (default: until its password is set)",
+            (s, t) => s.Etcd._tokenLifetime = Quantities.Duration(t)),
     ];
 
     private IPEndPoint? _listen;
     private string? _store;
     private Uri? _advertised;
     private string? _passwords;
+    private TimeSpan? _tokenLifetime;
+
+    /// <summary>Gets or sets whether the operator has turned client certificates off explicitly.</summary>
+    public bool ExpectAnonymousClients { get; set; }
+
+    /// <summary>Gets or sets what serves <c>/metrics</c>.</summary>
+    public RequestDelegate? Metrics { get; set; }
 
     public void Validate(NodeSettings node, int nodes = 1)
     {
@@ -31,6 +41,11 @@ internal sealed class EtcdSettings
         {
             throw new NodeException(
                 ExitCode.BadSetting, "--etcd-store, --etcd-advertise and --etcd-passwords need --etcd IP:PORT.");
+        }
+
+        if (_tokenLifetime is not null && _passwords is null)
+        {
+            throw new NodeException(ExitCode.BadSetting, "--etcd-token-lifetime needs --etcd-passwords FILE.");
         }
 
         if (_listen is not null && node.Certificates.CertificatePath is null
@@ -63,6 +78,9 @@ internal sealed class EtcdSettings
             Store = _store ?? (stores is [string first, ..] && !stores.Contains("kv") ? first : "kv"),
             AdvertisedAddress = _advertised,
             PasswordFile = _passwords,
+            TokenLifetime = _tokenLifetime,
+            ExpectAnonymousClients = ExpectAnonymousClients,
+            Metrics = Metrics,
         };
         try
         {

@@ -66,7 +66,7 @@ internal static class SettingTable
         new("MaxClientConnections", "NUMBER", "connection limit; 0 derives it from open-file and memory limits (0)",
             (s, t) => s.Network.MaxClientConnections = Count(t)),
         new("RequireClientCertificate", "BOOL", "require client certificates from the authority (false)", (s, t) =>
-            s.Network.RequireClientCertificate = Flag(t)),
+            (s.Network.RequireClientCertificate, s.Etcd.ExpectAnonymousClients) = (Flag(t), !Flag(t))),
         new("AllowPlaintextBeyondLoopback", "BOOL", "allow unencrypted traffic: anyone on the network can read and "
             + "change it (false)", (s, t) => s.Network.AllowPlaintextBeyondLoopback = Flag(t)),
         new("AcceptDataLoss", "UUID", "recover-quorum only: the cluster that may lose acknowledged data", (s, t) =>

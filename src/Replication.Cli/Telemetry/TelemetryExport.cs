@@ -18,6 +18,7 @@ internal sealed class TelemetryExport : IAsyncDisposable
     private const int FlushMilliseconds = 1000;
 
     private readonly TracerProvider? _traces;
+    private readonly Lazy<MeterProvider>? _onDemand;
 
     /// <exception cref="NodeException">An <c>OTEL_*</c> variable is invalid.</exception>
     public TelemetryExport(NodeSettings settings, Func<string, string?> environment)
@@ -31,9 +32,10 @@ internal sealed class TelemetryExport : IAsyncDisposable
         OtlpSignal? traces = OtlpSignal.Read("TRACES", environment);
         if (metrics is not null || settings.Http is not null)
         {
-            Meters = CreateMeters(settings, metrics);
+            Meters = CreateMeters(settings, metrics, isScraped: settings.Http is not null);
         }
 
+        _onDemand = settings.Http is null ? new(() => CreateMeters(settings, otlp: null, isScraped: true)) : null;
         if (traces is not null)
         {
             // The SDK's default would trace every request.
@@ -47,22 +49,30 @@ internal sealed class TelemetryExport : IAsyncDisposable
     /// <summary>Gets the provider that <c>/metrics</c> reads; null if metrics are off.</summary>
     public MeterProvider? Meters { get; }
 
+    /// <summary>Gets a provider for Prometheus; null if metrics are off. Measuring slows requests, so without
+    /// <c>--http</c> it begins only with this call.</summary>
+    public MeterProvider? StartScraping() => _onDemand?.Value ?? Meters;
+
     public async ValueTask DisposeAsync()
     {
         await Task.WhenAll(
             Task.Run(() => Meters?.Shutdown(FlushMilliseconds)), Task.Run(() => _traces?.Shutdown(FlushMilliseconds)));
         Meters?.Dispose();
         _traces?.Dispose();
+        if (_onDemand is { IsValueCreated: true })
+        {
+            _onDemand.Value.Dispose();
+        }
     }
 
-    private static MeterProvider CreateMeters(NodeSettings settings, OtlpSignal? otlp)
+    private static MeterProvider CreateMeters(NodeSettings settings, OtlpSignal? otlp, bool isScraped)
     {
         MeterProviderBuilder builder = Sdk.CreateMeterProviderBuilder().SetResourceBuilder(ResourceOf(settings))
             .AddMeter(MetricNames.Meter, "System.Runtime")
             .AddView(instrument => instrument.Meter.Name == MetricNames.Meter
                 ? new MetricStreamConfiguration { CardinalityLimit = MaxSeries }
                 : null);
-        if (settings.Http is not null)
+        if (isScraped)
         {
             builder.AddPrometheusExporter();
         }

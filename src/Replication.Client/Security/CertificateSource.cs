@@ -43,6 +43,9 @@ internal sealed class CertificateSource
 
     public TlsCredentials Current => _current;
 
+    /// <summary>Gets why the last reload failed; null if it did not.</summary>
+    public string? Problem => _lastError;
+
     /// <summary>Reads the files again.</summary>
     /// <returns>False if they are unusable. That is logged, and the previous credentials stay.</returns>
     public Task<bool> ReloadAsync(CancellationToken cancellationToken) => _files is null

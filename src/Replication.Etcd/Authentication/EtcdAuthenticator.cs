@@ -9,7 +9,8 @@ using Replication.Grpc.Authorization;
 namespace Replication.Etcd.Authentication;
 
 /// <summary>Finds the caller from a login's token, a JWT or the connection's certificate. Thread-safe.</summary>
-internal sealed class EtcdAuthenticator(EtcdStore store, AccessGate? gate, PasswordFile? passwords)
+internal sealed class EtcdAuthenticator(
+    EtcdStore store, AccessGate? gate, PasswordFile? passwords, TimeSpan? tokenLifetime)
 {
     private const string Bearer = "Bearer ";
 
@@ -33,8 +34,9 @@ internal sealed class EtcdAuthenticator(EtcdStore store, AccessGate? gate, Passw
     public async ValueTask<AuthenticateResponse> AuthenticateAsync(AuthenticateRequest request, EtcdCall call)
     {
         PasswordFile users = passwords ?? throw EtcdErrors.AuthenticationOff();
-        if (await users.LoginAsync(request.Name, request.Password, call.Token).ConfigureAwait(false) is { } token)
+        if (await users.LoginAsync(request.Name, request.Password, call.Token).ConfigureAwait(false) is { } login)
         {
+            string token = LoginToken.Issue(login.Entry, login.Key, store.Time.GetUtcNow() + tokenLifetime);
             return new() { Header = store.Header(), Token = token };
         }
 
@@ -43,11 +45,22 @@ internal sealed class EtcdAuthenticator(EtcdStore store, AccessGate? gate, Passw
         throw EtcdErrors.AuthenticationFailed();
     }
 
+    /// <summary>Gets the error that ends a stream whose caller is no longer current.</summary>
+    public RpcException ExplainEnd(HttpContext http, Caller caller) => FindExpiredCertificate(http)
+        ?? (HasPassed(caller.LoginExpiry) ? EtcdErrors.Expired("the auth token") : EtcdErrors.InvalidToken());
+
+    private bool HasPassed(DateTimeOffset? expiry) => expiry is not null && expiry < store.Time.GetUtcNow();
+
+    private RpcException? FindExpiredCertificate(HttpContext http) =>
+        HasPassed(http.Connection.ClientCertificate?.NotAfter.ToUniversalTime())
+            ? EtcdErrors.Expired("the client certificate")
+            : null;
+
     private async ValueTask<Caller?> VerifyAsync(
         HttpContext http, string token, string operation, ConnectionCache cache)
     {
         string bare = token.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? token[Bearer.Length..] : token;
-        bool isLogin = PasswordFile.IsToken(bare);
+        bool isLogin = LoginToken.IsToken(bare);
         Caller? caller = null;
         if (!isLogin || http.Connection.ClientCertificate is not null)
         {
@@ -61,7 +74,8 @@ internal sealed class EtcdAuthenticator(EtcdStore store, AccessGate? gate, Passw
             catch (RpcException)
             {
                 // The audit trail has the reason. These texts make clients log in.
-                throw token.Length == 0 ? EtcdErrors.UserEmpty() : EtcdErrors.InvalidToken();
+                throw FindExpiredCertificate(http)
+                    ?? (token.Length == 0 ? EtcdErrors.UserEmpty() : EtcdErrors.InvalidToken());
             }
         }
 
@@ -73,9 +87,16 @@ internal sealed class EtcdAuthenticator(EtcdStore store, AccessGate? gate, Passw
     private Caller UserOf(string token, Caller? holder, string operation)
     {
         Principal certificate = holder?.Principal ?? Principal.Anonymous;
-        if (passwords?.Verify(token) is not { } entry)
+        if (passwords?.Verify(token) is not var (entry, expiry))
         {
             _ = gate!.Access.Deny(certificate, store.Store.Name, operation, "The token matches no current password.");
+            throw EtcdErrors.InvalidToken();
+        }
+
+        if (HasPassed(expiry) || (expiry is null && tokenLifetime is not null))
+        {
+            string reason = $"The token of user '{DisplayText.Of(entry.User)}' has expired, or has no expiry.";
+            _ = gate!.Access.Deny(certificate, store.Store.Name, operation, reason);
             throw EtcdErrors.InvalidToken();
         }
 
@@ -86,7 +107,9 @@ internal sealed class EtcdAuthenticator(EtcdStore store, AccessGate? gate, Passw
             CertificateNames = certificate.CertificateNames,
             Region = certificate.Region,
         };
-        return new(gate!.Access, user, () => passwords.Contains(entry) && holder?.IsCurrent != false);
+        return new(gate!.Access, user, IsCurrent) { LoginExpiry = expiry };
+
+        bool IsCurrent() => passwords!.Contains(entry) && !HasPassed(expiry) && holder?.IsCurrent != false;
     }
 
     /// <summary>A connection's last verified credentials.</summary>

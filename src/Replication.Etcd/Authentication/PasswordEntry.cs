@@ -9,8 +9,9 @@ namespace Replication.Etcd.Authentication;
 /// every node can check a token without a shared secret, and a reader of the file cannot make one.</remarks>
 internal sealed record PasswordEntry(string User, int Iterations, string Salt, string Hash)
 {
+    public const int KeyBytes = 32;
+
     private const string Scheme = "pbkdf2-sha256";
-    private const int KeyBytes = 32;
     private const int SaltBytes = 16;
 
     public static PasswordEntry Create(string user, string password, int iterations = 600_000)

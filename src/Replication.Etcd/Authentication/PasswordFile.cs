@@ -1,20 +1,17 @@
-using System.Buffers.Text;
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.Extensions.Logging;
-using Replication.Access;
-using Replication.Access.Yaml;
+using Replication.Errors;
 using Replication.Etcd.Calls;
 using Replication.Storage.Files;
 
 namespace Replication.Etcd.Authentication;
 
 /// <summary>The users who may log in, and their tokens. Thread-safe.</summary>
-/// <remarks>A token lasts until its user's line changes. Several clients lose their watches or leases when a token
-/// expires, because they log in again only for other calls.</remarks>
 internal sealed class PasswordFile(string path, ILogger logger)
 {
-    private const string TokenPrefix = "etcd1";
+    private const int MaxChars = 4 << 20;
+    private const int OpenAttempts = 200;
     private const int MaxWaitingLogins = 256;
     private const int MaxRememberedLogins = 4096;
 
@@ -26,35 +23,29 @@ internal sealed class PasswordFile(string path, ILogger logger)
     // Go's client logs in for every stream, and clients repeat an outdated password. Guarded by Hashing.
     private readonly Dictionary<(PasswordEntry?, string Digest), byte[]> _keys = [];
     private volatile Dictionary<string, PasswordEntry> _users = Parse(ReadLines(path), path);
-    private string? _problem;
     private int _waiting;
 
-    public static bool IsToken(string text) => text.StartsWith(TokenPrefix + ".", StringComparison.Ordinal);
+    /// <summary>Gets why the last reload failed; null if it did not.</summary>
+    public string? Problem { get; private set; }
 
     /// <summary>Adds or replaces a user, and keeps the other lines.</summary>
     public static void Set(string path, PasswordEntry entry)
     {
-        bool exists = File.Exists(path);
-        string target = exists ? new FileInfo(path).ResolveLinkTarget(returnFinalTarget: true)?.FullName ?? path : path;
-        string[] lines = exists ? ReadLines(path) : [];
+        // Writing in place keeps the owner, the mode, access lists and a container's mount of the file. The lock keeps
+        // nodes from reading half of it, and two commands from losing a change.
+        FileStreamOptions options =
+            new() { Mode = FileMode.OpenOrCreate, Access = FileAccess.ReadWrite, Share = FileShare.None };
+        if (!OperatingSystem.IsWindows())
+        {
+            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        }
+
+        using FileStream stream = Open(path, options);
+        string[] lines = stream.CanSeek ? ReadLines(stream) : throw new IOException("It is not a regular file.");
         IEnumerable<string> changed = Parse(lines, path).ContainsKey(entry.User)
             ? lines.Select(line => PasswordEntry.Parse(line)?.User == entry.User ? entry.ToLine() : line)
             : lines.Append(entry.ToLine());
-        FileStreamOptions options = new() { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode =
-                exists ? File.GetUnixFileMode(target) : UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
-        // A running node must never read half a file.
-        string temporary = $"{target}.{Guid.NewGuid():N}.tmp";
-        using (FileStream file = new(temporary, options))
-        {
-            file.Write(Encoding.UTF8.GetBytes(string.Join('\n', changed) + "\n"));
-        }
-
-        Replace(temporary, target);
+        Overwrite(stream, Encoding.UTF8.GetBytes(string.Join('\n', changed) + "\n"));
     }
 
     /// <summary>Reads the file again. One call at a time.</summary>
@@ -62,13 +53,13 @@ internal sealed class PasswordFile(string path, ILogger logger)
     {
         try
         {
-            (_users, _problem) = (Parse(ReadLines(path), path), null);
+            (_users, Problem) = (Parse(ReadLines(path), path), null);
         }
         catch (ArgumentException e)
         {
-            if (e.Message != _problem)
+            if (e.Message != Problem)
             {
-                _problem = e.Message;
+                Problem = e.Message;
                 logger.EtcdPasswordsInvalid(e.Message);
             }
         }
@@ -76,16 +67,11 @@ internal sealed class PasswordFile(string path, ILogger logger)
 
     public bool Contains(PasswordEntry entry) => _users.GetValueOrDefault(entry.User) == entry;
 
-    /// <returns>The token's user; null if it is invalid.</returns>
-    public PasswordEntry? Verify(string token) =>
-        token.Split('.') is [TokenPrefix, var user, var key] && Base64Url.IsValid(user) && Base64Url.IsValid(key)
-        && _users.TryGetValue(Encoding.UTF8.GetString(Base64Url.DecodeFromChars(user)), out PasswordEntry? entry)
-        && entry.Accepts(Base64Url.DecodeFromChars(key))
-            ? entry
-            : null;
+    public LoginToken? Verify(string token) => LoginToken.Verify(token, _users);
 
-    /// <returns>A token; null if the user or the password is wrong.</returns>
-    public async Task<string?> LoginAsync(string user, string password, CancellationToken cancellationToken)
+    /// <returns>The user and the password's derived key; null if either is wrong.</returns>
+    public async Task<(PasswordEntry Entry, byte[] Key)?> LoginAsync(
+        string user, string password, CancellationToken cancellationToken)
     {
         string digest = Convert.ToBase64String(
             HMACSHA256.HashData(_cacheKey, Encoding.UTF8.GetBytes($"{user.Length}:{user}{password}")));
@@ -118,13 +104,7 @@ internal sealed class PasswordFile(string path, ILogger logger)
                 () => (entry ?? users.Values.FirstOrDefault())?.DeriveKey(password) ?? [],
                 CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).ConfigureAwait(false);
             _keys[(entry, digest)] = key;
-            if (entry?.Accepts(key) != true)
-            {
-                return null;
-            }
-
-            string name = Base64Url.EncodeToString(Encoding.UTF8.GetBytes(user));
-            return $"{TokenPrefix}.{name}.{Base64Url.EncodeToString(key)}";
+            return entry?.Accepts(key) == true ? (entry, key) : null;
         }
         finally
         {
@@ -132,21 +112,41 @@ internal sealed class PasswordFile(string path, ILogger logger)
         }
     }
 
-    private static void Replace(string temporary, string target)
+    private static void Overwrite(FileStream stream, byte[] content)
     {
+        PhysicalFile file = new(stream.Name, stream.SafeFileHandle);
+        int length = (int)file.Length;
+        byte[] padded = new byte[Math.Max(length, content.Length)];
+        Array.Fill(padded, (byte)'\n');
         try
         {
-            PhysicalFileSystem folder = new(Path.GetDirectoryName(Path.GetFullPath(target))!);
-            using (IFile file = folder.Open(Path.GetFileName(temporary), FileOpenMode.Existing))
-            {
-                file.Sync();
-            }
-
-            File.Move(temporary, target, overwrite: true);
+            // Blank lines take the space first, so the file is valid after each step, and on a full disk.
+            file.Write(length, padded.AsSpan(length));
+            file.Sync();
+            content.CopyTo(padded, 0);
+            file.Write(0, padded);
+            file.Sync();
+            file.SetLength(content.Length);
         }
-        finally
+        catch (StorageFailedException e)
         {
-            File.Delete(temporary);
+            throw new IOException(e.GetBaseException().Message, e);
+        }
+    }
+
+    private static FileStream Open(string path, FileStreamOptions options)
+    {
+        for (int attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return new(path, options);
+            }
+            catch (IOException e) when (e is not FileNotFoundException && attempt < OpenAttempts && File.Exists(path))
+            {
+                // A node or a command holds the lock.
+                Thread.Sleep(50);
+            }
         }
     }
 
@@ -154,12 +154,30 @@ internal sealed class PasswordFile(string path, ILogger logger)
     {
         try
         {
-            return YamlReader.ReadFile(path).TrimEnd().ReplaceLineEndings("\n").Split('\n');
+            using FileStream stream = Open(path, new() { Share = FileShare.ReadWrite | FileShare.Delete });
+            return ReadLines(stream);
         }
-        catch (YamlFileException e)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new ArgumentException(e.Message, e);
+            throw new ArgumentException($"{path}: Cannot read the file. {e.Message}", e);
         }
+    }
+
+    private static string[] ReadLines(FileStream stream)
+    {
+        using StreamReader reader = new(stream, leaveOpen: true);
+        StringBuilder content = new();
+        while (reader.Read() is >= 0 and int next)
+        {
+            content.Append((char)next);
+            if (content.Length > MaxChars)
+            {
+                throw new IOException("It is larger than the limit of 4 MiB.");
+            }
+        }
+
+        string text = content.ToString().TrimEnd();
+        return text is "" ? [] : text.ReplaceLineEndings("\n").Split('\n');
     }
 
     private static Dictionary<string, PasswordEntry> Parse(string[] lines, string path)

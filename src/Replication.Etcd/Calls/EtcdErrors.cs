@@ -48,6 +48,9 @@ internal static class EtcdErrors
 
     public static RpcException InvalidToken() => Of(StatusCode.Unauthenticated, "invalid auth token");
 
+    /// <summary>Not one of etcd's. Its code makes Go's client resume a stream with its current credentials.</summary>
+    public static RpcException Expired(string credential) => Of(StatusCode.Unavailable, $"{credential} has expired");
+
     public static RpcException PermissionDenied() => Of(StatusCode.PermissionDenied, "permission denied");
 
     public static RpcException NoSpace() => Of(StatusCode.ResourceExhausted, "mvcc: database space exceeded");

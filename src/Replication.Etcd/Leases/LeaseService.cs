@@ -127,7 +127,8 @@ internal sealed class LeaseService(EtcdStore store)
             return true;
         }
 
-        await LeaseCheck.DemandAsync(check, AccessRights.Write, store.Store, [id], call.Token).ConfigureAwait(false);
-        return LeaseBinding.DemandUse(check, store.Store, id, revokes);
+        await LeaseCheck.DemandAsync(check, AccessRights.Write, store.Store, [id], call.Token, revokes)
+            .ConfigureAwait(false);
+        return LeaseCheck.Admit(check, store.Store, id, revokes);
     }
 }

@@ -15,13 +15,19 @@ internal sealed class MaintenanceService(EtcdStore store, ReplicaHost host)
     /// <summary>The etcd release whose behavior clients may expect. Patroni cannot parse a suffix.</summary>
     public const string Version = "3.6.0";
 
+    public bool HasFailed => host.Fault is not null;
+
+    public bool IsLearner => !store.Replica.Group.Status.Raft.Membership.IsVoter(host.NodeId);
+
     private bool IsOutOfSpace =>
         host.Vitals is { DiskAvailableBytes: >= 0 } vitals && vitals.DiskAvailableBytes < vitals.DiskReserveBytes;
 
     public StatusResponse Status()
     {
         GroupStatus status = store.Replica.Group.Status;
-        long bytes = (host.FindGroup(status.Name)?.Engine as LsmEngine)?.DataBytes ?? 0;
+
+        // etcdctl divides by the size.
+        long bytes = Math.Max(1, (host.FindGroup(status.Name)?.Engine as LsmEngine)?.DataBytes ?? 0);
         StatusResponse response = new()
         {
             Header = store.Header(),
@@ -32,7 +38,7 @@ internal sealed class MaintenanceService(EtcdStore store, ReplicaHost host)
             RaftIndex = (ulong)status.Raft.CommitIndex.Value,
             RaftTerm = (ulong)status.Raft.CurrentTerm.Value,
             RaftAppliedIndex = (ulong)status.AppliedId.Index.Value,
-            IsLearner = !status.Raft.Membership.IsVoter(host.NodeId),
+            IsLearner = IsLearner,
             DowngradeInfo = new(),
         };
         response.Errors.AddRange(status.Raft.Leader.IsNone ? [EtcdErrors.NoLeader().Status.Detail] : []);

@@ -128,6 +128,7 @@ internal sealed class EtcdListener : IAsyncDisposable
                 listen.Use(HandshakeInput.Begin);
                 listen.UseHttps(new TlsHandshakeCallbackOptions { OnConnection = context => new(TlsOf(context)) });
                 listen.Use(HandshakeInput.End);
+                listen.Use(next => CertificateExpiry.Enforce(next, _shared.Time));
             }
 
             listen.Use(next => connection =>

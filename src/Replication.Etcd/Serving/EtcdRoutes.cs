@@ -1,6 +1,6 @@
-using System.Text.Json.Nodes;
 using Google.Protobuf;
 using Grpc.Core;
+using Grpc.Health.V1;
 using Microsoft.AspNetCore.Http;
 using Replication.Etcd.Authentication;
 using Replication.Etcd.Calls;
@@ -22,16 +22,16 @@ internal sealed class EtcdRoutes
 
     private readonly CallPipeline _pipeline;
     private readonly EtcdStore _store;
-    private readonly MaintenanceService _maintenance;
+    private readonly HealthChecks _health;
     private readonly GrpcMethods _grpc = new();
     private readonly Dictionary<string, RequestDelegate> _posts = [];
     private readonly long _maxJsonBytes;
 
     public EtcdRoutes(
         CallPipeline pipeline, EtcdStore store, EtcdAuthenticator authenticator, MemberDirectory members,
-        MaintenanceService maintenance)
+        MaintenanceService maintenance, CancellationToken stopping)
     {
-        (_pipeline, _store, _maintenance) = (pipeline, store, maintenance);
+        (_pipeline, _store, _health) = (pipeline, store, new(store, maintenance, stopping));
 
         // Encoding takes several copies. The minimum exceeds the result of any write.
         _maxJsonBytes = Math.Clamp(store.Replica.Environment.MemoryLimitBytes / 32, 8 << 20, 256 << 20);
@@ -68,11 +68,16 @@ internal sealed class EtcdRoutes
         // Patroni lists the members before it logs in.
         Unary<MemberListRequest, MemberListResponse>(
             "Cluster/MemberList", ["cluster/member/list"], members.ListAsync, authenticator.AcceptsPasswords);
+        _grpc.AddUnary<HealthCheckRequest, HealthCheckResponse>("grpc.health.v1.Health/Check", _health.CheckAsync);
+        _grpc.AddDuplex<HealthCheckRequest, HealthCheckResponse>(
+            "grpc.health.v1.Health/Watch", (stream, _, aborted) => _health.WatchAsync(stream, aborted));
         foreach ((string path, RequestDelegate handler) in _grpc.Build())
         {
             _posts.Add(path, handler);
         }
     }
+
+    public RequestDelegate? Metrics { get; init; }
 
     public Task ServeAsync(HttpContext http) =>
         HttpMethods.IsPost(http.Request.Method) && _posts.TryGetValue(http.Request.Path.Value ?? "", out var handler)
@@ -81,6 +86,11 @@ internal sealed class EtcdRoutes
 
     private Task ServeOtherAsync(HttpContext http, string path)
     {
+        if (_health.TryServe(http, path) is { } check)
+        {
+            return check;
+        }
+
         string unsupported = "Replication does not support this call of the etcd API"
             + (path.EndsWith("/snapshot", StringComparison.OrdinalIgnoreCase) ? "; use 'replication backup'" : "");
         switch (path)
@@ -88,10 +98,9 @@ internal sealed class EtcdRoutes
             case "/version":
                 const string Version = MaintenanceService.Version;
                 return JsonGateway.SendAsync(http, 200, new() { ["etcdserver"] = Version, ["etcdcluster"] = Version });
-            case "/health" or "/readyz":
-                return ServeHealthAsync(http, needsSpace: path == "/health");
-            case "/livez":
-                return http.Response.WriteAsync("ok\n");
+            case "/metrics" when Metrics is { } scrape:
+                // Collecting must not occupy a socket thread.
+                return Task.Run(() => scrape(http));
             case var _ when _posts.ContainsKey(path):
                 (http.Response.StatusCode, http.Response.Headers.Allow) = (405, HttpMethods.Post);
                 break;
@@ -109,16 +118,6 @@ internal sealed class EtcdRoutes
         }
 
         return Task.CompletedTask;
-    }
-
-    private async Task ServeHealthAsync(HttpContext http, bool needsSpace)
-    {
-        IQueryCollection query = http.Request.Query;
-        string? problem = await _maintenance.FindProblemAsync(
-            query["serializable"] != "true", needsSpace && !query["exclude"].Contains("NOSPACE"), http.RequestAborted)
-            .ConfigureAwait(false);
-        JsonObject body = new() { ["health"] = problem is null ? "true" : "false", ["reason"] = problem ?? "" };
-        await JsonGateway.SendAsync(http, problem is null ? 200 : 503, body).ConfigureAwait(false);
     }
 
     private void Unary<TRequest, TResponse>(

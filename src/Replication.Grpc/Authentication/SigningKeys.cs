@@ -38,6 +38,9 @@ internal sealed class SigningKeys : IAsyncDisposable
 
     public string? Issuer { get; private set; }
 
+    /// <summary>Gets why the file was last rejected. A provider that is down does not stop a start.</summary>
+    public string? FileProblem => _file is null ? null : _error;
+
     public void Start() => _timer = _time.CreateTimer(
         _ => LoadAsync(_file is null && _error is null ? ProviderInterval : TimeSpan.Zero),
         null, TimeSpan.Zero, MinInterval);

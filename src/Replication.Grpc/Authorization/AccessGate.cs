@@ -46,6 +46,8 @@ internal sealed class AccessGate : IAsyncDisposable
 
     public Authenticator Authenticator => _authenticator;
 
+    public string? KeyFileProblem => _keys?.FileProblem;
+
     /// <summary>Gets the identity on whose behalf a gateway sent a request; empty for none.</summary>
     public static string IdentityIn(object? request) => request switch
     {

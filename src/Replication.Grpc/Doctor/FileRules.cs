@@ -1,3 +1,4 @@
+using Replication.Grpc.Api.V1;
 using Replication.Grpc.Surveys;
 
 namespace Replication.Grpc.Doctor;
@@ -23,6 +24,16 @@ internal static class FileRules
                 FindingKind.InaccessibleFile, Severity.Critical, $"Node {node.Id} cannot access {problem}",
                 "Give the node's user read and write access, raise its open-file limit, or free memory. The file is "
                     + "not damaged, and the node continues without a restart.");
+        }
+
+        foreach (StartupFileReport unusable in node.Report?.UnusableFiles ?? [])
+        {
+            yield return new(
+                FindingKind.UnusableStartupFile, Severity.Warning,
+                $"Node {node.Id} could not start again, because its {unusable.Kind} file is unusable. "
+                    + (unusable.Problem is "" ? "Its log has the reason." : unusable.Problem),
+                "Do not restart the node, which still uses the previous content. Correct the file or put the previous "
+                    + "one back, and let the node's user read it. The node reads it again within 10 s.");
         }
     }
 }

@@ -32,6 +32,8 @@ internal enum FindingKind
     ClockSkew,
     ClockJump,
     ExpiringCertificate,
+    UnusableStartupFile,
+    OpenEtcdPort,
     MixedVersions,
     UpgradePending,
     NotAMember,

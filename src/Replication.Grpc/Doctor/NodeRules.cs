@@ -19,7 +19,7 @@ internal static class NodeRules
     public static IEnumerable<Finding> Check(Survey before, Survey after, IReadOnlyList<GroupHealth> groups) =>
         after.Nodes
             .SelectMany(node => Running(node, after).Concat(Disk(node)).Concat(Certificates(node)).Concat(Jump(node))
-                .Concat(FileRules.Check(node))
+                .Concat(FileRules.Check(node)).Concat(EtcdPort(node))
                 .Select(finding => finding with { Nodes = [node.Id] }))
             .Concat(Clocks(before, after)).Concat(Versions(after, groups)).Concat(Outsiders(before, after))
             .Concat(MixedEncryption(after));
@@ -142,6 +142,18 @@ internal static class NodeRules
             isOwn
                 ? "Renew it. A node reloads its certificate files within 10 s."
                 : "Add a new authority on every node and client, then renew the certificates with it.");
+
+    private static IEnumerable<Finding> EtcdPort(SurveyedNode node)
+    {
+        if (node.Report is { HasOpenEtcdPort: true })
+        {
+            yield return new(
+                FindingKind.OpenEtcdPort, Severity.Warning,
+                $"The etcd port of node {node.Id} lets callers without a client certificate read and write all keys.",
+                "Restart the node with '--require-client-certificate true' or --policy. If the port is meant to be "
+                    + "open, give '--require-client-certificate false' (EtcdServerOptions.ExpectAnonymousClients).");
+        }
+    }
 
     private static IEnumerable<Finding> Jump(SurveyedNode node)
     {

@@ -43,7 +43,8 @@ internal sealed class GrpcListener : IAsyncDisposable
         ConnectionLimiter? limiter = null,
         AccessGate? gate = null,
         ICallForwarder? forwarder = null,
-        PortMemory? memory = null)
+        PortMemory? memory = null,
+        TimeProvider? time = null)
     {
         memory ??= new(loggers.CreateLogger("Replication.Grpc"));
         _stopGrace = stopGrace;
@@ -71,6 +72,8 @@ internal sealed class GrpcListener : IAsyncDisposable
                     listen.Use(next => connection => filter(connection, next, _stopping.Token));
                 }
 
+                // Peers do not get here. Closing their connections would turn a missed renewal into a lost quorum.
+                listen.Use(next => CertificateExpiry.Enforce(next, time ?? TimeProvider.System));
                 listen.Use(next => connection =>
                     LingeringClose.RunAsync(connection, next, stopGrace / 2, _stopping.Token));
                 listen.Use(next => connection => memory.ServeAsync(connection, next, _stopping.Token));

@@ -41,6 +41,11 @@ internal sealed class DiagnosticsService(NodeReporter reporter, ApiErrors errors
             group => caller?.Sees(group.Name) != false || group.Raft.Membership.Find(member) is not null
                 || (group.IsPlaced && !member.IsNone),
             request.IncludeActivity);
+        foreach (StartupFileReport file in report?.UnusableFiles ?? [])
+        {
+            file.Problem = caller is { AdministersAll: false } ? "" : file.Problem;
+        }
+
         return reporter.WithPlacement(
                 report, name => !member.IsNone || caller?.Sees(name) != false, request.IncludePlan)
             ?? throw errors.Starting("", WriteOutcome.Unspecified);

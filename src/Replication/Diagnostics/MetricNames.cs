@@ -173,6 +173,12 @@ public static class MetricNames
     /// <summary>Gauge, seconds: the whole validity period of a certificate.</summary>
     public const string CertificateLifetime = "replication.certificate.lifetime";
 
+    /// <summary>Gauge: 1 while a key, certificate, policy or password file would stop the next start.</summary>
+    public const string StartupFileUnusable = "replication.startup_file.unusable";
+
+    /// <summary>Tag of <see cref="StartupFileUnusable"/>: which file, such as <c>policy</c>.</summary>
+    public const string FileKind = "replication.file.kind";
+
     /// <summary>Histogram, seconds: reads of a federation or gateway.</summary>
     public const string FederationRequestDuration = "replication.federation.request.duration";
 

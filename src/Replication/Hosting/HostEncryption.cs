@@ -25,6 +25,9 @@ internal sealed class HostEncryption(ReplicaHostDefinition definition, Encrypted
 
     public NodeKeys Keys => new(keys, () => files.Keys.State.Key);
 
+    /// <summary>Gets why the keys, as last read, would not open the directory; otherwise null.</summary>
+    public string? StartProblem { get; private set; }
+
     public EncryptionStatus Status =>
         new(files.Keys.State.Key.KeyId, files.Keys.State.HasPlainText, _keyProblem ?? _sweepProblem);
 
@@ -159,19 +162,38 @@ internal sealed class HostEncryption(ReplicaHostDefinition definition, Encrypted
 
     private async Task<(string Id, WrappedKey? Key)> WrapIfChangedAsync(string followed, CancellationToken token)
     {
-        string current = keys.CurrentKeyId;
+        string current = await ReadCheckedIdAsync(followed, token).ConfigureAwait(false);
         if (current == followed)
         {
             return (current, null);
         }
 
-        await Keys.CheckAsync(token).ConfigureAwait(false);
         if (files.GetFreeBytes() < MarginBytes)
         {
             throw new EncryptionKeyException($"The disk is too full to change to master key {current}. Add space.");
         }
 
         return (current, await Keys.WrapCheckedAsync(files.Keys.DataKey, token).ConfigureAwait(false));
+    }
+
+    private async Task<string> ReadCheckedIdAsync(string followed, CancellationToken token)
+    {
+        try
+        {
+            string current = keys.CurrentKeyId;
+            if (current != followed)
+            {
+                await Keys.CheckAsync(token).ConfigureAwait(false);
+            }
+
+            StartProblem = null;
+            return current;
+        }
+        catch (Exception error) when (!token.IsCancellationRequested)
+        {
+            StartProblem = error.Message;
+            throw;
+        }
     }
 
     private void Report(ref string? known, string? problem)

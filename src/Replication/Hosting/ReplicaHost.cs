@@ -82,6 +82,8 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <summary>Gets the state of encryption at rest; null if this node's files are not encrypted.</summary>
     public EncryptionStatus? Encryption => _runtime.Encryption?.Status;
 
+    internal string? KeyProblem => _runtime.Encryption?.StartProblem;
+
     /// <summary>Gets the names of the groups, in ordinal order.</summary>
     public IReadOnlyList<string> Groups => _groups.Names;
 

@@ -31,7 +31,7 @@ internal sealed class EtcdCluster : IAsyncDisposable
 
     public static async Task<EtcdCluster> StartAsync(
         int nodes = 1, string? policy = null, Action<ReplicaHostDefinition>? define = null,
-        Action<GrpcTransportOptions>? configure = null, TimeProvider? time = null)
+        Action<GrpcTransportOptions>? configure = null, TimeProvider? time = null, TimeSpan? tokenLifetime = null)
     {
         EtcdCluster cluster = new(new(TestNode.Members(nodes))
         {
@@ -49,13 +49,14 @@ internal sealed class EtcdCluster : IAsyncDisposable
             },
         });
         Array.ForEach(policy is null ? [] : ["alice", "bob"], (string user) => cluster.SetPassword(user));
+        string? passwords = policy is null ? null : cluster.Passwords;
         int[] all = [.. Enumerable.Range(1, nodes)];
         await cluster.Nodes.StartAsync(all);
         foreach (int node in all)
         {
             cluster.Servers.Add(await EtcdServer.StartAsync(
                 cluster.Nodes[node],
-                new() { Listen = AnyPort, PasswordFile = policy is null ? null : cluster.Passwords }));
+                new() { Listen = AnyPort, PasswordFile = passwords, TokenLifetime = tokenLifetime }));
             cluster._channels.Add(cluster.Connect(node));
         }
 

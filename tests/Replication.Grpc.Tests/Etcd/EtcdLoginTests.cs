@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Access;
 using Replication.Etcd.Authentication;
 using Replication.Etcd.Protocol;
+using Replication.Grpc.Tests.Authorization;
 using Replication.Kv;
 using static Replication.Grpc.Tests.Etcd.EtcdCluster;
 
@@ -28,12 +29,52 @@ public sealed class EtcdLoginTests
         Assert.Single((await new Cluster.ClusterClient(cluster.Channel()).MemberListAsync(new())).Members);
 
         // Another node has only the file.
-        Assert.Equal("alice", new PasswordFile(cluster.Passwords, NullLogger.Instance).Verify(alice[0].Value)?.User);
+        PasswordFile other = new(cluster.Passwords, NullLogger.Instance);
+        Assert.Equal("alice", other.Verify(alice[0].Value)?.Entry.User);
         cluster.SetPassword("alice");
 
         await FailsAsync(StatusCode.Unauthenticated, "invalid auth token", stream.NextAsync);
         await FailsAsync(StatusCode.Unauthenticated, "invalid auth token", () => cluster.PutAsync("a", headers: alice));
         await cluster.PutAsync("a", headers: await cluster.LoginAsync("alice"));
+    }
+
+    [Fact]
+    public async Task With_a_lifetime_a_token_expires_and_one_without_an_expiry_is_refused()
+    {
+        using TestIssuer clock = new();
+        await using EtcdCluster cluster =
+            await StartAsync(policy: Allowing("a"), time: clock, tokenLifetime: TimeSpan.FromHours(1));
+        Metadata alice = await cluster.LoginAsync("alice");
+        PasswordFile users = new(cluster.Passwords, NullLogger.Instance);
+        var login = await users.LoginAsync("alice", "secret", default);
+        Metadata old = new() { { "token", LoginToken.Issue(login!.Value.Entry, login.Value.Key, expiry: null) } };
+        await FailsAsync(StatusCode.Unauthenticated, "invalid auth token", () => cluster.PutAsync("a", headers: old));
+        using WatchProbe stream = new(cluster.Watches(), alice);
+        await stream.CreateAsync("a");
+
+        clock.Shift = TimeSpan.FromHours(2);
+
+        await FailsAsync(StatusCode.Unavailable, "the auth token has expired", stream.NextAsync);
+        await FailsAsync(StatusCode.Unauthenticated, "invalid auth token", () => cluster.PutAsync("a", headers: alice));
+        await cluster.PutAsync("a", headers: await cluster.LoginAsync("alice"));
+    }
+
+    [Fact]
+    public void Tokens_round_trip_and_a_damaged_one_never_gets_another_expiry()
+    {
+        Random random = new(1);
+        PasswordEntry entry = PasswordEntry.Create("alice", "right", 1);
+        Dictionary<string, PasswordEntry> users = new() { ["alice"] = entry };
+        for (int i = 0; i < 500; i++)
+        {
+            LoginToken issued = new(entry, DateTimeOffset.FromUnixTimeSeconds(random.Next()));
+            char[] text = LoginToken.Issue(entry, entry.DeriveKey("right"), issued.Expiry).ToCharArray();
+            Assert.Equal(issued, LoginToken.Verify(new(text), users));
+            Assert.Null(LoginToken.Verify(LoginToken.Issue(entry, entry.DeriveKey("wrong"), issued.Expiry), users));
+
+            text[random.Next(text.Length)] = ".1B-é"[random.Next(5)];
+            Assert.Equal(issued, LoginToken.Verify(new(text), users) ?? issued);
+        }
     }
 
     [Fact]

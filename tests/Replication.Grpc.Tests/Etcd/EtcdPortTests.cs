@@ -1,12 +1,15 @@
 using System.Net;
 using System.Net.Sockets;
 using Grpc.Core;
+using Grpc.Health.V1;
 using Replication.Diagnostics;
 using Replication.Etcd;
 using Replication.Etcd.Protocol;
 using Replication.Grpc.Tests.Stores;
 using Replication.Grpc.Tests.Telemetry;
 using Replication.Hosting;
+using static Grpc.Health.V1.Health;
+using static Grpc.Health.V1.HealthCheckResponse.Types;
 using static Replication.Grpc.Tests.Etcd.EtcdCluster;
 
 namespace Replication.Grpc.Tests.Etcd;
@@ -38,6 +41,40 @@ public sealed class EtcdPortTests
             .. (await new Cluster.ClusterClient(cluster.Channel()).MemberListAsync(new())).Members
                 .SelectMany(member => member.ClientURLs).Select(url => new Uri(url)),
         ];
+    }
+
+    [Fact]
+    public async Task Without_a_quorum_only_the_checks_that_need_one_fail()
+    {
+        const string Local = "[+]data_corruption ok\n[+]serializable_read ok\n";
+        await using EtcdCluster cluster = await StartAsync(nodes: 2);
+        HealthClient health = new(cluster.Channel());
+        await LoopbackCluster.UntilAsync(async () =>
+            await GetAsync("readyz?verbose") == $"200 {Local}[+]linearizable_read ok\n[+]non_learner ok\nok\n"
+            && (await health.CheckAsync(new() { Service = "readiness" })).Status == ServingStatus.Serving);
+
+        await cluster.Nodes[2].DisposeAsync();
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(cluster.Nodes[1].Status("kv").Raft.Leader.IsNone));
+
+        Assert.StartsWith($"503 {Local}[-]linearizable_read", await GetAsync("readyz"), StringComparison.Ordinal);
+        Assert.StartsWith("503 [-]", await GetAsync("readyz/linearizable_read"), StringComparison.Ordinal);
+        string[] passing =
+        [
+            "livez", "livez/serializable_read", "readyz/serializable_read", "readyz/data_corruption",
+            "readyz/non_learner", "readyz?exclude=linearizable_read", "readyz?serializable=true",
+        ];
+        Assert.All(await Task.WhenAll(passing.Select(GetAsync)), result => Assert.Equal("200 ok\n", result));
+        Assert.Equal("404 ", await GetAsync("readyz/other"));
+        Assert.Equal(ServingStatus.Serving, (await health.CheckAsync(new())).Status);
+        using AsyncServerStreamingCall<HealthCheckResponse> watch = health.Watch(new() { Service = "readiness" });
+        Assert.True(await watch.ResponseStream.MoveNext());
+        Assert.Equal(ServingStatus.NotServing, watch.ResponseStream.Current.Status);
+
+        async Task<string> GetAsync(string path)
+        {
+            using HttpResponseMessage response = await cluster.Http.GetAsync(new Uri(cluster.Address(), path));
+            return $"{(int)response.StatusCode} {await response.Content.ReadAsStringAsync()}";
+        }
     }
 
     [Fact]
@@ -91,6 +128,7 @@ public sealed class EtcdPortTests
             async () => await cluster.Channel().CreateCallInvoker().AsyncUnaryCall(hash, null, default, []));
 
         Assert.True(status is { Version: "3.6.0", Leader: 1, Header: { MemberId: 1, RaftTerm: > 0, ClusterId: > 0 } });
+        Assert.True(status is { DbSize: > 0, DbSizeInUse: > 0 });
         Assert.Equal(StatusCode.Unimplemented, unknown.StatusCode);
         Assert.Equal(
             ["kv etcdserverpb.KV/Put InvalidArgument: 1", "kv etcdserverpb.Maintenance/Status OK: 1"],
