@@ -97,7 +97,7 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         [
             nameof(SimulationConfig.SafetyMilliseconds), nameof(SimulationConfig.OperationsMax),
             nameof(SimulationConfig.HasFinalReads), nameof(SimulationConfig.ListLengthMax),
-            nameof(SimulationConfig.ClientTimeoutMilliseconds),
+            nameof(SimulationConfig.ClientTimeoutMilliseconds), nameof(SimulationConfig.HasCarelessClients),
         ];
 
         Assert.All(SimulationSettings.Names.Except(constant), name =>
@@ -202,6 +202,7 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         Probe.EmptyValueRead or Probe.NearMissRefused or Probe.StaleVersionRefused => config.HasSizedValues,
         Probe.MessageDropped => faults.Contains(FaultKind.Bandwidth),
         Probe.EntrySpilled => config.Spills,
+        >= Probe.ResentWriteExecuted and <= Probe.StampRefused => config.HasStampingClients,
         Probe.LeaderMachineStuck => config.HasSlowMachine,
         Probe.MachineCommandCommitted => config.Subject == SubjectKind.Machine,
         Probe.TrimmedPositionRefused or Probe.TrimContinuedByLeader => config.Subject == SubjectKind.Log,

@@ -144,6 +144,12 @@ internal sealed record SimulationConfig
     /// <summary>Gets whether nodes have so little memory that ordinary entries spill to files.</summary>
     public bool Spills { get; init; }
 
+    /// <summary>Gets whether clients without a session stamp their writes and resend them.</summary>
+    public bool HasStampingClients { get; init; }
+
+    /// <summary>Gets whether they resend under a new stamp. The checkers must catch that.</summary>
+    public bool HasCarelessClients { get; init; }
+
     public long DiskReserveBytes { get; init; } = DiskReserveBytesDefault;
 
     /// <summary>Gets whether some state machine calls take up to seconds.</summary>

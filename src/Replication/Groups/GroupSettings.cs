@@ -49,8 +49,11 @@ internal sealed class GroupSettings
 
     public TimeSpan ReadTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Gets how long a proposal waits for a leader to be known before it is rejected.</summary>
+    /// <summary>Gets how long a proposal waits for a leader if its caller can try another node.</summary>
     public TimeSpan LeaderWait { get; init; } = TimeSpan.FromMilliseconds(1200);
+
+    /// <summary>Gets how long a leader keeps the record of a stamped write, if memory allows.</summary>
+    public TimeSpan WriteRecordAge { get; init; } = TimeSpan.FromSeconds(15);
 
     public long PendingBytesMax { get; init; } = 64L << 20;
 

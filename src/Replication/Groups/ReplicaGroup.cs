@@ -267,6 +267,7 @@ internal sealed class ReplicaGroup : IDisposable
         }
 
         Instant dutiesAt = IsDamaged ? Instant.Never : _duties?.Run(this, _turn) ?? Instant.Never;
+        dutiesAt = Instant.Min(dutiesAt, Proposals.RecordExpiry.Run(this, _applier.Worker.Usage.RecentWriteBytes));
         ReleaseUnusedMemory();
         Publish();
         Deadline = Instant.Min(Instant.Min(_coreDeadline, dutiesAt), Instant.Min(Proposals.Deadline, Reads.Deadline));

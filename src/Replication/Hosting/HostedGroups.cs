@@ -7,6 +7,7 @@ using Replication.Kv.Duties;
 using Replication.Kv.Machine;
 using Replication.Log.Machine;
 using Replication.Primitives;
+using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Identity;
@@ -25,6 +26,7 @@ internal sealed class HostedGroups : IDisposable
     private readonly ConcurrentDictionary<string, HostedGroup> _groups = new(StringComparer.Ordinal);
     private readonly Lock _namesGate = new();
     private readonly SessionTableTurn _sessionsTurn;
+    private readonly ResultCache _largeResults;
 
     // Includes the machines of removed groups, which are disposed and still hold their old state.
     private readonly ConditionalWeakTable<IStateMachine, string> _machineOwners = [];
@@ -42,6 +44,7 @@ internal sealed class HostedGroups : IDisposable
         Upgraded = new UpgradedNodes(_groups.Select(named => named.Value), definition.Transport);
         _memory = new MemoryBudget(definition.Options);
         _sessionsTurn = new(_memory.Sessions);
+        _largeResults = new(_memory.ResultCacheBytes);
         _engineOptions = _memory.CreateEngineOptions(definition.Engines);
         _engineOptions.IsRepairedByOwner = definition.Engines is LsmEngineFactory;
         (Level.Promised, Level.Recorded) = (catalog.Vote.Level, catalog.Saved.Catalog.Level);
@@ -263,8 +266,12 @@ internal sealed class HostedGroups : IDisposable
         return opened!;
 
         // A custom engine's code must not hold up other groups.
-        SessionedStateMachine Read() =>
-            new(machine) { IdBase = record.IdBase, Turn = machine.Attachment is null ? null : _sessionsTurn };
+        SessionedStateMachine Read() => new(machine)
+        {
+            IdBase = record.IdBase,
+            Turn = machine.Attachment is null ? null : _sessionsTurn,
+            Deduplicator = { LargeResults = _largeResults },
+        };
     }
 
     private bool LacksCode(GroupRecord record) => record.Kind == GroupKind.StateMachine

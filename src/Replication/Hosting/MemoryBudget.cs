@@ -75,6 +75,9 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
 
     public SharedMemory Sessions => LazyInitializer.EnsureInitialized(ref _sessions, () => new(LimitBytes / 16));
 
+    /// <summary>Gets the size of the cache for large results that a resent write may ask for.</summary>
+    public long ResultCacheBytes => Math.Min(LimitBytes / 64, 32 << 20);
+
     public GroupCapacity Groups => new(LimitBytes);
 
     private long PeerBytes => Math.Max(16 << 20, SharedBytes / 16);
@@ -95,6 +98,7 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
         Entries = new(SharedBytes / 32 * 3),
         Positions = new(LimitBytes / 32),
         Sessions = Sessions,
+        RecentWrites = new(LimitBytes / 32),
         Appends = new(PeerBytes),
         Forwards = new(PeerBytes),
         Transfers = new(PeerBytes / 2),

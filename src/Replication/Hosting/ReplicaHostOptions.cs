@@ -173,8 +173,8 @@ public sealed class ReplicaHostOptions
     /// <value>The default value is true. If false it is Rejected(NotLeader).</value>
     public bool ForwardWrites { get; set; } = true;
 
-    /// <summary>Gets or sets how long a write may wait for its outcome, forwarded or not, before it is
-    /// Indeterminate.</summary>
+    /// <summary>Gets or sets how long a write may wait for a leader and for its outcome, over all attempts.
+    /// </summary>
     /// <value>The default value is 10 s. From 100 ms to 10 min.</value>
     public TimeSpan WriteTimeout { get; set; } = TimeSpan.FromSeconds(10);
 

@@ -89,8 +89,10 @@ public sealed class ReplicatedStateMachine<TMachine>
     {
         byte[] payload = GroupSessions.EnvelopeOf(request).ToPayload(command.Span);
         return Requests.Run(
-            "propose", RequestTags.Of(_acknowledgement), (_group, payload, _acknowledgement, token: cancellationToken),
-            static call => call._group.ProposeAsync(call.payload, call._acknowledgement, ResultOf, call.token),
+            "propose", RequestTags.Of(_acknowledgement),
+            (_group, payload, request.Stamp, _acknowledgement, token: cancellationToken),
+            static call => call._group.WriteAsync(
+                call.payload, call.Stamp, call._acknowledgement, ResultOf, call.token),
             static result => RequestTags.Of(result.Outcome));
     }
 

@@ -59,8 +59,10 @@ public sealed partial class KeyValueStore
         }
 
         // Format 1 works without revisions and can be merged. A retry must have the same bytes on every node, though.
+        bool mayVary = options.Request.IsNone && (options.Request.Stamp is not { Writer: not 0 }
+            || batch.AsSpan() is [{ Kind: KeyValueOperationKind.Put }]);
         if (options.Durability.Link is null
-            && (options.Session is not { IsEmpty: false } token || (options.Request.IsNone && _writer.Follows(token))))
+            && (options.Session is not { IsEmpty: false } token || (mayVary && _writer.Follows(token))))
         {
             return (options.Durability.Rule is { } rule ? WithAcknowledgement(rule) : this)
                 .WriteAsync(batch.AsSpan(), options.Request, cancellationToken);

@@ -259,25 +259,29 @@ public sealed partial class KeyValueStore : IKeyValueStore
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         if (envelope.SizeBytes() + commandBytes > GroupClient.SmallPayloadBytesMax)
         {
-            byte[] payload = KeyValueCommandCodec.ToPayload(
-                envelope, operations, _limits.ValueBytesMax, new ExactBufferWriter());
-            return ProposeAsync(payload, cancellationToken);
+            ExactBufferWriter large = new();
+            large.Begin(StampHeader.SingleBytes + envelope.SizeBytes() + commandBytes);
+            StampHeader.Blank.CopyTo(large.GetSpan());
+            large.Advance(StampHeader.SingleBytes);
+            KeyValueCommandCodec.WritePayload(envelope, operations, _limits.ValueBytesMax, large);
+            return ProposeAsync(large.Take(), request.Stamp, cancellationToken);
         }
 
         ArrayBufferWriter<byte> small = _buffer ??= new ArrayBufferWriter<byte>(GroupClient.SmallPayloadBytesMax);
         small.ResetWrittenCount();
         KeyValueCommandCodec.WritePayload(envelope, operations, _limits.ValueBytesMax, small);
         return Requests.IsEnabled
-            ? ProposeAsync(small.WrittenMemory, cancellationToken)
-            : _group.ProposeSmallAsync(small.WrittenSpan, _acknowledgement, _resultOf, cancellationToken);
+            ? ProposeAsync(small.WrittenMemory, request.Stamp, cancellationToken)
+            : _group.WriteSmallAsync(small.WrittenSpan, request.Stamp, _acknowledgement, _resultOf, cancellationToken);
     }
 
     // A small payload is copied before this returns, so it may lie in the thread's buffer.
-    private ValueTask<KeyValueWriteResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken token) =>
-        Requests.Run(
-            "write", RequestTags.Of(_acknowledgement), (_group, payload, _acknowledgement, _resultOf, token),
+    private ValueTask<KeyValueWriteResult> ProposeAsync(
+        ReadOnlyMemory<byte> payload, WriteStamp? stamp, CancellationToken token) => Requests.Run(
+            "write", RequestTags.Of(_acknowledgement),
+            (_group, payload, stamp, rule: _acknowledgement, _resultOf, token),
             static call => call.payload.Length <= GroupClient.SmallPayloadBytesMax
-                ? call._group.ProposeSmallAsync(call.payload.Span, call._acknowledgement, call._resultOf, call.token)
-                : call._group.ProposeAsync(call.payload, call._acknowledgement, call._resultOf, call.token),
+                ? call._group.WriteSmallAsync(call.payload.Span, call.stamp, call.rule, call._resultOf, call.token)
+                : call._group.WriteAsync(call.payload, call.stamp, call.rule, call._resultOf, call.token),
             static result => RequestTags.Of(result.Outcome));
 }

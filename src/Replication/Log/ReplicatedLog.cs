@@ -122,7 +122,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         byte[] payload =
             LogCommandCodec.AppendPayload(envelope, record.Span, _buffer ??= new ExactBufferWriter());
-        return WriteAsync("append", payload, isBatch: false, cancellationToken);
+        return WriteAsync("append", payload, request.Stamp, isBatch: false, cancellationToken);
     }
 
     /// <summary>Reads records in order without gaps, up to the end of the log as it is when the read begins.</summary>
@@ -190,7 +190,7 @@ public sealed class ReplicatedLog : IReplicatedLog
 
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         byte[] payload = LogCommandCodec.TrimPayload(envelope, before, _buffer ??= new ExactBufferWriter());
-        return WriteAsync("trim", payload, isBatch: false, cancellationToken);
+        return WriteAsync("trim", payload, request.Stamp, isBatch: false, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -205,7 +205,7 @@ public sealed class ReplicatedLog : IReplicatedLog
 
         byte[] payload = LogBatch.ToPayload(
             GroupSessions.EnvelopeOf(request), records, condition, _recordBytesMax, _buffer ??= new());
-        return WriteAsync("append", payload, isBatch: true, cancellationToken);
+        return WriteAsync("append", payload, request.Stamp, isBatch: true, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -438,9 +438,10 @@ public sealed class ReplicatedLog : IReplicatedLog
     }
 
     private ValueTask<LogAppendResult> WriteAsync(
-        string operation, byte[] payload, bool isBatch, CancellationToken token) => Requests.Run(
-            operation, RequestTags.Of(_durability), (log: this, payload, isBatch, token),
-            static call => call.log._writer.WriteAsync(call.payload, call.isBatch, call.log._durability, call.token),
+        string operation, byte[] payload, WriteStamp? stamp, bool isBatch, CancellationToken token) => Requests.Run(
+            operation, RequestTags.Of(_durability), (log: this, payload, stamp, isBatch, token),
+            static call => call.log._writer.WriteAsync(
+                call.payload, call.stamp, call.isBatch, call.log._durability, call.token),
             static result => RequestTags.Of(result.Outcome));
 
     // Returns null if the consumer is missing or not the caller's.

@@ -185,8 +185,19 @@ internal abstract class GroupRebuild(LsmEngine engine, GroupRecord record, Group
                 envelope = CommandEnvelope.ForCommand(default);
             }
 
+            ReadOnlySpan<byte> stamps = entry.Payload.Span[..StampHeader.LengthIn(entry.Payload.Span)];
+            machine.Deduplicator.IgnoresHistory = !_knowsSessions;
+            if (!_knowsSessions && !stamps.IsEmpty && new StampHeader(stamps).IsResent)
+            {
+                // The record of an earlier attempt may be lost.
+                LoseEntries();
+            }
+
             byte[]? changed = Adapt(command) ?? (lacksSession ? command.ToArray() : null);
-            Apply(machine, entry.Timestamp, changed is null ? entry.Payload : envelope.ToPayload(changed));
+            ReadOnlyMemory<byte> adapted = changed is null
+                ? entry.Payload
+                : (byte[])[.. stamps, .. envelope.ToPayload(changed)];
+            Apply(machine, entry.Timestamp, adapted);
         }
 
         if (_applied.Index.Value < last)

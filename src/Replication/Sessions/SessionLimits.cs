@@ -36,4 +36,13 @@ internal sealed record SessionLimits
 
     /// <summary>Gets the most expired sessions that one entry removes, which bounds the work of an entry.</summary>
     public int ExpirationsPerEntry { get; init; } = 32;
+
+    /// <summary>Gets the most bytes of <see cref="RecentWrites"/>.</summary>
+    public int MaxRecentBytes { get; init; } = 2 << 20;
+
+    /// <summary>Gets the bytes of <see cref="RecentWrites"/> that never expire.</summary>
+    public int MinRecentBytes { get; init; } = 4 << 10;
+
+    /// <summary>Gets how many writers with an executed resent attempt a group remembers.</summary>
+    public int MaxResenders { get; init; } = 128;
 }

@@ -21,7 +21,7 @@ internal sealed record WriteStamp(long Writer, long Sequence, WriteBasis Basis)
 
     /// <summary>The reason for an attempt from another history, or one whose record may be gone. Sending the stamp
     /// again is useless. The outcome is Rejected only if no attempt can have executed.</summary>
-    public const RejectReason Refused = (RejectReason)100;
+    public const RejectReason Refused = (RejectReason)110;
 
     private static readonly AsyncLocal<WriteStamp?> Current = new();
 
@@ -42,6 +42,9 @@ internal sealed record WriteStamp(long Writer, long Sequence, WriteBasis Basis)
 
     /// <summary>Gets a hash of the authenticated caller, which the server sets; 0 without authentication.</summary>
     public long Principal { get; init; }
+
+    /// <summary>Gets whether another attempt can execute, so that this one must not run unstamped.</summary>
+    public bool NeedsDeduplication => IsResent || !Basis.IsNone;
 
     public bool IsValid => Writer != 0 && Sequence is >= 0 and <= MaxSequence && Basis.Position >= 0;
 }

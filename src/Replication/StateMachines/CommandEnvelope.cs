@@ -28,6 +28,12 @@ internal enum CommandKind : byte
 
     /// <summary>The named <see cref="DropGrant"/> ends. Only in format 5.</summary>
     EndDrop = 7,
+
+    /// <summary>A <see cref="StampHeader"/> in front of another payload. Only in format 5.</summary>
+    Stamped = 8,
+
+    /// <summary>Drops old <see cref="RecentWrites"/>. Only in format 5.</summary>
+    ForgetWrites = 9,
 }
 
 /// <summary>The head of an entry's payload: the format's number, the kind, the kind's fields, all as MessagePack; then
@@ -83,11 +89,11 @@ internal readonly record struct CommandEnvelope
     {
         envelope = default;
         command = default;
-        return payload.Span is [Format or UpgradedFormat or RecordedFormat, ..]
+        return StampHeader.Skip(payload).Span is [Format or UpgradedFormat or RecordedFormat, ..]
             && TryRead(payload, out envelope, out command);
     }
 
-    /// <summary>Reads the head of a payload.</summary>
+    /// <summary>Reads the head of a payload, after its stamps if it has any.</summary>
     /// <param name="payload">The payload.</param>
     /// <param name="envelope">The head.</param>
     /// <param name="command">The command behind it: part of the payload.</param>
@@ -98,6 +104,13 @@ internal readonly record struct CommandEnvelope
     {
         envelope = default;
         command = default;
+        payload = StampHeader.Skip(payload);
+        if (payload.Span.StartsWith(Plain))
+        {
+            (envelope, command) = (new() { Kind = CommandKind.Command }, payload[Plain.Length..]);
+            return true;
+        }
+
         if (payload.IsEmpty || payload.Span[0] is 0 or > MessagePackCode.MaxFixInt)
         {
             return false;

@@ -41,6 +41,16 @@ internal enum CommandResultCode : byte
 
     /// <summary>Not executed: the payload is not one.</summary>
     Malformed = 9,
+
+    /// <summary>An earlier attempt executed the stamped write. Its term, index, timestamp and whole result follow.
+    /// The proposing node resolves this code and the next two, so callers never see them.</summary>
+    Repeated = 10,
+
+    /// <summary>Not executed: a stamp is from another history, or may have been executed before.</summary>
+    StampRefused = 11,
+
+    /// <summary>An earlier attempt executed it. The result is gone, or is for another principal or command.</summary>
+    ResultWithheld = 12,
 }
 
 /// <summary>The result of a committed entry, as <see cref="SessionedStateMachine"/> frames it.</summary>
@@ -105,14 +115,24 @@ internal readonly record struct CommandResult
     }
 
     /// <summary>Writes the head of an earlier entry's result.</summary>
-    public static void WriteReplayed(LogId id, HybridTimestamp timestamp, IBufferWriter<byte> destination)
+    public static void WriteReplayed(
+        LogId id, HybridTimestamp timestamp, IBufferWriter<byte> destination,
+        CommandResultCode code = CommandResultCode.Replayed)
     {
-        Write(CommandResultCode.Replayed, destination);
+        Write(code, destination);
         var writer = new MessagePackWriter(destination);
         writer.Write(id.Term.Value);
         writer.Write(id.Index.Value);
         writer.Write(timestamp.Value);
         writer.Flush();
+    }
+
+    /// <summary>Gets the completion of the attempt that a <see cref="CommandResultCode.Repeated"/> result names. That
+    /// entry comes earlier in the log, so it has at least the same copies.</summary>
+    public static ProposalCompletion OriginalOf(in ProposalCompletion repeated)
+    {
+        (LogId id, HybridTimestamp timestamp, int headBytes) = ReadReplayed(repeated.Result);
+        return repeated with { Id = id, Timestamp = timestamp, Result = repeated.Result[headBytes..] };
     }
 
     private static (LogId Id, HybridTimestamp Timestamp, int HeadBytes) ReadReplayed(ReadOnlyMemory<byte> result)

@@ -97,6 +97,18 @@ public interface ICheckpointedStateMachine : IDisposable
     /// <summary>Gets the memory of its client sessions that no checkpoint frees.</summary>
     internal long SessionBytes => 0;
 
+    /// <summary>Gets the history in which the applied state takes stamped writes; 0 if it takes none.</summary>
+    internal long AppliedHistory => 0;
+
+    /// <summary>Gets the basis for new stamps in the published state; none if it takes none. Thread-safe.</summary>
+    internal WriteBasis WriteBasis => default;
+
+    /// <inheritdoc cref="RecentWrites.LastResentIndex"/>
+    internal long LastResentIndex => 0;
+
+    /// <inheritdoc cref="RecentWrites.ExcessBytes"/>
+    internal long RecentWriteBytes => 0;
+
     /// <summary>Gets whether the memory quota applies to this machine.</summary>
     internal bool HasIndex => false;
 

@@ -12,10 +12,18 @@ internal interface ICommandMerger
     int CountMergeable(ReadOnlySpan<ReadOnlyMemory<byte>> payloads, int bytesMax);
 
     /// <summary>Makes the payload of that entry, which is about as large as its parts together.</summary>
-    byte[] Merge(ReadOnlySpan<ReadOnlyMemory<byte>> payloads);
+    /// <param name="payloads">The parts, without stamps.</param>
+    /// <param name="stamps">The <see cref="StampHeader"/> that the entry starts with, if any.</param>
+    byte[] Merge(ReadOnlySpan<ReadOnlyMemory<byte>> payloads, ReadOnlySpan<byte> stamps = default);
 
     /// <summary>Gets what each of the commands would have been answered alone.</summary>
     /// <param name="result">The result of the entry; empty if it was not applied.</param>
     /// <param name="part">The position of the command in the entry.</param>
     ReadOnlyMemory<byte> ResultOfEach(ReadOnlyMemory<byte> result, int part);
+
+    /// <summary>Gets the first command's part of a stamped entry's result. It depends on no state.</summary>
+    ReadOnlySpan<byte> FirstResultOf(ReadOnlySpan<byte> result);
+
+    /// <summary>Computes a command's result from that of the first one. It depends on no state.</summary>
+    byte[] ResultAfter(ReadOnlySpan<byte> first, int part);
 }

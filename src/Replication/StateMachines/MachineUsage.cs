@@ -18,12 +18,16 @@ internal readonly record struct MachineUsage(
     /// <inheritdoc cref="ICheckpointedStateMachine.SessionBytes"/>
     public long SessionBytes { get; init; }
 
+    /// <inheritdoc cref="ICheckpointedStateMachine.RecentWriteBytes"/>
+    public long RecentWriteBytes { get; init; }
+
     public static MachineUsage Of(ICheckpointedStateMachine machine) => new(
         machine.UnwrittenBytes, machine.CheckpointBytes, machine.IndexBytes, machine.HasReclaimableSpace,
         machine.Cleanup)
     {
         ReplayBytes = machine.ReplayBytes,
         SessionBytes = machine.SessionBytes,
+        RecentWriteBytes = machine.RecentWriteBytes,
         HasKeysOnDisk = machine.HasKeysOnDisk,
     };
 }

@@ -23,6 +23,9 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     // While a grant is out, this byte and the grant come before the attachment's format.
     private const byte GrantPrefix = 5;
 
+    // After the first stamped write, this byte and the recent writes follow the grant.
+    private const byte RecentPrefix = 6;
+
     private readonly ICheckpointedStateMachine _machine;
     private readonly SessionLimits _limits;
     private ClientSessionTable _sessions;
@@ -33,6 +36,8 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     private long _newBytes;
     private long _writingBytes;
     private volatile DropGrant? _grant;
+    private long _appliedIndex;
+    private long _publishedIndex;
 
     /// <summary>Takes up the machine and the sessions of its newest checkpoint; owns the machine from now on.</summary>
     /// <exception cref="ReplicationException">What the checkpoint holds is not what this type stores.</exception>
@@ -41,12 +46,25 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         _machine = machine;
         _limits = limits ?? SessionLimits.Default;
         ReadOnlyMemory<byte> stored = machine.CheckpointAttachment;
-        _sessions = ReadAttachment(machine.CheckpointId, stored, _limits, out _attachment);
+        _sessions = ReadAttachment(machine.CheckpointId, stored, _limits, out _attachment, out RecentWrites recent);
+        Deduplicator = new(machine, recent);
+        _publishedIndex = _appliedIndex = machine.CheckpointId.Index.Value;
         _grant = ReadGrant(stored);
     }
 
     /// <inheritdoc/>
     public DropGrant? Grant => _grant;
+
+    public WriteDeduplicator Deduplicator { get; }
+
+    /// <inheritdoc/>
+    public WriteBasis WriteBasis => _machine.WriteBasis.History is not 0 and long history
+        ? new(history, Volatile.Read(ref _publishedIndex))
+        : default;
+
+    public long LastResentIndex => Deduplicator.Table.LastResentIndex;
+
+    public long RecentWriteBytes => Deduplicator.Table.ExcessBytes;
 
     /// <summary>Gets what is added to the index of a session's entry to make its id. Equal on all replicas.</summary>
     public long IdBase { get; init; }
@@ -123,25 +141,31 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     public void Apply(in ApplyContext context, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
     {
         _sessions.BeginEntry(context.Timestamp);
-        if (command.Span.StartsWith(CommandEnvelope.Plain))
+        if (StampHeader.LengthIn(command.Span) is > 0 and int length)
         {
-            ApplyPlain(context, command[CommandEnvelope.Plain.Length..], result);
+            ApplyStamped(context, new(command.Span), command[length..], result);
         }
         else
         {
-            ApplyAny(context, command, result);
+            ApplyUnstamped(context, command, result);
         }
+
+        _appliedIndex = context.Id.Index.Value;
     }
 
     /// <inheritdoc/>
-    public void Publish() => _machine.Publish();
+    public void Publish()
+    {
+        Volatile.Write(ref _publishedIndex, _appliedIndex);
+        _machine.Publish();
+    }
 
     /// <inheritdoc/>
     public IBackgroundWork CaptureCheckpoint(LogId id, ReadOnlyMemory<byte> attachment)
     {
         byte[] kept = attachment.ToArray();
         List<(int At, LargeResult Result)> large = [];
-        ReadOnlyMemory<byte> rest = WithSessions(attachment, _sessions, _grant, large);
+        ReadOnlyMemory<byte> rest = WithSessions(attachment, _sessions, _grant, large, Deduplicator.Table);
         _machine.Attachment?.InsertIntoNext(large);
         IBackgroundWork work = _machine.CaptureCheckpoint(id, rest);
         (_newBytes, _writingBytes) = (0, large.Sum(each => each.Result.Bytes?.LongLength ?? 0));
@@ -163,7 +187,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
 
         // Every group may have an export waiting, so large results are read only when it runs.
         List<(int At, LargeResult Result)> large = [];
-        ReadOnlyMemory<byte> rest = WithSessions(attachment, _sessions, _grant, large);
+        ReadOnlyMemory<byte> rest = WithSessions(attachment, _sessions, _grant, large, Deduplicator.Table);
         long bytes = rest.Length + large.Sum(each => (long)each.Result.Length);
         IBackgroundWork work = _machine.CaptureLazyExport(id, store.InsertLater(rest, large), path, reserveBytes);
         Action run = InTurn(() =>
@@ -181,10 +205,11 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         ClientSessionTable sessions = _sessions;
         ReadOnlyMemory<byte> attachment = _attachment;
         DropGrant? grant = null;
+        RecentWrites recent = Deduplicator.Table;
         IBackgroundWork work = _machine.CaptureInstall(path, (id, stored) =>
         {
             Turn?.Count(stored.Length);
-            sessions = ReadAttachment(id, stored, _limits, out attachment);
+            sessions = ReadAttachment(id, stored, _limits, out attachment, out recent);
             grant = ReadGrant(stored);
             check?.Invoke(id, attachment);
         });
@@ -194,6 +219,9 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
             _sessions = sessions;
             (_attachment, _newBytes, _writingBytes) = (attachment, 0, 0);
             _grant = grant;
+            Deduplicator.Table = recent;
+            _appliedIndex = _machine.CheckpointId.Index.Value;
+            Volatile.Write(ref _publishedIndex, _appliedIndex);
         });
     }
 
@@ -203,6 +231,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     // Null for what never reaches the machine: opening or closing a session, or an unreadable entry.
     private static ReadOnlyMemory<byte>? BodyOf(ReadOnlyMemory<byte> command)
     {
+        command = StampHeader.Skip(command);
         if (command.Span.StartsWith(CommandEnvelope.Plain))
         {
             return command[CommandEnvelope.Plain.Length..];
@@ -222,6 +251,44 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     private bool RepeatsResultOnDisk(ReadOnlyMemory<byte> command) => _sessions.LargeBytes > 0
         && CommandEnvelope.TryReadKnown(command, out CommandEnvelope envelope, out _)
         && _sessions.IsOnDisk(envelope.Request);
+
+    private void ApplyStamped(
+        in ApplyContext context, StampHeader stamps, ReadOnlyMemory<byte> payload, IBufferWriter<byte> result)
+    {
+        if (!Deduplicator.Admit(stamps, payload.Span, result))
+        {
+            return;
+        }
+
+        if (result is IResultWriter readable)
+        {
+            ApplyUnstamped(context, payload, result);
+            Deduplicator.Record(context, stamps, payload.Span, readable.Written);
+            return;
+        }
+
+        ArrayBufferWriter<byte> copy = new();
+        ApplyUnstamped(context, payload, copy);
+        Deduplicator.Record(context, stamps, payload.Span, copy.WrittenSpan);
+        result.Write(copy.WrittenSpan);
+    }
+
+    private void ApplyUnstamped(in ApplyContext context, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
+    {
+        if (command.Span.StartsWith(CommandEnvelope.Plain))
+        {
+            ApplyPlain(context, command[CommandEnvelope.Plain.Length..], result);
+        }
+        else if (StampHeader.ReadForget(command.Span) is long through)
+        {
+            Deduplicator.Table.Forget(through);
+            CommandResult.Write(CommandResultCode.Applied, result);
+        }
+        else
+        {
+            ApplyAny(context, command, result);
+        }
+    }
 
     private void ApplyPlain(in ApplyContext context, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
     {
@@ -316,19 +383,25 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     }
 
     private ReadOnlyMemory<byte> WithSessions(ReadOnlyMemory<byte> attachment) =>
-        WithSessions(attachment, _sessions, _grant);
+        WithSessions(attachment, _sessions, _grant, recent: Deduplicator.Table);
 
     /// <summary>Adds a session table to a group's attachment. With a list, large results go there instead.</summary>
     public static ReadOnlyMemory<byte> WithSessions(
         ReadOnlyMemory<byte> attachment, ClientSessionTable sessions, DropGrant? grant = null,
-        List<(int At, LargeResult Result)>? large = null)
+        List<(int At, LargeResult Result)>? large = null, RecentWrites? recent = null)
     {
-        var buffer = new ArrayBufferWriter<byte>(256 + attachment.Length);
+        var buffer = new ArrayBufferWriter<byte>(4096 + attachment.Length + (recent?.Bytes ?? 0));
         var writer = new MessagePackWriter(buffer);
         if (grant is not null)
         {
             writer.Write(GrantPrefix);
             grant.Write(ref writer);
+        }
+
+        if (recent is { IsUnused: false })
+        {
+            writer.Write(RecentPrefix);
+            recent.Write(ref writer);
         }
 
         writer.Write(AttachmentFormat);
@@ -346,8 +419,10 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     }
 
     private ClientSessionTable ReadAttachment(
-        LogId id, ReadOnlyMemory<byte> stored, SessionLimits limits, out ReadOnlyMemory<byte> attachment)
+        LogId id, ReadOnlyMemory<byte> stored, SessionLimits limits, out ReadOnlyMemory<byte> attachment,
+        out RecentWrites recent)
     {
+        recent = new(limits);
         attachment = default;
         if (stored.IsEmpty)
         {
@@ -361,6 +436,12 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
             if (format == GrantPrefix)
             {
                 _ = DropGrant.Read(ref reader);
+                format = reader.ReadByte();
+            }
+
+            if (format == RecentPrefix)
+            {
+                recent = RecentWrites.Read(ref reader, limits);
                 format = reader.ReadByte();
             }
 

@@ -56,7 +56,7 @@ public sealed class HostedGroupClientTests
         List<(Proposal Call, ReadOnlyMemory<byte> Payload)> taken = [];
         for (byte number = 1; number <= 2; number++)
         {
-            ValueTask<bool> write = client.ProposeSmallAsync([number], null, (in _) => true, CancellationToken.None);
+            ValueTask<bool> write = client.WriteSmallAsync([number], null, null, (in _) => true, CancellationToken.None);
             Proposal proposal = (Proposal)inbox.TakeAll()!;
             taken.Add((proposal, proposal.Payload));
             proposal.Complete(default);

@@ -107,8 +107,8 @@ public sealed class MergingTests
 
         ValueTask<WriteOutcome> CallAsync(string key, CancellationToken token)
         {
-            ValueTask<WriteOutcome> call = client.ProposeSmallAsync(
-                TestReplica.Command(TestReplica.Put(key, "v")), null, (in end) => end.Outcome, token);
+            ValueTask<WriteOutcome> call = client.WriteSmallAsync(
+                TestReplica.Command(TestReplica.Put(key, "v")), null, null, (in end) => end.Outcome, token);
             _leader.Post((Proposal)inbox.TakeAll()!);
             return call;
         }

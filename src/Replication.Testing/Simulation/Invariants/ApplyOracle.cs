@@ -13,6 +13,7 @@ internal sealed class ApplyOracle(ClusterOracle oracle, SimulatedCluster cluster
 {
     private readonly Dictionary<long, ulong> _executed = [];
     private readonly Dictionary<(long Session, long Sequence), LogId> _requests = [];
+    private readonly StampOracle _stamps = new(oracle, cluster);
     private readonly long[] _last = new long[cluster.Config.Nodes + 1];
     private readonly long[] _restored = new long[cluster.Config.Nodes + 1];
 
@@ -40,8 +41,12 @@ internal sealed class ApplyOracle(ClusterOracle oracle, SimulatedCluster cluster
         cluster.Note(hash);
         if (_executed.TryAdd(index, hash))
         {
-            CheckProposed(id, command, payload);
-            CheckRequest(node, id, command, result);
+            int stamps = StampHeader.LengthIn(command);
+            if (stamps == 0 || _stamps.Applied(id, new(command), result))
+            {
+                CheckProposed(id, command[stamps..], stamps == 0 ? payload : StateHash.Of(command[stamps..]));
+                CheckRequest(node, id, command, result);
+            }
         }
         else if (_executed[index] != hash)
         {

@@ -3,6 +3,7 @@ using Replication.Kv.Machine;
 using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Raft.Primitives;
+using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
@@ -26,6 +27,12 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
     public ReadOnlyMemory<byte> CheckpointAttachment => machine.CheckpointAttachment;
 
     public DropGrant? Grant => machine.Grant;
+
+    public WriteBasis WriteBasis => machine.WriteBasis;
+
+    public long LastResentIndex => machine.LastResentIndex;
+
+    public long RecentWriteBytes => machine.RecentWriteBytes;
 
     public long UnwrittenBytes => machine.UnwrittenBytes;
 
@@ -92,7 +99,11 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
             CheckSpill(context.Id, published);
         }
 
-        if (command.Span is [CommandEnvelope.RecordedFormat, ..])
+        if (StampHeader.LengthIn(command.Span) > 0)
+        {
+            CheckHistory(context.Id, new(command.Span));
+        }
+        else if (command.Span is [CommandEnvelope.RecordedFormat, ..])
         {
             oracle.Proposals.Proposed(StateHash.Of(command.Span));
             node.Cluster.Repairs.Drops?.Applied(context.Id.Index, machine.Grant);
@@ -128,6 +139,15 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
     }
 
     public void Dispose() => machine.Dispose();
+
+    private void CheckHistory(LogId entry, StampHeader stamps)
+    {
+        if (_result.WrittenSpan[0] < (byte)CommandResultCode.Repeated && (stamps.IsResent || !stamps.Basis.IsNone)
+            && stamps.Basis.History != replica.Subject.Machine.AppliedHistory)
+        {
+            replica.Of.Oracle.Violate("stamp-history", $"entry {entry} executes a write of another history");
+        }
+    }
 
     // Simulated readers never run within an entry, so they would not notice an early publication.
     private void CheckSpill(LogId entry, LogId? publishedBefore)

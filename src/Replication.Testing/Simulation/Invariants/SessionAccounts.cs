@@ -26,11 +26,16 @@ internal static class SessionAccounts
     }
 
     /// <summary>Gets a table as checkpoints hold it.</summary>
-    public static ReadOnlyMemory<byte> Written(ClientSessionTable table)
+    public static ReadOnlyMemory<byte> Written(ClientSessionTable table, RecentWrites? recent = null)
     {
         ArrayBufferWriter<byte> bytes = new();
         MessagePackWriter writer = new(bytes);
         ClientSessionTableCodec.Write(ref writer, table);
+        if (recent is { IsUnused: false })
+        {
+            recent.Write(ref writer);
+        }
+
         writer.Flush();
         return bytes.WrittenMemory;
     }

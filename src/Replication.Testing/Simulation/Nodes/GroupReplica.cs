@@ -2,7 +2,6 @@ using Replication.Groups;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
@@ -20,7 +19,7 @@ namespace Replication.Testing.Simulation.Nodes;
 internal sealed class GroupReplica
 {
     private readonly LsmEngine? _tables;
-    private readonly Func<ClientSessionTable> _sessions;
+    private readonly SessionedStateMachine _sessioned;
 
     /// <summary>Recovers the replica from disk.</summary>
     /// <param name="process">The process, whose log is open.</param>
@@ -40,8 +39,8 @@ internal sealed class GroupReplica
         Subject = of.IsCatalog
             ? new SimulatedCatalog(this, files)
             : node.Cluster.Subject.Open(this, config, files, records);
-        SessionedStateMachine sessioned = new(Subject.Machine);
-        _sessions = () => sessioned.Sessions;
+        SessionedStateMachine sessioned = new(Subject.Machine, ResendProfile.LimitsOf(config));
+        _sessioned = sessioned;
         _tables = (sessioned.Compaction as EngineCompaction)?.Engine;
         Worker = new SimulatedWorker(process, of.Index, config.HasSlowMachine);
         IsUserCode = config.HasCustomEngine || !sessioned.HasIndex;
@@ -107,12 +106,12 @@ internal sealed class GroupReplica
     {
         StateHash hash = default;
         hash.Add(Subject.StateDigest());
-        hash.Add(StateHash.Of(SessionAccounts.Written(_sessions()).Span));
+        hash.Add(StateHash.Of(SessionAccounts.Written(_sessioned.Sessions, _sessioned.Deduplicator.Table).Span));
         return hash.Value;
     }
 
     /// <summary>Finds out what is wrong with the client sessions; null if nothing is.</summary>
-    public string? WrongSessions() => SessionAccounts.Check(_sessions());
+    public string? WrongSessions() => SessionAccounts.Check(_sessioned.Sessions);
 
     private RaftConfig CoreConfig(SimulationConfig config, SimulatedNode node, GroupRecord? record) => new()
     {
@@ -143,6 +142,7 @@ internal sealed class GroupReplica
         PendingBytesMax = config.PendingBytesMax,
         WaitingBytesMax = config.WaitingBytesMax,
         LeaderWait = TimeSpan.FromMilliseconds(2 * config.ElectionTimeoutMaxMilliseconds),
+        WriteRecordAge = TimeSpan.FromSeconds(3),
         EntryCacheBytesMax = config.EntryCacheBytesMax,
         CheckpointLogBytes = config.CheckpointLogBytes,
         LogBytesMax = config.LogBytesMax,

@@ -5,13 +5,14 @@ using Replication.Groups.Reads;
 using Replication.Groups.Shell;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Raft.Quorums;
 using Replication.Testing.Simulation.Invariants;
 
 namespace Replication.Testing.Simulation.Nodes;
 
 /// <summary>A proposal of a client in the simulation: ends on its own thread, within the events of its node.</summary>
-internal sealed class SimulatedProposal(GroupReplica replica, ulong payloadHash)
-    : Proposal, IValueTaskSource<ProposalCompletion>
+internal sealed class SimulatedProposal(GroupReplica replica, ulong payloadHash, CopyRule? asked)
+    : CallerProposal, IValueTaskSource<ProposalCompletion>
 {
     private readonly long _began = replica.Process.Node.Cluster.Now;
     private ManualResetValueTaskSourceCore<ProposalCompletion> _source;
@@ -21,14 +22,14 @@ internal sealed class SimulatedProposal(GroupReplica replica, ulong payloadHash)
 
     public ValueTask<ProposalCompletion> Task => new(this, _source.Version);
 
-    public override bool TryTake() => true;
+    public override bool TryTake() => !_isEnded;
 
-    public override void Complete(in ProposalCompletion completion) => End(completion, null);
+    protected override void End(in ProposalCompletion completion) => End(completion, null);
 
     public override void Expire(LogId id) =>
         End(new ProposalCompletion { Outcome = WriteOutcome.Indeterminate, Id = id }, null);
 
-    public override void Refuse(Exception error) => End(default, HostErrors.For(error));
+    protected override void Fail(Exception error) => End(default, HostErrors.For(error));
 
     /// <summary>Hands the result over, after the turn that ended it.</summary>
     public void Publish()
@@ -64,8 +65,8 @@ internal sealed class SimulatedProposal(GroupReplica replica, ulong payloadHash)
 
     private void CheckCopies(ClusterOracle oracle)
     {
-        bool isAll = Acknowledgements.AllVoters.Equals(Acknowledgement);
-        oracle.Witnesses.Acknowledged(_completion.Id, _completion.DataCopies, isAll ? null : Acknowledgement);
+        bool isAll = Acknowledgements.AllVoters.Equals(asked);
+        oracle.Witnesses.Acknowledged(_completion.Id, _completion.DataCopies, isAll ? null : asked);
         if (isAll)
         {
             oracle.AllVoters.Acknowledged(_completion.Id, _began);

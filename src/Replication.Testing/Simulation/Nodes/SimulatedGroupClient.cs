@@ -4,6 +4,8 @@ using Replication.Groups.Repair;
 using Replication.Groups.Shell;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
+using Replication.Sessions;
+using Replication.StateMachines;
 
 namespace Replication.Testing.Simulation.Nodes;
 
@@ -45,15 +47,19 @@ internal sealed class SimulatedGroupClient(GroupReplica replica) : GroupClient
         ReadOnlyMemory<byte> payload, CopyRule? acknowledgement, CompletionReader<TResult> reader,
         CancellationToken cancellationToken)
     {
-        ThrowIfStopped();
-        ulong hash = StateHash.Of(payload.Span);
-        replica.Of.Oracle.Proposals.Proposed(hash);
-        SimulatedProposal proposal = new(replica, hash)
-        {
-            Group = replica.Group,
-            Payload = payload,
-            Acknowledgement = acknowledgement ?? replica.Process.Node.Cluster.Config.Acknowledgement,
-        };
+        SimulatedProposal proposal = Create(payload, acknowledgement);
+        replica.Process.Home.Post(proposal);
+        return reader(await proposal.Task.ConfigureAwait(false));
+    }
+
+    public override async ValueTask<TResult> WriteAsync<TResult>(
+        ReadOnlyMemory<byte> payload, WriteStamp? stamp, CopyRule? acknowledgement, CompletionReader<TResult> reader,
+        CancellationToken cancellationToken)
+    {
+        // Simulated clients choose among the nodes, as remote ones do. Only stamping ones also act as embedded callers.
+        bool isAsGiven = replica.Process.Node.Cluster.Config.HasStampingClients;
+        SimulatedProposal proposal = Create(payload, acknowledgement);
+        proposal.BeginWrite(isAsGiven ? stamp : WriteStamp.Unstamped);
         replica.Process.Home.Post(proposal);
         return reader(await proposal.Task.ConfigureAwait(false));
     }
@@ -87,5 +93,14 @@ internal sealed class SimulatedGroupClient(GroupReplica replica) : GroupClient
         SimulatedQuery<T> item = new(replica.Group, query);
         replica.Process.Home.Post(item);
         return item.Task;
+    }
+
+    private SimulatedProposal Create(ReadOnlyMemory<byte> payload, CopyRule? acknowledgement)
+    {
+        ThrowIfStopped();
+        ulong hash = StateHash.Of(StampHeader.SkipBlank(payload).Span);
+        replica.Of.Oracle.Proposals.Proposed(hash);
+        CopyRule? rule = acknowledgement ?? replica.Process.Node.Cluster.Config.Acknowledgement;
+        return new(replica, hash, rule) { Group = replica.Group, Payload = payload, Acknowledgement = rule };
     }
 }

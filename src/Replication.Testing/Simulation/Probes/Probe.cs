@@ -428,4 +428,16 @@ internal enum Probe
 
     /// <summary>The catalog gave a declared group other first members than the founders.</summary>
     GroupSeeded,
+
+    /// <summary>A resent attempt executed a stamped write.</summary>
+    ResentWriteExecuted,
+
+    /// <summary>A resent attempt got the result of an earlier one.</summary>
+    StampedResultRepeated,
+
+    /// <summary>A first attempt arrived after a resent one had executed.</summary>
+    FirstAttemptOvertaken,
+
+    /// <summary>A stamped entry neither executed nor got a result.</summary>
+    StampRefused,
 }

@@ -81,4 +81,7 @@ internal enum RandomPurpose
 
     /// <summary>The settings, the operator and the extra faults of runs with placed groups.</summary>
     Placement = 32,
+
+    /// <summary>Stamped writes and the limits of their records.</summary>
+    Stamps = 79,
 }

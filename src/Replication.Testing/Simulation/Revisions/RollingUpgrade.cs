@@ -27,13 +27,13 @@ internal sealed class RollingUpgrade : SimulationActor
     /// it.</summary>
     public bool Holds(SimulatedNode node) =>
         _cluster.Config.Seed % 4 == 3 && node.Boots == 0
-        && _cluster.Config is { HasEtcdClients: false, IsPlaced: false, HasTightDisks: false };
+        && _cluster.Config is { HasEtcdClients: false, IsPlaced: false, HasTightDisks: false, HasStampingClients: false };
 
     /// <summary>Gets what a starting replica knows of the cluster's level. A third of the seeds never has the record,
     /// a third has it as soon as all nodes agree, and in the rest a node learns of it when it restarts.</summary>
     public NodeLevel LevelOf(SimulatedNode node)
     {
-        ulong mode = _cluster.Config.HasTightDisks ? 1 : _cluster.Config.Seed / 4 % 3;
+        ulong mode = _cluster.Config.HasTightDisks || _cluster.Config.HasStampingClients ? 1 : _cluster.Config.Seed / 4 % 3;
         if (mode == 0 || (mode == 2 && node.Boots == 0)
             || _cluster.Nodes.Any(each => !HasEnabled(each.Number) || Holds(each)))
         {

@@ -20,6 +20,12 @@ internal sealed class ClientCall(OperationRecord record, RandomStream random)
     /// <summary>Gets or sets the request id; none without a session.</summary>
     public RequestId Request { get; set; }
 
+    /// <summary>Gets or sets the stamp of the next attempt.</summary>
+    public WriteStamp? NextStamp { get; set; }
+
+    /// <summary>Gets the stamp with which each attempt was sent.</summary>
+    public Dictionary<int, WriteStamp?> Stamps => field ??= [];
+
     /// <summary>Gets or sets the number of the attempt under way; answers to others are not heard.</summary>
     public int Attempt { get; set; }
 

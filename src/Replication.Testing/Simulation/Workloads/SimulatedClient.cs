@@ -27,6 +27,7 @@ internal sealed class SimulatedClient : SimulationActor
     private readonly ClientWorkload _workload;
     private readonly RandomStream _sessions;
     private readonly ClientSessionSlot _slot;
+    private readonly ClientStamps? _stamps;
     private ClientCall? _call;
     private long _callDeadline;
     private long _nextGeneration;
@@ -36,13 +37,14 @@ internal sealed class SimulatedClient : SimulationActor
         ClientSessionSlot slot)
     {
         _slot = slot;
+        _stamps = cluster.Config.HasStampingClients ? new(cluster, number) : null;
         _cluster = cluster;
         _workload = workload;
         Number = 2000 + number;
         Index = number;
         Random = new RandomStream(cluster.Config.Seed, RandomPurpose.Client, number);
         _sessions = new RandomStream(cluster.Config.Seed, RandomPurpose.Session, number);
-        bool drawn = Random.Chance(0.6);
+        bool drawn = Random.Chance(_stamps is null ? 0.6 : 0.2);
         WantsSession = wantsSession ?? drawn;
         Process = number;
     }
@@ -148,6 +150,10 @@ internal sealed class SimulatedClient : SimulationActor
             _call.Request = session.Next();
             _cluster.Groups[_call.Group].Oracle.Proposals.Given(_call.Request);
         }
+        else if (record.IsWrite)
+        {
+            _stamps?.Begin(_call);
+        }
 
         Try(_call);
     }
@@ -161,7 +167,14 @@ internal sealed class SimulatedClient : SimulationActor
             _cluster.Probes.Reached(Probe.SessionRetry);
         }
 
-        _cluster.Schedule(this, _cluster.Now + Latency(call.Random), ArriveKind,
+        long delay = 0;
+        if (call.NextStamp is { } stamp)
+        {
+            call.Stamps[call.Attempt] = stamp;
+            delay = stamp.IsValid ? _stamps!.DrawDelay() : 0;
+        }
+
+        _cluster.Schedule(this, _cluster.Now + delay + Latency(call.Random), ArriveKind,
             ((long)call.Attempt << 8) | (uint)call.Node, call);
         _cluster.Schedule(this, _cluster.Now + AttemptNanoseconds, TimeoutKind, call.Attempt, call);
     }
@@ -171,6 +184,8 @@ internal sealed class SimulatedClient : SimulationActor
     {
         if (_cluster.Nodes[node - 1].Process?.Replicas.Find(call.Group) is { } replica)
         {
+            _stamps?.Visit(replica);
+            call.Request = call.Request with { Stamp = call.NextStamp is null ? null : call.Stamps[attempt] };
             _ = ServeAsync(replica, call, attempt, node);
         }
         else
@@ -264,8 +279,14 @@ internal sealed class SimulatedClient : SimulationActor
 
     private void RetryOrEnd(ClientCall call, ClientAnswer answer)
     {
-        // Without a session a write that may have been executed is never sent again.
+        // Without a session or a stamp, a write that may have been executed is never sent again.
         bool mayRetry = !call.IsUncertain || !call.Request.IsNone;
+        if (call.NextStamp is { IsValid: true })
+        {
+            RetryStep step = _stamps!.After(call, answer);
+            mayRetry = step is RetryStep.Retry or RetryStep.Restamp;
+            call.IsUncertain &= step != RetryStep.Reject;
+        }
 
         // Only deletes help against the quota, and a client that keeps retrying makes none.
         mayRetry &= answer.Reason != RejectReason.MemoryFull;

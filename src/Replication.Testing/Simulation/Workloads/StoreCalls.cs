@@ -46,7 +46,7 @@ internal static class StoreCalls
         if (outcome != WriteOutcome.Rejected)
         {
             cluster.Probes.Reached(Probe.WriteIndeterminate);
-            return new ClientAnswer { Call = call, Kind = AnswerKind.Unknown };
+            return new ClientAnswer { Call = call, Kind = AnswerKind.Unknown, Reason = reason };
         }
 
         cluster.Probes.Reached(Probe.WriteRejected);

@@ -49,6 +49,10 @@ internal abstract record GroupHead : IEngineMetadata
 
     public long HistoryId => Epochs[^1].HistoryId;
 
+    /// <summary>Gets the history of stamped writes; 0 if the group takes none. A standby shares its source's history
+    /// but not its log.</summary>
+    public long StampHistory => IsRecorded && IsPrimary ? HistoryId : 0;
+
     /// <summary>Gets the epoch of the history, which fencing tokens carry. Links count their own.</summary>
     public int Epoch => HistoryIds.EpochOf(HistoryId);
 

@@ -1,10 +1,10 @@
-using System.Buffers;
+using Replication.StateMachines;
 
 namespace Replication.Groups.Applying;
 
 /// <summary>Where state machines write results: slices of shared blocks, so that a small result costs its bytes and
 /// nothing else.</summary>
-internal sealed class ResultBuffer : IBufferWriter<byte>
+internal sealed class ResultBuffer : IResultWriter
 {
     private const int BlockBytes = 16 * 1024;
 
@@ -14,6 +14,8 @@ internal sealed class ResultBuffer : IBufferWriter<byte>
     private byte[] _block = [];
     private int _begin;
     private int _end;
+
+    public ReadOnlySpan<byte> Written => _block.AsSpan(_begin, _end - _begin);
 
     /// <summary>Begins a result; what was written since the last <see cref="End"/> is void.</summary>
     public void Begin() => _end = _begin;

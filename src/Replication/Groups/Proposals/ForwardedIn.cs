@@ -1,6 +1,7 @@
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.StateMachines;
 using Replication.Transport;
 
 namespace Replication.Groups.Proposals;
@@ -22,6 +23,11 @@ internal sealed class ForwardedIn : Proposal
         Payload = message.Command;
         Acknowledgement = message.Acknowledgement;
         TraceParent = message.TraceParent;
+        if (StampHeader.LengthIn(message.Command.Span) == StampHeader.SingleBytes)
+        {
+            Attempt = new StampHeader(message.Command.Span).First;
+            (Entry, Payload) = (message.Command, message.Command[StampHeader.SingleBytes..]);
+        }
     }
 
     public NodeId From => _from;

@@ -22,11 +22,17 @@ internal sealed class GroupProposals
             group.Raft, proposal => guard?.MayAcknowledge(proposal.LentPayload, group.Turn.Now) != false);
         Batch = new ProposalBatch(group, writer, pending, origin.Machine, origin.Duties, guard);
         Forwarder = new ProposalForwarder(group, origin.Machine, origin.BootIdOf(group.Settings));
+        Stamper = new WriteStamper(group, origin.Machine, origin.BootIdOf(group.Settings));
+        RecordExpiry = new WriteRecordExpiry(group);
         WriteAdmission admission = new(group.Name, origin.Machine, resources, group.Turn) { Guard = guard };
         ProposalGate gate = new(group, admission, Acknowledgements, backpressure);
         QueueAdmission entrance = new(group, origin.Duties, resources, Forwarder, pending);
         Queue = new ProposalQueue(group, entrance, gate, new BatchPacing(group, writer), Batch, Forwarder, pending);
     }
+
+    public WriteStamper Stamper { get; }
+
+    public WriteRecordExpiry RecordExpiry { get; }
 
     /// <summary>Gets the proposals that wait for a leader or for room.</summary>
     public ProposalQueue Queue { get; }

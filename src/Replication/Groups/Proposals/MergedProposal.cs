@@ -1,6 +1,7 @@
 using Replication.Diagnostics;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Sessions;
 using Replication.StateMachines;
 
 namespace Replication.Groups.Proposals;
@@ -17,7 +18,22 @@ internal sealed class MergedProposal : Proposal
         (_parts, _merger) = (parts, merger);
         Group = parts[0].Group;
         ArrivedAt = parts[0].ArrivedAt;
-        Payload = merger.Merge(payloads);
+        if (parts[0].Attempt.IsNone)
+        {
+            Payload = merger.Merge(payloads);
+            return;
+        }
+
+        Span<WriteAttempt> attempts = stackalloc WriteAttempt[parts.Length];
+        for (int i = 0; i < parts.Length; i++)
+        {
+            attempts[i] = parts[i].Attempt;
+        }
+
+        Span<byte> stamps = stackalloc byte[StampHeader.MaxBytesFor(parts.Length)];
+        int length = StampHeader.Write(stamps, attempts);
+        Entry = merger.Merge(payloads, stamps[..length]);
+        Payload = Entry[length..];
     }
 
     public override int Callers => _parts.Length;

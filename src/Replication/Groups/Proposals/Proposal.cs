@@ -3,6 +3,8 @@ using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
+using Replication.Sessions;
+using Replication.StateMachines;
 
 namespace Replication.Groups.Proposals;
 
@@ -11,13 +13,15 @@ internal abstract class Proposal : ExecutorItem
 {
     private ReadOnlyMemory<byte> _payload;
     private bool _isLent;
+    private ReadOnlyMemory<byte> _entry;
+    private WriteAttempt _attempt;
 
     /// <summary>Gets or sets the group.</summary>
     public ReplicaGroup Group { get; set; } = null!;
 
     public override ReplicaGroup? Addressee => Group;
 
-    /// <summary>Gets or sets the entry's payload, whose bytes never change: one that is lent is copied first.</summary>
+    /// <summary>Gets or sets the payload without stamps. Its bytes never change: a lent one is copied first.</summary>
     public ReadOnlyMemory<byte> Payload
     {
         get => _isLent ? Payload = _payload.ToArray() : _payload;
@@ -26,6 +30,29 @@ internal abstract class Proposal : ExecutorItem
 
     /// <summary>Gets the payload without a copy; void once the proposal has ended.</summary>
     public ReadOnlyMemory<byte> LentPayload => _payload;
+
+    /// <summary>Gets the stamp of the current attempt.</summary>
+    public ref WriteAttempt Attempt => ref _attempt;
+
+    /// <summary>Gets the payload with its stamps, as it is forwarded and enters the log.</summary>
+    public ReadOnlyMemory<byte> Entry
+    {
+        get
+        {
+            if (_entry.IsEmpty && !_attempt.IsNone)
+            {
+                _entry = StampHeader.Wrap(_attempt, _payload.Span);
+                Payload = _entry[StampHeader.SingleBytes..];
+            }
+
+            return _entry.IsEmpty ? Payload : _entry;
+        }
+
+        protected set => _entry = value;
+    }
+
+    /// <summary>Gets whether it waits for a leader until the write timeout. Fixed while it is queued.</summary>
+    public bool AwaitsElection { get; protected set; }
 
     /// <summary>Gets or sets where its entry must be before it is answered, besides on a majority; null for nowhere
     /// else.</summary>
@@ -65,6 +92,11 @@ internal abstract class Proposal : ExecutorItem
     /// <summary>Claims the proposal, from where it can no longer be withdrawn without a trace.</summary>
     /// <returns>False if its owner has withdrawn it: it is then finished with.</returns>
     public abstract bool TryTake();
+
+    /// <summary>Sets <see cref="Attempt"/> if one is needed, just before it is forwarded or appended.</summary>
+    public virtual void Stamp()
+    {
+    }
 
     /// <summary>Says how it ended. The last call on it by the group, unless <see cref="Expire"/> came before.</summary>
     /// <param name="completion">How.</param>

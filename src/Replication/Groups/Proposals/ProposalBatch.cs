@@ -43,6 +43,7 @@ internal sealed class ProposalBatch(
     {
         if (proposal.TryTake())
         {
+            proposal.Stamp();
             Callers++;
             Bytes += proposal.LentPayload.Length;
             _recordBytes += WalRecord.EntryHeadBytes + proposal.LentPayload.Length;
@@ -53,7 +54,10 @@ internal sealed class ProposalBatch(
     /// <summary>Merges the added commands where possible, and builds the core's input.</summary>
     public RaftInput PrepareCommands()
     {
-        if (_proposals.Count > 1 && machine.Merger is { } commands)
+        // A new leader that has not applied the gate's entry yet would merge stamped writes in an older format.
+        if (_proposals.Count > 1
+            && (!machine.WriteBasis.IsNone || _proposals.TrueForAll(static each => each.Attempt.IsNone))
+            && machine.Merger is { } commands)
         {
             group.Turn.Merger.Merge(_proposals, commands, group.Settings);
         }
@@ -66,7 +70,7 @@ internal sealed class ProposalBatch(
         Term term = group.Raft.Status.CurrentTerm;
         for (int i = 0; i < _proposals.Count; i++)
         {
-            _headers[i] = new EntryHeader(term, EntryKind.Command, _proposals[i].Payload.Length);
+            _headers[i] = new EntryHeader(term, EntryKind.Command, _proposals[i].Entry.Length);
         }
 
         _input.Entries = _headers.AsMemory(0, _proposals.Count);
@@ -180,7 +184,7 @@ internal sealed class ProposalBatch(
         (HybridTimestamp after, bool isTentative) = duties?.Inspect(proposal.Payload) ?? default;
         writer.RaiseTimestamp(LogClock.CanFollow(after, group.Turn.UtcUnixMilliseconds) ? after : default);
         writer.RaiseTimestamp(guard?.FloorOf(proposal.Payload) ?? default);
-        writer.AppendOwn(id.Index, EntryKind.Command, proposal.Payload);
+        writer.AppendOwn(id.Index, EntryKind.Command, proposal.Entry);
         if (isTentative)
         {
             proposal.Expire(id);

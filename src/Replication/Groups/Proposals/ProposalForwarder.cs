@@ -75,11 +75,13 @@ internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMa
             return;
         }
 
+        proposal.Stamp();
+        ReadOnlyMemory<byte> entry = proposal.Entry;
         ref readonly RaftStatus status = ref group.Raft.Status;
         long requestId = _sent.Add(proposal, status.Leader);
         bool isTraced = proposal.TraceParent is not null
             && group.Turn.Transport.ProtocolVersionOf(status.Leader) >= ForwardedProposal.TracedVersion;
-        ForwardedProposal message = new(group.Id, requestId, status.CurrentTerm, proposal.Payload)
+        ForwardedProposal message = new(group.Id, requestId, status.CurrentTerm, entry)
         {
             Acknowledgement = MembershipRequest.IsOne(proposal.Payload.Span)
                 ? proposal.Acknowledgement
@@ -125,7 +127,8 @@ internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMa
             return null;
         }
 
-        if (group.Turn.Now >= proposal.ArrivedAt + group.Settings.LeaderWait)
+        TimeSpan wait = proposal.AwaitsElection ? group.Settings.WriteTimeout : group.Settings.LeaderWait;
+        if (group.Turn.Now >= proposal.ArrivedAt + wait)
         {
             // The leader's reason would mislead: the caller would think that this node is stopping.
             proposal.Complete(reply.Result with { Reason = RejectReason.NotLeader });

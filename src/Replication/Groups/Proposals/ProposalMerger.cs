@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Replication.Raft.Primitives;
+using Replication.Sessions;
 using Replication.StateMachines;
 
 namespace Replication.Groups.Proposals;
@@ -26,6 +27,12 @@ internal sealed class ProposalMerger
             while (!payloads.IsEmpty)
             {
                 int count = commands.CountMergeable(payloads, settings.MergedBytesMax);
+                if (!rest[0].Attempt.IsNone)
+                {
+                    // The stamps add at most half of the size limit.
+                    count = Math.Min(count, Math.Clamp(settings.MergedBytesMax / 2 / StampRun.Bytes, 1, byte.MaxValue));
+                }
+
                 _entries.Add(
                     count == 1 ? rest[0] : new MergedProposal([.. rest[..count]], payloads[..count], commands));
                 payloads = payloads[count..];
@@ -49,7 +56,7 @@ internal sealed class ProposalMerger
         foreach (Proposal next in proposals[1..])
         {
             if (last.Acknowledgement is not null || next.Acknowledgement is not null
-                || next.ArrivedAt < last.ArrivedAt || next.ArrivedAt > latest)
+                || next.ArrivedAt < last.ArrivedAt || next.ArrivedAt > latest || !next.Attempt.MergesWith(last.Attempt))
             {
                 return;
             }

@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft.Inputs;
 using Replication.Raft.Primitives;
@@ -13,10 +14,12 @@ internal sealed class ProposalQueue(
     ProposalForwarder forwarder, PendingProposals pending)
 {
     private const double MaxWaitShare = 0.9;
+    private const int SweepsPerLeaderWait = 4;
 
     private readonly WaitingProposals _waiting = new();
     private bool _isShortOfRoom;
     private Instant? _lackedRoomAt;
+    private Instant _sweepAt;
 
     public bool IsEmpty => _waiting.IsEmpty;
 
@@ -24,14 +27,13 @@ internal sealed class ProposalQueue(
     public Instant Deadline => _waiting.First is not { } first
         ? Instant.Never
         : Instant.Min(
-            pacing.WaitsForCallers(_waiting) ? pacing.WaitEnd(first) : first.ArrivedAt + WaitMax, forwarder.ResumesAt);
+            pacing.WaitsForCallers(_waiting) ? pacing.WaitEnd(first) : first.ArrivedAt + WaitOf(first),
+            Instant.Min(forwarder.ResumesAt, NeedsSweep ? _sweepAt : Instant.Never));
 
     private bool HasNoLeader => !group.Raft.IsLeader && !forwarder.ReachesLeader;
 
-    // A proposal waits longer for room than for a leader.
-    private TimeSpan WaitMax => HasNoLeader && group.Settings.LeaderWait < group.Settings.WriteTimeout
-        ? group.Settings.LeaderWait
-        : group.Settings.WriteTimeout;
+    // Proposals with a short wait may stand behind one with a long wait.
+    private bool NeedsSweep => _waiting is { Count: > 1, First.AwaitsElection: true } && HasNoLeader;
 
     /// <summary>Adds a new proposal, or rejects it if the queue is full.</summary>
     public void Enqueue(Proposal proposal)
@@ -51,8 +53,12 @@ internal sealed class ProposalQueue(
     /// <inheritdoc cref="QueueAdmission.Account"/>
     public void Account() => admission.Account(_waiting);
 
-    /// <summary>Takes back a forwarded proposal that the leader refused.</summary>
-    public void Requeue(Proposal proposal) => _waiting.Add(proposal);
+    /// <summary>Takes back a proposal that must be sent again.</summary>
+    public void Requeue(Proposal proposal)
+    {
+        group.Slot.Wake();
+        _waiting.Return(proposal);
+    }
 
     /// <summary>Prepares this turn's calls of <see cref="NextBatch"/>.</summary>
     /// <returns>False if the proposals should wait for others to join them.</returns>
@@ -144,13 +150,23 @@ internal sealed class ProposalQueue(
     public void Expire()
     {
         RaftView raft = group.Raft;
-        while (_waiting.First is { } proposal && group.Turn.Now >= proposal.ArrivedAt + WaitMax)
+        while (_waiting.First is { } proposal && group.Turn.Now >= proposal.ArrivedAt + WaitOf(proposal))
         {
             RejectReason reason = HasNoLeader ? RejectReason.NotLeader
                 : raft.IsLeader && !raft.Status.TransferTarget.IsNone ? RejectReason.TransferInProgress
                 : !raft.IsLeader && HasRoomFor(proposal) && _lackedRoomAt != group.Turn.Now ? RejectReason.NotLeader
                 : RejectReason.Overloaded;
             _waiting.Remove(proposal).Reject(reason, group);
+        }
+
+        if (NeedsSweep && group.Turn.Now >= _sweepAt)
+        {
+            _sweepAt = group.Turn.Now + (group.Settings.LeaderWait / SweepsPerLeaderWait);
+            ItemList<Proposal> overdue = _waiting.RemoveOverdue(group.Turn.Now, group.Settings.LeaderWait);
+            while (!overdue.IsEmpty)
+            {
+                overdue.RemoveFirst().Reject(RejectReason.NotLeader, group);
+            }
         }
     }
 
@@ -170,6 +186,12 @@ internal sealed class ProposalQueue(
             }
         }
     }
+
+    // A caller that can try another node waits longer for room than for a leader.
+    private TimeSpan WaitOf(Proposal proposal) =>
+        !proposal.AwaitsElection && HasNoLeader && group.Settings.LeaderWait < group.Settings.WriteTimeout
+            ? group.Settings.LeaderWait
+            : group.Settings.WriteTimeout;
 
     private Proposal? Next()
     {

@@ -1,4 +1,5 @@
 using Replication.Groups.Scheduling;
+using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Proposals;
 
@@ -9,6 +10,9 @@ internal sealed class WaitingProposals
     private ItemList<Proposal> _ordinary;
     private ItemList<Proposal> _urgent;
     private long _added;
+
+    // Proposals mostly return in order, so the search for the next place starts here.
+    private Proposal? _returned;
 
     public long Bytes { get; private set; }
 
@@ -42,10 +46,52 @@ internal sealed class WaitingProposals
         list.AddAll(ref later);
     }
 
+    /// <summary>Puts a proposal back in its old place, ahead of those that arrived later.</summary>
+    public void Return(Proposal proposal)
+    {
+        ref ItemList<Proposal> list = ref ListOf(proposal);
+        Proposal? previous =
+            _returned?.IsUrgent == proposal.IsUrgent && _returned.Place < proposal.Place ? _returned : null;
+        while ((previous is null ? list.First : previous.Next) is Proposal next && next.Place < proposal.Place)
+        {
+            previous = next;
+        }
+
+        list.InsertAfter(previous, proposal);
+        Bytes += proposal.LentPayload.Length;
+        _returned = proposal;
+    }
+
+    /// <summary>Removes the proposals that do not await an election and have waited for some time.</summary>
+    public ItemList<Proposal> RemoveOverdue(Instant now, TimeSpan wait)
+    {
+        ItemList<Proposal> all = default;
+        ItemList<Proposal> overdue = default;
+        all.AddAll(ref _urgent);
+        all.AddAll(ref _ordinary);
+        _returned = null;
+        while (!all.IsEmpty)
+        {
+            Proposal proposal = all.RemoveFirst();
+            if (proposal.AwaitsElection || now < proposal.ArrivedAt + wait)
+            {
+                ListOf(proposal).Add(proposal);
+            }
+            else
+            {
+                Bytes -= proposal.LentPayload.Length;
+                overdue.Add(proposal);
+            }
+        }
+
+        return overdue;
+    }
+
     /// <summary>Removes and returns a proposal that is the first of its list.</summary>
     public Proposal Remove(Proposal first)
     {
         Bytes -= first.LentPayload.Length;
+        _returned = null;
         return ListOf(first).RemoveFirst();
     }
 

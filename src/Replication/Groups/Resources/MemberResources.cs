@@ -24,6 +24,7 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
     private long _pendingBytes;
     private long _keyBytes;
     private long _sessionBytes;
+    private long _recentWriteBytes;
     private Instant _nextSessionAt;
     private long _waitingBytes;
     private long _leaderlessBytes;
@@ -75,6 +76,7 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
         turn.Memory.Keys.Update(ref _keyBytes, _hasKeysOnDisk ? 0 : IndexBytes);
         turn.Memory.Unwritten.Update(ref _unwrittenBytes, usage.UnwrittenBytes);
         turn.Memory.Sessions.Update(ref _sessionBytes, usage.SessionBytes);
+        turn.Memory.RecentWrites.Update(ref _recentWriteBytes, usage.RecentWriteBytes);
     }
 
     /// <summary>Refuses a new session for which the node has no memory, and at twice the budget also a write that is

@@ -36,6 +36,9 @@ internal sealed class NodeMemory(long indexBytesMax = long.MaxValue, long unwrit
     /// <summary>Gets the client sessions, without the results that are kept on disk.</summary>
     public SharedMemory Sessions { get; init; } = new();
 
+    /// <summary>Gets the records of stamped writes, beyond those that idle groups keep.</summary>
+    public SharedMemory RecentWrites { get; init; } = new();
+
     /// <summary>Gets the entries that followers have not acknowledged.</summary>
     public PeerWindows Appends { get; init; } = new();
 

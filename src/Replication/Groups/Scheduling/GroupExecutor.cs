@@ -237,7 +237,6 @@ internal sealed class GroupExecutor
         }
 
         _error = error;
-        _ready.Clear();
         _earliest = Instant.Never;
         _space.Stop();
         _flushDueAt = Instant.Never;
@@ -247,6 +246,7 @@ internal sealed class GroupExecutor
             group.Fail(error);
         }
 
+        _ready.Clear();
         Turn.Messages.Leave();
     }
 

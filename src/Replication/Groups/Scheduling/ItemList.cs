@@ -30,6 +30,22 @@ internal struct ItemList<T>
         Count++;
     }
 
+    /// <summary>Inserts an item after another, or first if that is null.</summary>
+    public void InsertAfter(T? previous, T item)
+    {
+        if (previous is null)
+        {
+            (item.Next, _first) = (_first, item);
+        }
+        else
+        {
+            (item.Next, previous.Next) = (previous.Next, item);
+        }
+
+        _last = item.Next is null ? item : _last;
+        Count++;
+    }
+
     public T RemoveFirst()
     {
         T item = _first!;

@@ -7,6 +7,7 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Sessions;
+using Replication.StateMachines;
 
 namespace Replication.Groups.Shell;
 
@@ -131,13 +132,31 @@ internal abstract class GroupClient
         ReadOnlyMemory<byte> payload, CopyRule? acknowledgement, CompletionReader<TResult> reader,
         CancellationToken cancellationToken);
 
-    /// <summary>Proposes a copy of a payload of at most <see cref="SmallPayloadBytesMax"/>; otherwise as
-    /// <see cref="ProposeAsync{TResult}"/>.</summary>
+    /// <summary>Proposes a client's write. If the group deduplicates writes, it is resent until its outcome is known.
+    /// </summary>
+    /// <param name="payload">The payload. It may start with <see cref="StampHeader.Blank"/>.</param>
+    /// <param name="stamp">The caller's stamp. With null, the write waits for a leader until it times out.</param>
+    /// <param name="acknowledgement">As for <see cref="ProposeAsync{TResult}"/>.</param>
+    /// <param name="reader">Makes the result.</param>
+    /// <param name="cancellationToken">As for <see cref="ProposeAsync{TResult}"/>.</param>
     /// <typeparam name="TResult">What the caller gets.</typeparam>
-    public virtual ValueTask<TResult> ProposeSmallAsync<TResult>(
-        ReadOnlySpan<byte> payload, CopyRule? acknowledgement, CompletionReader<TResult> reader,
+    public virtual ValueTask<TResult> WriteAsync<TResult>(
+        ReadOnlyMemory<byte> payload, WriteStamp? stamp, CopyRule? acknowledgement, CompletionReader<TResult> reader,
         CancellationToken cancellationToken) =>
-        ProposeAsync(payload.ToArray(), acknowledgement, reader, cancellationToken);
+        ProposeAsync(StampHeader.SkipBlank(payload), acknowledgement, reader, cancellationToken);
+
+    /// <summary>Proposes a client's write that needs only a majority.</summary>
+    public ValueTask<ProposalCompletion> WriteAsync(
+        ReadOnlyMemory<byte> payload, WriteStamp? stamp, CancellationToken cancellationToken) =>
+        WriteAsync(payload, stamp, acknowledgement: null, static (in completion) => completion, cancellationToken);
+
+    /// <summary>Proposes a copy of a payload of at most <see cref="SmallPayloadBytesMax"/>; otherwise as
+    /// <see cref="WriteAsync{TResult}"/>.</summary>
+    /// <typeparam name="TResult">What the caller gets.</typeparam>
+    public virtual ValueTask<TResult> WriteSmallAsync<TResult>(
+        ReadOnlySpan<byte> payload, WriteStamp? stamp, CopyRule? acknowledgement, CompletionReader<TResult> reader,
+        CancellationToken cancellationToken) =>
+        WriteAsync(payload.ToArray(), stamp, acknowledgement, reader, cancellationToken);
 
     /// <summary>Begins a read of what is published on this node, covered by its lease.</summary>
     /// <returns>The last published entry, of the lease's term; zero without a lease.</returns>

@@ -31,7 +31,8 @@ internal static class GroupSessions
     private static async ValueTask<long> CommitOpeningAsync(
         GroupClient group, byte[] payload, CancellationToken cancellationToken)
     {
-        ProposalCompletion completion = await group.ProposeAsync(payload, cancellationToken).ConfigureAwait(false);
+        ProposalCompletion completion =
+            await group.WriteAsync(payload, WriteStamp.Ambient, cancellationToken).ConfigureAwait(false);
         if (completion.Outcome != WriteOutcome.Committed)
         {
             throw new SessionRefusedException(
@@ -60,7 +61,8 @@ internal static class GroupSessions
         GroupClient group, ClientSession session, CancellationToken cancellationToken)
     {
         byte[] payload = CommandEnvelope.ForClosing(session.Id).ToPayload([]);
-        ProposalCompletion completion = await group.ProposeAsync(payload, cancellationToken).ConfigureAwait(false);
+        ProposalCompletion completion =
+            await group.WriteAsync(payload, WriteStamp.Ambient, cancellationToken).ConfigureAwait(false);
         return completion.Outcome == WriteOutcome.Committed
             && CommandResult.Read(completion).Code == CommandResultCode.SessionClosed;
     }

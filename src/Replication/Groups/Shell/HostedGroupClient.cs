@@ -6,6 +6,7 @@ using Replication.Groups.Scheduling;
 using Replication.Groups.Snapshots;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
+using Replication.Sessions;
 
 namespace Replication.Groups.Shell;
 
@@ -53,6 +54,8 @@ internal sealed class HostedGroupClient : GroupClient
 
     public override ReplicaPresence? Presence => _group.Presence;
 
+    public override WriteBasis WriteBasis => _group.Proposals.Stamper.Basis;
+
     public override Instant Now => _clock.Now;
 
     public override long UtcUnixMilliseconds => _group.Clock.Read(_clock.UtcUnixMilliseconds, Now);
@@ -84,17 +87,28 @@ internal sealed class HostedGroupClient : GroupClient
         ReadOnlyMemory<byte> payload, CopyRule? acknowledgement, CompletionReader<TResult> reader,
         CancellationToken cancellationToken)
     {
-        PooledProposal<TResult> proposal = ObjectPool<PooledProposal<TResult>>.Rent();
+        PooledProposal<TResult> proposal = Rent<TResult>();
         proposal.Payload = payload;
         return BeginAsync(proposal, acknowledgement, reader, cancellationToken);
     }
 
-    public override ValueTask<TResult> ProposeSmallAsync<TResult>(
-        ReadOnlySpan<byte> payload, CopyRule? acknowledgement, CompletionReader<TResult> reader,
+    public override ValueTask<TResult> WriteAsync<TResult>(
+        ReadOnlyMemory<byte> payload, WriteStamp? stamp, CopyRule? acknowledgement, CompletionReader<TResult> reader,
         CancellationToken cancellationToken)
     {
-        PooledProposal<TResult> proposal = ObjectPool<PooledProposal<TResult>>.Rent();
+        PooledProposal<TResult> proposal = Rent<TResult>();
+        proposal.Payload = payload;
+        proposal.BeginWrite(stamp);
+        return BeginAsync(proposal, acknowledgement, reader, cancellationToken);
+    }
+
+    public override ValueTask<TResult> WriteSmallAsync<TResult>(
+        ReadOnlySpan<byte> payload, WriteStamp? stamp, CopyRule? acknowledgement, CompletionReader<TResult> reader,
+        CancellationToken cancellationToken)
+    {
+        PooledProposal<TResult> proposal = Rent<TResult>();
         proposal.CopyPayload(payload);
+        proposal.BeginWrite(stamp);
         return BeginAsync(proposal, acknowledgement, reader, cancellationToken);
     }
 
@@ -138,6 +152,13 @@ internal sealed class HostedGroupClient : GroupClient
     // A step for each of many calls would send each its own messages. A large one is worth them.
     private bool IsLone => !_group.HasCalls && !_completions.IsPublishing;
 
+    private PooledProposal<TResult> Rent<TResult>()
+    {
+        PooledProposal<TResult> proposal = ObjectPool<PooledProposal<TResult>>.Rent();
+        proposal.Group = _group;
+        return proposal;
+    }
+
     private ValueTask<TResult> BeginAsync<TResult>(
         PooledProposal<TResult> proposal, CopyRule? acknowledgement, CompletionReader<TResult> reader,
         CancellationToken cancellationToken)
@@ -153,7 +174,6 @@ internal sealed class HostedGroupClient : GroupClient
             return ValueTask.FromCanceled<TResult>(cancellationToken);
         }
 
-        proposal.Group = _group;
         proposal.Acknowledgement = acknowledgement;
         proposal.TraceParent = Tracing.ProposerId;
         bool isLarge = proposal.LentPayload.Length >= GroupSettings.AnswerFirstBytesMin;

@@ -14,7 +14,7 @@ namespace Replication.Groups.Shell;
 /// cancelled call ends as Indeterminate. Ended: whoever moved it there sets the completion. The group's and the
 /// caller's use are counted apart.
 /// </remarks>
-internal sealed class PooledProposal<TResult> : Proposal, IValueTaskSource<TResult>, IEndedCall
+internal sealed class PooledProposal<TResult> : CallerProposal, IValueTaskSource<TResult>, IEndedCall
 {
     private const int Waiting = 0;
     private const int Taken = 1;
@@ -82,7 +82,7 @@ internal sealed class PooledProposal<TResult> : Proposal, IValueTaskSource<TResu
         return false;
     }
 
-    public override void Complete(in ProposalCompletion completion)
+    protected override void End(in ProposalCompletion completion)
     {
         if (Interlocked.Exchange(ref _phase, Ended) != Ended)
         {
@@ -105,7 +105,7 @@ internal sealed class PooledProposal<TResult> : Proposal, IValueTaskSource<TResu
         }
     }
 
-    public override void Refuse(Exception error)
+    protected override void Fail(Exception error)
     {
         if (Interlocked.Exchange(ref _phase, Ended) != Ended)
         {
@@ -202,8 +202,7 @@ internal sealed class PooledProposal<TResult> : Proposal, IValueTaskSource<TResu
         _cancellation = default;
         _completion = default;
         _error = null;
-        Payload = default;
-        Acknowledgement = null;
+        Reset();
         ObjectPool<PooledProposal<TResult>>.Return(this);
     }
 }

@@ -2,6 +2,7 @@ using Replication.Catalog;
 using Replication.Errors;
 using Replication.Placement;
 using Replication.Primitives;
+using Replication.Sessions;
 
 namespace Replication.Hosting.Cataloging;
 
@@ -114,7 +115,8 @@ internal sealed class CatalogClient(CatalogContext host, CatalogFounder founder,
         HostedGroup catalog = host.Groups.Catalog!;
         ReplicatedStateMachine<CatalogMachine> machine =
             new(catalog.Client, host.Groups.CatalogMachine, host.Definition.Options.SessionTimeout);
-        StateMachineResult result = await machine.ProposeAsync(command, default, token).ConfigureAwait(false);
+        RequestId request = new() { Stamp = WriteStamp.Unstamped };
+        StateMachineResult result = await machine.ProposeAsync(command, request, token).ConfigureAwait(false);
         await catalog.Client.LeaveStepAsync();
         if (result.Outcome != WriteOutcome.Committed)
         {

@@ -101,6 +101,12 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     public long ReplayBytes => (_engine as LsmEngine)?.ReplayBytes ?? 0;
 
     /// <inheritdoc/>
+    public long AppliedHistory => _revisions?.Head.StampHistory ?? 0;
+
+    /// <inheritdoc/>
+    public WriteBasis WriteBasis => new(PublishedHead?.StampHistory ?? 0, Position: 0);
+
+    /// <inheritdoc/>
     public bool HasIndex => true;
 
     /// <inheritdoc/>

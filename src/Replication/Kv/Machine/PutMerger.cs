@@ -70,9 +70,9 @@ internal sealed class PutMerger(IRevisionEngine? revisions) : ICommandMerger
     }
 
     /// <inheritdoc/>
-    public byte[] Merge(ReadOnlySpan<ReadOnlyMemory<byte>> payloads)
+    public byte[] Merge(ReadOnlySpan<ReadOnlyMemory<byte>> payloads, ReadOnlySpan<byte> stamps = default)
     {
-        int bytes = _mergedHead.Length + MessagePackSize.OfArrayHeader(payloads.Length);
+        int bytes = stamps.Length + _mergedHead.Length + MessagePackSize.OfArrayHeader(payloads.Length);
         foreach (ReadOnlyMemory<byte> payload in payloads)
         {
             bytes += payload.Length - OperationAt;
@@ -81,6 +81,7 @@ internal sealed class PutMerger(IRevisionEngine? revisions) : ICommandMerger
         ExactBufferWriter buffer = new();
         buffer.Begin(bytes);
         MessagePackWriter writer = new(buffer);
+        writer.WriteRaw(stamps);
         writer.WriteRaw(_mergedHead);
         writer.WriteArrayHeader(payloads.Length);
         foreach (ReadOnlyMemory<byte> payload in payloads)
@@ -99,6 +100,27 @@ internal sealed class PutMerger(IRevisionEngine? revisions) : ICommandMerger
         return result.Span is not [(byte)CommandResultCode.Applied, (byte)KeyValueStatus.Done, ..] ? result
             : revisions is not null ? result.Slice(part * length, length) : OneDone;
     }
+
+    /// <inheritdoc/>
+    public ReadOnlySpan<byte> FirstResultOf(ReadOnlySpan<byte> result) =>
+        HasRevision(result) ? result[..(OneDone.Length + StoreResult.TrailerBytes)] : result;
+
+    /// <inheritdoc/>
+    public byte[] ResultAfter(ReadOnlySpan<byte> first, int part)
+    {
+        byte[] result = first.ToArray();
+        if (HasRevision(first))
+        {
+            // Each put takes the next revision.
+            Span<byte> revision = result.AsSpan(OneDone.Length);
+            LittleEndian.Write(ref revision, LittleEndian.At(revision, 0) + part);
+        }
+
+        return result;
+    }
+
+    private static bool HasRevision(ReadOnlySpan<byte> result) =>
+        result.Length >= OneDone.Length + StoreResult.TrailerBytes && result.StartsWith(OneDone);
 
     // A put that an active-active link refuses must fail alone.
     private static bool IsAllowed(Mesh mesh, ReadOnlyMemory<byte> payload)

@@ -5,6 +5,7 @@ using Replication.Kv.Machine;
 using Replication.Kv.Transactions;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Sessions;
 using Replication.StateMachines;
 
 namespace Replication.Kv.Shell;
@@ -58,9 +59,14 @@ internal sealed class StoreWriter(LocalReplica replica)
     }
 
     /// <summary>Commits a command whose result is one number.</summary>
-    public async ValueTask<long> ExecuteAsync(StoreCommand command, string subject, CancellationToken cancellationToken)
+    public ValueTask<long> ExecuteAsync(StoreCommand command, string subject, CancellationToken cancellationToken) =>
+        ExecuteAsync(command, WriteStamp.Ambient, subject, cancellationToken);
+
+    private async ValueTask<long> ExecuteAsync(
+        StoreCommand command, WriteStamp? stamp, string subject, CancellationToken cancellationToken)
     {
-        ProposalCompletion completion = await ProposeAsync(command, default, cancellationToken).ConfigureAwait(false);
+        CommitOptions options = new() { Request = new() { Stamp = stamp } };
+        ProposalCompletion completion = await ProposeAsync(command, options, cancellationToken).ConfigureAwait(false);
         return ResultOf(ref completion, subject) is { } result
             ? StoreResult.Read(result).Number
             : throw new WriteFailedException(completion.Outcome, completion.Reason);
@@ -91,7 +97,17 @@ internal sealed class StoreWriter(LocalReplica replica)
         try
         {
             StoreCommand tick = StoreCommand.Of(StoreCommandKind.Tick) with { After = new() { Timestamp = after } };
-            await ExecuteAsync(tick, $"the time {after.ToUtcText()}", cancellationToken).ConfigureAwait(false);
+            string subject = $"the time {after.ToUtcText()}";
+            try
+            {
+                await ExecuteAsync(tick, WriteStamp.Unstamped, subject, cancellationToken).ConfigureAwait(false);
+            }
+            catch (WriteFailedException error) when (error.Reason == RejectReason.NotLeader)
+            {
+                // Wait for a leader as long as other reads do.
+                await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+                await ExecuteAsync(tick, WriteStamp.Unstamped, subject, cancellationToken).ConfigureAwait(false);
+            }
         }
         catch (WriteFailedException error)
         {
@@ -145,8 +161,12 @@ internal sealed class StoreWriter(LocalReplica replica)
         ProposalCompletion sent = await SendAsync(command.ToPayload(envelope)).ConfigureAwait(false);
         return RequirePrimary(sent);
 
-        ValueTask<ProposalCompletion> SendAsync(byte[] payload) => replica.Group.ProposeAsync(
-            payload, options.Durability.Rule, static (in completion) => completion, cancellationToken);
+        // A tentative write is named by its one entry, so it is never resent.
+        ValueTask<ProposalCompletion> SendAsync(byte[] payload) => command.IsTentative
+            ? replica.Group.ProposeAsync(payload, cancellationToken)
+            : replica.Group.WriteAsync(
+                payload, options.Request.Stamp, options.Durability.Rule, static (in completion) => completion,
+                cancellationToken);
     }
 
     // The leader rejects a write by its role, or the state machine does if the role changed meanwhile.

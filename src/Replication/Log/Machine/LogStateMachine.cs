@@ -93,6 +93,12 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     public long ReplayBytes => Engine is LsmEngine { HasSpilled: true } own ? own.ReplayBytes : 0;
 
     /// <inheritdoc/>
+    public long AppliedHistory => _head?.StampHistory ?? 0;
+
+    /// <inheritdoc/>
+    public WriteBasis WriteBasis => new(PublishedHead?.StampHistory ?? 0, Position: 0);
+
+    /// <inheritdoc/>
     public bool HasIndex => true;
 
     /// <inheritdoc/>

@@ -6,6 +6,7 @@ using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Log.Machine;
 using Replication.Primitives;
+using Replication.Sessions;
 
 namespace Replication.Log.Shell;
 
@@ -45,17 +46,18 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
 
     /// <summary>Proposes an append, a batch or a trim.</summary>
     public ValueTask<LogAppendResult> WriteAsync(
-        byte[] payload, bool isBatch, WriteDurability durability, CancellationToken cancellationToken) =>
+        byte[] payload, WriteStamp? stamp, bool isBatch, WriteDurability durability,
+        CancellationToken cancellationToken) =>
         durability.Link is null && !MustWait(isBatch)
-            ? group.ProposeAsync(payload, durability.Rule, ResultOf, cancellationToken)
-            : ResultAsync(ProposeAsync(payload, isBatch ? "a batch" : null, durability, cancellationToken));
+            ? group.WriteAsync(payload, stamp, durability.Rule, ResultOf, cancellationToken)
+            : ResultAsync(ProposeAsync(payload, stamp, isBatch ? "a batch" : null, durability, cancellationToken));
 
     public async ValueTask<LogReply> ExecuteAsync(
         LogControl control, WriteDurability durability, CancellationToken cancellationToken)
     {
         string feature = control.Kind == LogCommandKind.SetRetention ? "retention" : "a named consumer";
-        LogReply reply =
-            await ProposeAsync(control.ToPayload(), feature, durability, cancellationToken).ConfigureAwait(false);
+        LogReply reply = await ProposeAsync(
+            control.ToPayload(), WriteStamp.Ambient, feature, durability, cancellationToken).ConfigureAwait(false);
         return Require(reply, group.Name, control.Start);
     }
 
@@ -72,13 +74,15 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
         (needsUpgrade && !IsUpgraded) || !Volatile.Read(ref _waiting).IsCompleted;
 
     private ValueTask<LogReply> ProposeAsync(
-        byte[] payload, string? newFeature, WriteDurability durability, CancellationToken cancellationToken) =>
+        byte[] payload, WriteStamp? stamp, string? newFeature, WriteDurability durability,
+        CancellationToken cancellationToken) =>
         MustWait(newFeature is not null)
-            ? ProposeInOrderAsync(payload, newFeature, durability, cancellationToken)
-            : ProposeNowAsync(payload, durability, cancellationToken);
+            ? ProposeInOrderAsync(payload, stamp, newFeature, durability, cancellationToken)
+            : ProposeNowAsync(payload, stamp, durability, cancellationToken);
 
     private async ValueTask<LogReply> ProposeInOrderAsync(
-        byte[] payload, string? newFeature, WriteDurability durability, CancellationToken cancellationToken)
+        byte[] payload, WriteStamp? stamp, string? newFeature, WriteDurability durability,
+        CancellationToken cancellationToken)
     {
         TaskCompletionSource own = new();
         Task earlier = Interlocked.Exchange(ref _waiting, own.Task);
@@ -93,7 +97,7 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
             }
 
             await earlier.WaitAsync(cancellationToken).ConfigureAwait(false);
-            proposed = ProposeNowAsync(payload, durability, cancellationToken).AsTask();
+            proposed = ProposeNowAsync(payload, stamp, durability, cancellationToken).AsTask();
         }
         catch (QuorumUnavailableException error)
         {
@@ -111,12 +115,12 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
     }
 
     private async ValueTask<LogReply> ProposeNowAsync(
-        byte[] payload, WriteDurability durability, CancellationToken cancellationToken)
+        byte[] payload, WriteStamp? stamp, WriteDurability durability, CancellationToken cancellationToken)
     {
         Link? link = durability.Link is { } name
             ? await links!.FindAsync(name, cancellationToken).ConfigureAwait(false)
             : null;
-        LogReply reply = await group.ProposeAsync<LogReply>(payload, durability.Rule, ReplyOf, cancellationToken)
+        LogReply reply = await group.WriteAsync<LogReply>(payload, stamp, durability.Rule, ReplyOf, cancellationToken)
             .ConfigureAwait(false);
         return link is null || reply.Result.Outcome != WriteOutcome.Committed
             || await links!.ConfirmAsync(link, reply.Reached, cancellationToken).ConfigureAwait(false)

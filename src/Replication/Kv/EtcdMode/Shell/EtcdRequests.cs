@@ -5,6 +5,7 @@ using Replication.Kv.Machine;
 using Replication.Kv.Shell;
 using Replication.Kv.Transactions;
 using Replication.Primitives;
+using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine.Snapshots;
 
@@ -175,7 +176,8 @@ internal sealed class EtcdRequests(KeyValueStore store, StoreWriter writer, Read
             EtcdPut.MaxValueBytes, new ExactBufferWriter());
         return payload.Length > store.Limits.BatchBytesMax
             ? new(new EtcdResult { Refusal = EtcdRefusal.RequestTooLarge })
-            : Replica.Group.ProposeAsync(payload, acknowledgement: null, plain is null ? _readResult : _readPut, token);
+            : Replica.Group.WriteAsync(
+                payload, WriteStamp.Unstamped, acknowledgement: null, plain is null ? _readResult : _readPut, token);
     }
 
     private ValueTask<(long, long)> RunAsync(string operation, StoreCommand command, CancellationToken token)
@@ -188,8 +190,8 @@ internal sealed class EtcdRequests(KeyValueStore store, StoreWriter writer, Read
 
     private async ValueTask<(long, long)> CommitAsync(StoreCommand command, CancellationToken token)
     {
-        CommandResult result =
-            writer.RequireApplied(await Replica.Group.ProposeAsync(command.ToPayload(), token).ConfigureAwait(false));
+        CommandResult result = writer.RequireApplied(
+            await Replica.Group.WriteAsync(command.ToPayload(), WriteStamp.Unstamped, token).ConfigureAwait(false));
         return (StoreResult.Read(result).Number, RevisionOf(result));
     }
 }

@@ -1,0 +1,33 @@
+using Replication.Sessions;
+using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Revisions;
+
+namespace Replication.Testing.Simulation;
+
+/// <summary>Draws stores whose clients stamp and resend their writes, while the history changes now and then.</summary>
+internal static class ResendProfile
+{
+    public static SimulationConfig Draw(ulong seed)
+    {
+        SimulationConfig config = seed % 3 == 0 ? SimulationProfiles.Regions(seed) : SimulationProfiles.Sparse(seed);
+        return RevisionProfiles.WithRevisions(config) with
+        {
+            Revisions = RevisionMode.On,
+            HasStampingClients = true,
+            Faults = config.Faults | FaultClasses.Kills | FaultClasses.Messages | FaultClasses.Partitions,
+            IsDeep = false,
+        };
+    }
+
+    /// <summary>Draws limits that are small enough for evictions, in the runs of every profile.</summary>
+    public static SessionLimits LimitsOf(SimulationConfig config)
+    {
+        RandomStream random = new(config.Seed, RandomPurpose.Stamps);
+        return new()
+        {
+            MaxRecentBytes = (int)random.LogBetween(256, config.HasStampingClients ? 32 << 10 : 1 << 10),
+            MinRecentBytes = config.HasStampingClients ? 128 : 4 << 10,
+            MaxResenders = (int)random.Between(1, 8),
+        };
+    }
+}
