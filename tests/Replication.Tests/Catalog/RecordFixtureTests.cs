@@ -26,6 +26,7 @@ public sealed class RecordFixtureTests : IDisposable
     [Theory]
     [InlineData("record.zip")]
     [InlineData("format5.zip")]
+    [InlineData("stamps.zip")]
     [InlineData(null)]
     public async Task A_directory_with_the_record_opens(string? fixture)
     {

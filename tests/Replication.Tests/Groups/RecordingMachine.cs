@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
 using Replication.Raft.Primitives;
+using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Snapshots;
@@ -44,6 +45,10 @@ internal sealed class RecordingMachine(MachineDisk disk, IFileSystem files) : IC
     public bool HasReclaimableSpace { get; set; }
 
     public ICommandMerger? Merger { get; set; }
+
+    public long AppliedHistory { get; set; }
+
+    public WriteBasis WriteBasis => new(AppliedHistory, 0);
 
     public List<string> Commands { get; } = [.. disk.Commands];
 

@@ -3,6 +3,7 @@ using Replication.Groups;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Sessions;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Transport;
@@ -22,8 +23,9 @@ internal sealed class SteppedCluster
     public SteppedCluster(
         ulong seed = 1, int nodes = 3, Func<int, GroupSettings>? settings = null, Func<NodeId, InMemoryFileSystem,
             IFileSystem>? disks = null, int joiners = 0, Func<int, RaftMember>? founders = null,
-        int appendBytesMax = 64 * 1024, bool isPlaced = false)
+        int appendBytesMax = 64 * 1024, bool isPlaced = false, SessionLimits? sessions = null)
     {
+        Sessions = sessions;
         IsPlaced = isPlaced;
         AppendBytesMax = appendBytesMax;
         Seed = seed;
@@ -37,6 +39,9 @@ internal sealed class SteppedCluster
     public ulong Seed { get; }
 
     public bool IsPlaced { get; }
+
+    /// <summary>Gets the limits of the session layer; null if the machines run without one.</summary>
+    public SessionLimits? Sessions { get; }
 
     public Func<int, GroupSettings> Settings { get; }
 

@@ -11,6 +11,7 @@ using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
@@ -255,7 +256,7 @@ internal sealed class SteppedNode : ITransport
     {
         Name = "test",
         Record = Record,
-        Machine = Machine,
+        Machine = _cluster.Sessions is { } limits ? new SessionedStateMachine(Machine, limits) : Machine,
         Duties = _cluster.Duties,
         IsWitness = _cluster.Witnesses.Contains(Id.Value) || _cluster.Founders.Find(Id) is { HoldsData: false },
         Files = Files,
