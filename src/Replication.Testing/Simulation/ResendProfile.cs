@@ -10,6 +10,20 @@ internal static class ResendProfile
     public static SimulationConfig Draw(ulong seed)
     {
         SimulationConfig config = seed % 3 == 0 ? SimulationProfiles.Regions(seed) : SimulationProfiles.Sparse(seed);
+        if (seed % 6 == 1)
+        {
+            // Puts merge while they wait for a flush.
+            config = config with
+            {
+                IsMostlyPuts = true,
+                Groups = 1,
+                Clients = 16,
+                OperationsPerSecond = 120,
+                RegisterKeys = 48,
+                FlushMicroseconds = 10_000,
+            };
+        }
+
         return RevisionProfiles.WithRevisions(config) with
         {
             Revisions = RevisionMode.On,
