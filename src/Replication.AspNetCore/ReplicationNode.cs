@@ -1,8 +1,11 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Errors;
 using Replication.Grpc;
 using Replication.Grpc.Dashboard;
 using Replication.Hosting;
 using Replication.Lifetime;
+using Replication.Log.Producing.Shell;
 using Replication.Primitives;
 
 namespace Replication;
@@ -15,13 +18,12 @@ public sealed class ReplicationNode
         + "converts its data directory.";
 
     private readonly TaskCompletionSource<ReplicaHost> _host = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly LeadershipWatch _leadership;
-    private readonly TimeProvider _time;
+    private readonly LeadershipWatch _leadership = new(TimeProvider.System);
     private readonly TimeSpan _startWait;
     private GrpcTransport? _transport;
 
-    internal ReplicationNode(TimeProvider time, TimeSpan startWait) =>
-        (_time, _startWait, _leadership) = (time, startWait, new LeadershipWatch(time));
+    internal ReplicationNode(TimeSpan startWait, ILoggerFactory? loggers) =>
+        (_startWait, Producers) = (startWait, new(loggers?.CreateLogger("Replication") ?? NullLogger.Instance));
 
     /// <summary>Gets whether the node has started. An empty node starts when it is bootstrapped or added.</summary>
     public bool IsStarted => _host.Task.IsCompletedSuccessfully;
@@ -32,6 +34,12 @@ public sealed class ReplicationNode
 
     /// <summary>Gets the error that stopped the node, or null.</summary>
     public Exception? Fault => IsStarted ? Host.Fault : _host.Task.Exception?.InnerException;
+
+    /// <summary>Gets the producers of the injected logs, which may accept records before there is a host.</summary>
+    internal ProducerSet Producers { get; }
+
+    /// <summary>Gets or sets how long a conversion of the data directory delays the application's start.</summary>
+    internal TimeSpan ConversionWait { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>Waits until the node has started. Its groups may not have leaders yet.</summary>
     /// <param name="cancellationToken">Stops the wait.</param>
@@ -68,7 +76,7 @@ public sealed class ReplicationNode
                 return token;
             }
 
-            await Task.Delay(LeadershipWatch.Interval, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(LeadershipWatch.Interval, cancellationToken).ConfigureAwait(false);
         }
 
         throw new OperationCanceledException("The application is stopping.");
@@ -79,7 +87,7 @@ public sealed class ReplicationNode
     {
         try
         {
-            return await _host.Task.WaitAsync(_startWait, _time, cancellationToken).ConfigureAwait(false);
+            return await _host.Task.WaitAsync(_startWait, cancellationToken).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {

@@ -41,8 +41,8 @@ public static class ReplicationServiceCollectionExtensions
             .PostConfigure<IHostEnvironment>((options, environment) =>
                 NodeDefaults.Apply(options, environment, (configuration as IConfigurationSection)?.Path));
         services.TryAddSingleton(TimeProvider.System);
-        services.AddSingleton(provider =>
-            new ReplicationNode(PollingClockOf(provider), OptionsOf(provider).Host.ReadTimeout));
+        services.AddSingleton(provider => new ReplicationNode(
+            OptionsOf(provider).Host.ReadTimeout, provider.GetService<ILoggerFactory>()));
         services.AddSingleton(provider => provider.GetRequiredService<ReplicationNode>().Host);
         services.AddSingleton<PartitionedLogOpener>(provider => async (name, token) =>
             await (await provider.GetRequiredService<ReplicationNode>().GetHostAsync(token).ConfigureAwait(false))
@@ -63,8 +63,7 @@ public static class ReplicationServiceCollectionExtensions
                     ? new SegmentRecordLogFactory()
                     : new FasterRecordLogFactory())
             .UseTransport((provider, directory) => new GrpcTransport(
-                OptionsOf(provider).Transport, directory, provider.GetService<ILoggerFactory>(),
-                PollingClockOf(provider))));
+                OptionsOf(provider).Transport, directory, provider.GetService<ILoggerFactory>(), TimeProvider.System)));
     }
 
     /// <inheritdoc cref="ReplicationClientServiceCollectionExtensions.AddReplicationClient"/>
@@ -81,10 +80,6 @@ public static class ReplicationServiceCollectionExtensions
         this IServiceCollection services, string? storeName = null, string prefix = KeyValueCache.DefaultPrefix) =>
         services.AddSingleton<IDistributedCache>(provider => new KeyValueCache(
             provider.GetRequiredKeyedService<IKeyValueStore>(storeName), prefix, provider.GetService<TimeProvider>()));
-
-    // A test's clock stands still, which would stall readiness checks and the wait for leadership.
-    private static TimeProvider PollingClockOf(IServiceProvider provider) =>
-        OptionsOf(provider).IsInMemory ? TimeProvider.System : provider.GetRequiredService<TimeProvider>();
 
     private static ReplicationNodeOptions OptionsOf(IServiceProvider provider) =>
         provider.GetRequiredService<IOptions<ReplicationNodeOptions>>().Value;

@@ -50,8 +50,8 @@ public sealed class GeoReplicationClient : IDisposable
     }
 
     /// <summary>Gets a log by name, without contacting a cluster.</summary>
-    public IReplicatedLog ReplicatedLog(string group) =>
-        new InvokedLog(group, new PrimaryCaller<IReplicatedLog>(TrackerOf(group), primary => primary.Log));
+    public IReplicatedLog ReplicatedLog(string group) => new InvokedLog(
+        group, new PrimaryCaller<IReplicatedLog>(TrackerOf(group), primary => primary.Log), Clusters[0].Producers);
 
     /// <summary>Opens a partitioned store through either cluster. Each partition follows its own primary.</summary>
     /// <exception cref="ArgumentException">Neither cluster has a partitioned group of this name.</exception>

@@ -6,6 +6,7 @@ using Replication.Invoking;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Log.Machine;
+using Replication.Log.Producing.Shell;
 using Replication.Sessions;
 using RequestId = Replication.Sessions.RequestId;
 
@@ -13,16 +14,19 @@ namespace Replication.Grpc;
 
 /// <summary>A replicated log, reached over gRPC. Thread-safe.</summary>
 /// <remarks>Calls fail over and are retried like those of <see cref="RemoteKeyValueStore"/>.</remarks>
-public sealed class RemoteReplicatedLog : IReplicatedLog
+public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
 {
     private readonly RemoteCaller _caller;
     private readonly LogCalls _calls;
     private readonly DurabilityLevel? _durability;
     private readonly CopyRule? _acknowledgement;
     private readonly string _link;
+    private readonly ProducerSet _producers;
 
-    internal RemoteReplicatedLog(string name, RemoteCaller caller, WriteDurability durability = default)
+    internal RemoteReplicatedLog(
+        string name, RemoteCaller caller, ProducerSet producers, WriteDurability durability = default)
     {
+        _producers = producers;
         (Name, _caller, _link) = (name, caller, durability.Link ?? "");
         (_calls, _durability) = (new(name, caller), durability.ToApi());
         _acknowledgement = durability.Link is null ? durability.Rule.ToApi() : TxnConversions.GeoGuard;
@@ -30,6 +34,8 @@ public sealed class RemoteReplicatedLog : IReplicatedLog
 
     /// <summary>Gets the name of the group.</summary>
     public string Name { get; }
+
+    ProducerSet IOwnedLog.Producers => _producers;
 
     /// <summary>Gets a view whose writes are acknowledged only when their copies also satisfy a rule.</summary>
     public RemoteReplicatedLog WithAcknowledgement(Raft.Quorums.CopyRule rule)
@@ -39,7 +45,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog
     }
 
     /// <inheritdoc cref="IReplicatedLog.WithDurability"/>
-    public RemoteReplicatedLog WithDurability(WriteDurability durability) => new(Name, _caller, durability);
+    public RemoteReplicatedLog WithDurability(WriteDurability durability) => new(Name, _caller, _producers, durability);
 
     IReplicatedLog IReplicatedLog.WithDurability(WriteDurability durability) => WithDurability(durability);
 

@@ -10,6 +10,7 @@ using Replication.Grpc.Remote;
 using Replication.Grpc.Surveys;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
+using Replication.Log.Producing.Shell;
 using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -69,6 +70,7 @@ public sealed class ReplicationClient : IDisposable
         Cluster = new(cluster, cluster, clock);
         _callTimeout = options.CallTimeout;
         _time = clock;
+        Producers = new(logger);
     }
 
     /// <summary>Gets a key-value store of the cluster. Nothing is asked of the cluster.</summary>
@@ -95,7 +97,7 @@ public sealed class ReplicationClient : IDisposable
     public RemoteReplicatedLog ReplicatedLog(string group)
     {
         ArgumentException.ThrowIfNullOrEmpty(group);
-        return new RemoteReplicatedLog(group, _caller);
+        return new RemoteReplicatedLog(group, _caller, Producers);
     }
 
     /// <summary>Gets the links of a store or log to other clusters, without contacting the cluster.</summary>
@@ -155,6 +157,8 @@ public sealed class ReplicationClient : IDisposable
     public Task<PartitionedLinks> OpenPartitionedLinksAsync(
         string name, CancellationToken cancellationToken = default) =>
         PartitionedLinks.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), Links);
+
+    internal ProducerSet Producers { get; }
 
     internal RemoteCatalog StoreCatalog => _catalog;
 

@@ -29,7 +29,7 @@ public static class GrpcReplicationBuilder
                 options,
                 directory,
                 services.GetService<ILoggerFactory>(),
-                services.GetRequiredService<TimeProvider>());
+                TimeProvider.System);
             return transport;
         });
 

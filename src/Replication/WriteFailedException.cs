@@ -15,7 +15,11 @@ public sealed class WriteFailedException(WriteOutcome outcome, RejectReason reas
         : this(outcome, reason) => _detail = detail;
 
     /// <inheritdoc/>
-    public override string Message => _detail is null ? base.Message : $"{base.Message} Last error: {_detail}.";
+    public override string Message =>
+        _detail is null ? base.Message + Scope : $"{base.Message}{Scope} Last error: {_detail}.";
+
+    /// <summary>Gets sentences that name the affected records, each after a space.</summary>
+    internal string? Scope { get; init; }
 
     /// <summary>Gets how the write ended. An indeterminate write may have taken effect, or may do so later.</summary>
     public WriteOutcome Outcome { get; } = outcome;

@@ -19,7 +19,7 @@ public sealed class ConversionProbeTests
         using TemporaryDirectory data = new("conversion");
         IPEndPoint endpoint = new(IPAddress.Loopback, FreePorts.Take(1)[0]);
         using ConversionPause pause = new();
-        using (IHost first = Build(TimeProvider.System))
+        using (IHost first = Build())
         {
             await first.StartAsync();
             await first.StopAsync();
@@ -28,8 +28,9 @@ public sealed class ConversionProbeTests
         // As a crash in the last step of a conversion leaves it.
         string values = Path.Combine(Directory.GetDirectories(Path.Combine(data.Path, "groups"))[0], "values");
         Directory.CreateDirectory(values);
-        using IHost application = Build(new ImpatientTime());
+        using IHost application = Build();
         ReplicationNode node = application.Services.GetRequiredService<ReplicationNode>();
+        node.ConversionWait = TimeSpan.Zero;
 
         await application.StartAsync().WaitAsync(Limit);
         await pause.Reached.Task.WaitAsync(Limit);
@@ -48,28 +49,16 @@ public sealed class ConversionProbeTests
             return (await new Health.HealthClient(channel).CheckAsync(new() { Service = service })).Status;
         }
 
-        IHost Build(TimeProvider time)
+        IHost Build()
         {
             HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(
                 new() { EnvironmentName = Environments.Development });
             builder.Logging.AddProvider(pause);
             builder.Configuration["Node:DataDirectory"] = data.Path;
             builder.Configuration["Node:Transport:Listen"] = $"{endpoint}";
-            builder.Services.AddSingleton(time).AddReplicationNode(builder.Configuration.GetSection("Node"))
+            builder.Services.AddReplicationNode(builder.Configuration.GetSection("Node"))
                 .AddKeyValueStore("orders");
             return builder.Build();
-        }
-    }
-
-    /// <summary>Ends the first wait of 10 s at once.</summary>
-    private sealed class ImpatientTime : TimeProvider
-    {
-        private bool _hasSkipped;
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
-        {
-            bool skips = state is Task && dueTime.TotalSeconds == 10 && !Interlocked.Exchange(ref _hasSkipped, true);
-            return base.CreateTimer(callback, state, skips ? TimeSpan.Zero : dueTime, period);
         }
     }
 

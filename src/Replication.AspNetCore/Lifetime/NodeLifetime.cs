@@ -17,11 +17,9 @@ namespace Replication.Lifetime;
 /// bootstrap does so in the background, so that the application can answer health probes.</summary>
 internal sealed class NodeLifetime(
     IServiceProvider services, ReplicationNode node, IOptions<ReplicationNodeOptions> options,
-    IHostApplicationLifetime application, ILoggerFactory loggers, TimeProvider time)
+    IHostApplicationLifetime application, ILoggerFactory loggers)
     : IHostedLifecycleService, IAsyncDisposable
 {
-    private static readonly TimeSpan ConversionWait = TimeSpan.FromSeconds(10);
-
     private readonly ReplicationNodeOptions _options = options.Value;
     private readonly ILogger _logger = loggers.CreateLogger("Replication.Node");
     private readonly CancellationTokenSource _stopping = new();
@@ -111,7 +109,7 @@ internal sealed class NodeLifetime(
                     _options.Host,
                     services.GetService<IKeyValueEngineFactory>() ?? ReplicaHostDefinition.DefaultEngines);
                 await GrpcTransport.WaitForBootstrapAsync(
-                    _options.Transport, directory, allowed, loggers, time, OnListening, _stopping.Token)
+                    _options.Transport, directory, allowed, loggers, TimeProvider.System, OnListening, _stopping.Token)
                     .ConfigureAwait(false);
                 _options.Host.NodeId = directory.Identity.NodeId;
             }
@@ -149,7 +147,7 @@ internal sealed class NodeLifetime(
         Task start = StartHostAsync(CancellationToken.None);
         try
         {
-            await start.WaitAsync(ConversionWait, time, CancellationToken.None).ConfigureAwait(false);
+            await start.WaitAsync(node.ConversionWait, CancellationToken.None).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {
@@ -198,6 +196,7 @@ internal sealed class NodeLifetime(
         await _stopping.CancelAsync().ConfigureAwait(false);
         await _waiting.ConfigureAwait(false);
         _stopping.Dispose();
+        await node.Producers.StopAsync().ConfigureAwait(false);
         if (_host is not null)
         {
             await _host.DisposeAsync().ConfigureAwait(false);

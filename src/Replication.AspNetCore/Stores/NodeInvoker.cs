@@ -27,5 +27,6 @@ internal static class NodeInvoker
         new InvokedStore(name, new NodeInvoker<IKeyValueStore>(node, host => host.OpenStore(name)));
 
     public static IReplicatedLog Log(ReplicationNode node, string name) => new InvokedLog(
-        name, new NodeInvoker<IReplicatedLog>(node, host => host.OpenLog(name)) { SubscriptionsWait = true });
+        name, new NodeInvoker<IReplicatedLog>(node, host => host.OpenLog(name)) { SubscriptionsWait = true },
+        node.Producers);
 }

@@ -18,6 +18,9 @@ internal sealed class ConsumerPrinter(int? limit)
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(closed, signals.Requested);
         Notices notices = new();
         LogConsumerOptions options = new() { Start = start, StopAtEnd = !follow, MaxRetries = 0, Logger = notices };
+
+        // A script learns of a failure only from the exit code.
+        options.StopsOnFailure = true;
         using SemaphoreSlim turn = new(1);
         long printed = 0;
         try

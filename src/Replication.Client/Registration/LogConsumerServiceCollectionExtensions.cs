@@ -89,7 +89,6 @@ public static class LogConsumerServiceCollectionExtensions
         {
             DeadLetterLog = deadLetterLog is null ? null : Find(provider, deadLetterLog),
             Logger = provider.GetService<ILogger<LogConsumer>>(),
-            TimeProvider = provider.GetService<TimeProvider>(),
         };
         configure?.Invoke(options);
         return options;

@@ -33,9 +33,16 @@ public static class ReplicationClientServiceCollectionExtensions
             .Configure(options => configure?.Invoke(options))
             .PostConfigure(ReplicationClientOptionsValidation.Validate)
             .ValidateOnStart();
-        services.AddSingleton(provider => new ReplicationClient(
-            provider.GetRequiredService<IOptions<ReplicationClientOptions>>().Value,
-            provider.GetService<ILoggerFactory>(), provider.GetService<TimeProvider>()));
+        services.AddSingleton<ProducerFlushService>()
+            .AddHostedService(provider => provider.GetRequiredService<ProducerFlushService>());
+        services.AddSingleton(provider =>
+        {
+            ReplicationClient client = new(
+                provider.GetRequiredService<IOptions<ReplicationClientOptions>>().Value,
+                provider.GetService<ILoggerFactory>());
+            provider.GetRequiredService<ProducerFlushService>().Add([client]);
+            return client;
+        });
         if (configuration.GetSection(ConfigurationReader.LinkedCluster) is var linked && linked.Exists())
         {
             services.PostConfigure<ReplicationClientOptions>(
@@ -43,9 +50,10 @@ public static class ReplicationClientServiceCollectionExtensions
             services.AddSingleton(provider =>
             {
                 var first = provider.GetRequiredService<IOptions<ReplicationClientOptions>>().Value;
-                return new GeoReplicationClient(
-                    first, ConfigurationReader.ReadLinked(linked, first), provider.GetService<ILoggerFactory>(),
-                    provider.GetService<TimeProvider>());
+                GeoReplicationClient client =
+                    new(first, ConfigurationReader.ReadLinked(linked, first), provider.GetService<ILoggerFactory>());
+                provider.GetRequiredService<ProducerFlushService>().Add([.. client.Clusters]);
+                return client;
             });
         }
 

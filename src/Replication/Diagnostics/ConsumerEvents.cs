@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Replication.Diagnostics;
 
-/// <summary>Log events of consumer instances, 3740 to 3759.</summary>
+/// <summary>Log events of consumer instances, 3740 to 3749.</summary>
 internal static partial class ConsumerEvents
 {
     [LoggerMessage(3740, LogLevel.Information,
@@ -36,4 +36,20 @@ internal static partial class ConsumerEvents
     [LoggerMessage(3746, LogLevel.Error,
         "Consumer '{Consumer}' of log '{GroupName}' failed, and will restart from its committed position.")]
     public static partial void ConsumerFailed(this ILogger logger, Exception error, string consumer, string groupName);
+
+    [LoggerMessage(3747, LogLevel.Warning,
+        "Consumer '{Consumer}' of log '{GroupName}' skipped {Count} trimmed records after position {Position}.")]
+    public static partial void RecordsSkipped(
+        this ILogger logger, string consumer, string groupName, long count, long position);
+
+    [LoggerMessage(3748, LogLevel.Warning,
+        "Consumer '{Consumer}' of log '{GroupName}' has been handling record {Position} for {Seconds:F0} s, and later "
+        + "records wait. Give the handler's calls timeouts.")]
+    public static partial void HandlerSlow(
+        this ILogger logger, string consumer, string groupName, long position, double seconds);
+
+    [LoggerMessage(3749, LogLevel.Warning,
+        "Consumer '{Consumer}' of log '{GroupName}' did not finish record {Position} within ShutdownGracePeriod. It "
+        + "cancels the handler and waits for it to return.")]
+    public static partial void HandlerCancelled(this ILogger logger, string consumer, string groupName, long position);
 }

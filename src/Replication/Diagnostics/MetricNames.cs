@@ -89,6 +89,9 @@ public static class MetricNames
     /// <summary>Gauge, on a leader: the records that were trimmed before a named consumer committed them.</summary>
     public const string ConsumerTrimmed = "replication.log.consumer.trimmed";
 
+    /// <summary>Counter, in a consumer's process: the trimmed records that it skipped.</summary>
+    public const string ConsumerSkipped = "replication.log.consumer.skipped";
+
     /// <summary>Gauge, in seconds: the age of the last good scheduled backup. Absent while none is known.</summary>
     public const string BackupAge = "replication.backup.age";
 

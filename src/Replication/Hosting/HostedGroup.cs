@@ -9,6 +9,7 @@ using Replication.Kv.Shell;
 using Replication.Log;
 using Replication.Log.Links;
 using Replication.Log.Machine;
+using Replication.Log.Producing.Shell;
 using Replication.Log.Shell;
 using Replication.Primitives;
 using Replication.StateMachines;
@@ -49,6 +50,8 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
 
     /// <summary>Gets the machine of a replicated log, below its client sessions.</summary>
     public LogStateMachine? LogMachine { get; init; }
+
+    public ProducerSet? Producers { get; init; }
 
     /// <summary>Gets the user's state machine.</summary>
     public IStateMachine? Own { get; init; }
@@ -115,6 +118,7 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
             Log = new(client, LogMachine, options.KeyValue.ValueBytesMax, options.SessionTimeout, Links, LogDuties)
             {
                 Requests = Requests,
+                Producers = Producers,
             };
         }
         else if (Engine is not null)

@@ -197,6 +197,7 @@ internal sealed class HostedGroups : IDisposable
         {
             Engine = engine,
             LogMachine = log,
+            Producers = _definition.Producers,
             LogDuties = new(log, options.NodeId, Incarnation, Random.Shared.NextInt64())
             {
                 // Disabled revisions keep the whole node readable by release 0.1.

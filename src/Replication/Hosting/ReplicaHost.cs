@@ -466,6 +466,7 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     /// <summary>Stops: refuses new work, hands leadership over, flushes, closes. Pending writes end as committed or
     /// Indeterminate.</summary>
+    /// <remarks>Before that, the producers of its logs send their records, unless they stall for 10 s.</remarks>
     /// <returns>Completes when everything is closed, within 10 s; called again it is the same stop.</returns>
     /// <exception cref="StorageFailedException">The disk hangs: files and lock stay open until the process
     /// ends.</exception>
@@ -475,6 +476,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     {
         try
         {
+            await _definition.Producers.StopAsync().ConfigureAwait(false);
             if (_backups is not null)
             {
                 await _backups.DisposeAsync().ConfigureAwait(false);

@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Geo.Shell;
+using Replication.Log.Producing.Shell;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Identity;
@@ -54,6 +55,10 @@ public sealed class ReplicaHostDefinition
 
     /// <summary>Gets where log lines go; nowhere by default.</summary>
     public ILoggerFactory LoggerFactory { get; init; } = NullLoggerFactory.Instance;
+
+    /// <summary>Gets the producers of the host's logs.</summary>
+    internal ProducerSet Producers =>
+        field ?? LazyInitializer.EnsureInitialized(ref field, () => new(LoggerFactory.CreateLogger("Replication")));
 
     /// <summary>Gets where meters come from; null makes one that stands alone.</summary>
     public IMeterFactory? MeterFactory { get; init; }

@@ -50,7 +50,7 @@ public static class ReplicationServices
                 Records = services.GetRequiredService<IRecordLogFactory>(),
                 Engines = services.GetService<IKeyValueEngineFactory>() ?? ReplicaHostDefinition.DefaultEngines,
                 Transport = transport.Create(services, directory),
-                TimeProvider = options.TestClock ?? services.GetRequiredService<TimeProvider>(),
+                TimeProvider = options.TestClock ?? DateOf(services.GetRequiredService<TimeProvider>()),
                 LoggerFactory = services.GetService<ILoggerFactory>() ?? NullLoggerFactory.Instance,
                 MeterFactory = services.GetService<IMeterFactory>(),
             };
@@ -67,6 +67,10 @@ public static class ReplicationServices
             throw;
         }
     }
+
+    // The application's clock may be a test's, which stands still or jumps. So the node takes only the date from it.
+    private static TimeProvider DateOf(TimeProvider time) =>
+        time == TimeProvider.System ? time : new TestWallClock(time);
 
     private static InvalidOperationException Missing(string part, string call) =>
         new($"AddReplication has no {part}: call {call} or UseInMemory() on the builder that it returns.");

@@ -1,17 +1,22 @@
 using System.Runtime.CompilerServices;
 using Replication.Kv;
 using Replication.Log;
+using Replication.Log.Producing.Shell;
 using Replication.Sessions;
 
 namespace Replication.Invoking;
 
 /// <summary>A log whose calls an invoker runs.</summary>
-internal sealed class InvokedLog(string group, Invoker<IReplicatedLog> invoker, WriteDurability level = default)
-    : IReplicatedLog
+internal sealed class InvokedLog(
+    string group, Invoker<IReplicatedLog> invoker, ProducerSet? producers = null, WriteDurability level = default)
+    : IReplicatedLog, IOwnedLog
 {
     public string Name => group;
 
-    public IReplicatedLog WithDurability(WriteDurability durability) => new InvokedLog(group, invoker, durability);
+    public ProducerSet? Producers => producers;
+
+    public IReplicatedLog WithDurability(WriteDurability durability) =>
+        new InvokedLog(group, invoker, producers, durability);
 
     public ValueTask<LogAppendResult> AppendAsync(
         ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken) => invoker.SendAsync(

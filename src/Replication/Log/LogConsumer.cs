@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.ExceptionServices;
 using Replication.Diagnostics;
 using Replication.Errors;
@@ -35,11 +36,12 @@ public sealed class LogConsumer
 
     /// <summary>Runs an instance, through outages, failovers and resets.</summary>
     /// <param name="handler">Gets one record at a time, which counts as handled when it returns. Its token fires when
-    /// the run is stopped or the claim is lost.</param>
+    /// the claim is lost, or <see cref="LogConsumerOptions.ShutdownGracePeriod"/> after a stop.</param>
     /// <param name="cancellationToken">Stops the run, which waits for the handler, tries for up to 10 s to commit and
     /// release its claim, and returns normally.</param>
     /// <exception cref="ArgumentException">The log or the dead-letter log does not exist.</exception>
-    /// <exception cref="LogTrimmedException">The next record was trimmed. Reset the consumer.</exception>
+    /// <exception cref="LogTrimmedException">The next record was trimmed. Reset the consumer, or set
+    /// <see cref="LogConsumerOptions.SkipTrimmed"/>.</exception>
     /// <exception cref="ReplicationException">The cluster refused a call for good; or the last retry of a record threw
     /// the inner exception, and there is no dead-letter log.</exception>
     public async Task RunAsync(
@@ -48,7 +50,6 @@ public sealed class LogConsumer
         ArgumentNullException.ThrowIfNull(handler);
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         await CheckDeadLetterLogAsync(cancellationToken).ConfigureAwait(false);
-        RecordDispatcher dispatcher = new(_log.Name, Name, handler, _options);
         string instance = _options.Instance ?? NewInstanceName();
         TimeProvider time = _options.Time;
         Backoff errors = new();
@@ -66,7 +67,7 @@ public sealed class LogConsumer
                     // A run that must end also counts the errors that follow a claim.
                     failingSince = _options.StopAtEnd ? failingSince : null;
                     _options.Logger?.ConsumerActive(Name, _log.Name, instance, claim.Cursor.Position);
-                    if (await ConsumeAsync(claim, requestedAt, dispatcher, cancellationToken).ConfigureAwait(false))
+                    if (await ConsumeAsync(claim, requestedAt, handler, cancellationToken).ConfigureAwait(false))
                     {
                         return;
                     }
@@ -147,7 +148,8 @@ public sealed class LogConsumer
 
     /// <summary>Delivers records under one claim. Returns whether the run is complete and committed.</summary>
     private async Task<bool> ConsumeAsync(
-        LogConsumerClaim claim, long requestedAt, RecordDispatcher dispatcher, CancellationToken stop)
+        LogConsumerClaim claim, long requestedAt, Func<LogRecord, CancellationToken, ValueTask> handler,
+        CancellationToken stop)
     {
         bool isAtEnd = false;
         ExceptionDispatchInfo? trimmed = null;
@@ -155,11 +157,22 @@ public sealed class LogConsumer
         await using (keeper.ConfigureAwait(false))
         {
             using var end = CancellationTokenSource.CreateLinkedTokenSource(stop, keeper.Ended);
+            using var interrupt = CancellationTokenSource.CreateLinkedTokenSource(keeper.Ended);
+            using HandlerWatch watch = new(_log.Name, Name, _options);
+            using CancellationTokenSource grace = new();
+            using CancellationTokenRegistration onGraceEnded = grace.Token.Register(() =>
+            {
+                watch.OnGraceEnded();
+                _ = interrupt.CancelAsync();
+            });
+            using CancellationTokenRegistration onStop =
+                stop.Register(() => grace.CancelAfter(_options.ShutdownGracePeriod));
+            RecordDispatcher dispatcher = new(_log.Name, Name, handler, _options, watch);
             try
             {
-                IAsyncEnumerable<LogRecord> records = _options.StopAtEnd
-                    ? _log.ReadAfterAsync(claim.Cursor, default, end.Token)
-                    : _log.SubscribeAfterAsync(claim.Cursor, end.Token);
+                IAsyncEnumerable<LogRecord> records = _options.SkipTrimmed
+                    ? ReadSkippingAsync(claim.Cursor, keeper, end.Token)
+                    : ReadAsync(claim.Cursor, end.Token);
                 await foreach (LogRecord record in records.ConfigureAwait(false))
                 {
                     end.Token.ThrowIfCancellationRequested();
@@ -168,13 +181,14 @@ public sealed class LogConsumer
                         return false;
                     }
 
-                    await dispatcher.DispatchAsync(record, end.Token).ConfigureAwait(false);
+                    await dispatcher.DispatchAsync(record, end.Token, interrupt.Token).ConfigureAwait(false);
                     keeper.OnHandled(record.Cursor);
                 }
 
                 isAtEnd = _options.StopAtEnd;
             }
-            catch (OperationCanceledException) when (end.IsCancellationRequested)
+            catch (OperationCanceledException)
+                when (stop.IsCancellationRequested || keeper.Ended.IsCancellationRequested)
             {
                 // Disposal commits what was handled before.
             }
@@ -191,5 +205,49 @@ public sealed class LogConsumer
         }
 
         return keeper.IsReleased && (isAtEnd || stop.IsCancellationRequested);
+    }
+
+    private IAsyncEnumerable<LogRecord> ReadAsync(LogCursor after, CancellationToken token) =>
+        _options.StopAtEnd ? _log.ReadAfterAsync(after, default, token) : _log.SubscribeAfterAsync(after, token);
+
+    private async IAsyncEnumerable<LogRecord> ReadSkippingAsync(
+        LogCursor after, ClaimKeeper keeper, [EnumeratorCancellation] CancellationToken token)
+    {
+        long last = _options.StopAtEnd
+            ? (await _log.SeekAsync(LogStart.End, default, token).ConfigureAwait(false)).Position
+            : long.MaxValue;
+        while (after.Position < last)
+        {
+            IAsyncEnumerator<LogRecord> records = ReadAsync(after, token).GetAsyncEnumerator(token);
+            await using (records.ConfigureAwait(false))
+            {
+                while (true)
+                {
+                    try
+                    {
+                        if (after.Position >= last || !await records.MoveNextAsync().ConfigureAwait(false))
+                        {
+                            yield break;
+                        }
+                    }
+                    catch (LogTrimmedException)
+                    {
+                        break;
+                    }
+
+                    after = records.Current.Cursor;
+                    yield return records.Current;
+                }
+            }
+
+            LogCursor start = await _log.SeekAsync(LogStart.Beginning, default, token).ConfigureAwait(false);
+            if (start.Position - after.Position is > 0 and long skipped)
+            {
+                ConsumerMetrics.CountSkipped(_log.Name, Name, skipped);
+                _options.Logger?.RecordsSkipped(Name, _log.Name, skipped, after.Position);
+                keeper.OnHandled(start);
+                after = start;
+            }
+        }
     }
 }

@@ -38,11 +38,22 @@ public sealed class LogConsumerOptions
     /// next run starts with that record.</summary>
     public IReplicatedLog? DeadLetterLog { get; set; }
 
+    /// <summary>Gets or sets whether the consumer continues at the first record kept when its next one was trimmed.
+    /// Skipped records are logged and counted. By default it fails until it is reset.</summary>
+    public bool SkipTrimmed { get; set; }
+
+    /// <summary>Gets or sets how long a running handler may continue after a stop or a partition's handover, before its
+    /// token fires: 0 to 1 day of real time, and 5 s by default.</summary>
+    public TimeSpan ShutdownGracePeriod { get; set; } = TimeSpan.FromSeconds(5);
+
     /// <summary>Gets or sets where to report claims, retries and outages; null for nowhere.</summary>
     public ILogger? Logger { get; set; }
 
     /// <summary>Gets or sets the clock; null for the system's.</summary>
     public TimeProvider? TimeProvider { get; set; }
+
+    /// <summary>Gets or sets whether a failed partition ends the run, although there is a logger.</summary>
+    internal bool StopsOnFailure { get; set; }
 
     internal TimeProvider Time => TimeProvider ?? TimeProvider.System;
 
@@ -57,6 +68,8 @@ public sealed class LogConsumerOptions
         ArgumentOutOfRangeException.ThrowIfLessThan(RetryDelay, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfLessThan(MaxRetryDelay, RetryDelay);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(MaxRetryDelay, TimeSpan.FromDays(1));
+        ArgumentOutOfRangeException.ThrowIfLessThan(ShutdownGracePeriod, TimeSpan.Zero);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(ShutdownGracePeriod, TimeSpan.FromDays(1));
         return (LogConsumerOptions)MemberwiseClone();
     }
 }

@@ -1,4 +1,5 @@
 using System.Runtime.ExceptionServices;
+using Replication.Diagnostics;
 using Replication.Kv;
 using Replication.Log.Machine;
 using Replication.Log.Producing;
@@ -12,6 +13,9 @@ namespace Replication.Log;
 /// ends as Indeterminate is never sent again, and cannot appear after a later record of this producer.</remarks>
 public sealed class LogProducer : IAsyncDisposable
 {
+    // The records of a batch share its deadline, so it takes records only for this fraction of the timeout.
+    private const int BatchesPerTimeout = 16;
+
     private static readonly LogAppendResult Overloaded = new()
     {
         Outcome = WriteOutcome.Rejected,
@@ -19,7 +23,16 @@ public sealed class LogProducer : IAsyncDisposable
         Detail = "the records of cancelled calls fill the producer's buffer",
     };
 
+    private static readonly LogAppendResult Stopping =
+        new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.Stopping, Detail = "the node is stopping" };
+
+    private static readonly SendOutcome NotSent = new(Stopping with { Detail = "an earlier enqueued record failed" });
+
     private readonly Lock _lock = new();
+    private readonly ProducerSet? _owner;
+    private readonly Action<LogMessage, Exception>? _onRecordFailed;
+    private readonly bool _stopsOnFailure;
+    private readonly TimeSpan _maxBatchAge;
     private readonly BatchSender _sender;
     private readonly TimeProvider _time;
     private readonly long _maxBufferedBytes;
@@ -33,8 +46,7 @@ public sealed class LogProducer : IAsyncDisposable
     private long _abandonedBytes;
     private bool _isSending;
     private Task? _disposal;
-    private volatile ExceptionDispatchInfo? _failure;
-    private volatile bool _isFailureReported;
+    private FailureReport _report = new();
 
     internal LogProducer(IReplicatedLog log, LogProducerOptions options)
     {
@@ -44,8 +56,17 @@ public sealed class LogProducer : IAsyncDisposable
         ArgumentOutOfRangeException.ThrowIfGreaterThan(options.DeliveryTimeout, TimeSpan.FromDays(1));
         _time = options.TimeProvider ?? TimeProvider.System;
         _maxBufferedBytes = options.MaxBufferedBytes;
-        _sender = new(log, options.DeliveryTimeout, _time);
+        _maxBatchAge = options.DeliveryTimeout / BatchesPerTimeout;
+        (_stopsOnFailure, _onRecordFailed) = (options.StopOnFailure, options.OnRecordFailed);
+        (LogName, _owner) = (log.Name, (log as IOwnedLog)?.Producers);
+        _sender = new(log, options.DeliveryTimeout, _time, _owner?.Aborted ?? default);
     }
+
+    internal string LogName { get; }
+
+    internal long CompletedBytes => Volatile.Read(ref _completedBytes);
+
+    private LogAppendResult Rejection => _owner is { IsStopping: true } ? Stopping : Overloaded;
 
     /// <inheritdoc cref="AppendAsync(LogMessage, CancellationToken)"/>
     public ValueTask<LogAppendResult> AppendAsync(
@@ -66,7 +87,7 @@ public sealed class LogProducer : IAsyncDisposable
         }
 
         (PendingBatch? batch, short index, long bytes) = Add(message, isEnqueued: false);
-        return batch is null ? new(Overloaded)
+        return batch is null ? new(Rejection)
             : cancellationToken.CanBeCanceled ? WaitAsync(batch, index, bytes, cancellationToken)
             : new(batch, index);
     }
@@ -77,8 +98,9 @@ public sealed class LogProducer : IAsyncDisposable
 
     /// <summary>Queues a record after those of all earlier calls, and waits only while the buffer is full. Call
     /// <see cref="FlushAsync"/> to learn that it was committed.</summary>
-    /// <remarks>If the record fails, the producer stops, so that the log has no gap: it sends nothing more, and its
-    /// methods throw that failure. Cancellation ends only the wait.</remarks>
+    /// <remarks>If the log cannot take records, all that are queued fail together, and the next call throws that
+    /// failure instead of accepting a record. Then the producer continues. A record that the node refuses for its size
+    /// or headers fails alone, and the next flush throws. Cancellation ends only the wait.</remarks>
     /// <exception cref="ArgumentException">The record is empty or too large, or so are its headers.</exception>
     /// <exception cref="WriteFailedException">An enqueued record was rejected, or its outcome is unknown.</exception>
     /// <exception cref="KeyValueStoreException">SessionLost: a failover or restore lost an earlier one.</exception>
@@ -90,18 +112,21 @@ public sealed class LogProducer : IAsyncDisposable
         }
 
         (PendingBatch? batch, _, long bytes) = Add(message, isEnqueued: true);
-        return batch!.Admission is { } admission
-            ? AdmitAsync(batch, admission.Task, bytes, cancellationToken)
+        return batch is null ? throw BatchSender.FailureOf(Rejection)
+            : batch.Admission is { } admission ? AdmitAsync(batch, admission.Task, bytes, cancellationToken)
             : default;
     }
 
     /// <summary>Waits until the records of all earlier calls have their outcomes.</summary>
+    /// <remarks>It does not repeat a failure that was thrown before it began, even to another thread.</remarks>
+    /// <exception cref="ArgumentException">The node refused an enqueued record. The others were stored.</exception>
     /// <exception cref="WriteFailedException">An enqueued record was rejected, or its outcome is unknown.</exception>
     /// <exception cref="KeyValueStoreException">SessionLost: a failover or restore lost an earlier one.</exception>
     public async Task FlushAsync(CancellationToken cancellationToken = default)
     {
+        FailureReport report = Volatile.Read(ref _report);
         await Drained().WaitAsync(cancellationToken).ConfigureAwait(false);
-        ThrowIfFailed();
+        Throw(report);
     }
 
     /// <summary>Flushes and closes the producer. In an outage this takes up to the delivery timeout.</summary>
@@ -118,9 +143,9 @@ public sealed class LogProducer : IAsyncDisposable
         }
 
         await _disposal.ConfigureAwait(false);
-        if (!_isFailureReported)
+        if (!_report.IsReported)
         {
-            ThrowIfFailed();
+            Throw(_report);
         }
     }
 
@@ -148,6 +173,11 @@ public sealed class LogProducer : IAsyncDisposable
             Abandon(batch, bytes);
             throw;
         }
+
+        if (batch.FailedWith is { } report)
+        {
+            Throw(report);
+        }
     }
 
     // Waiting no longer slows down the caller of this record, so such records need a limit of their own.
@@ -163,7 +193,7 @@ public sealed class LogProducer : IAsyncDisposable
         }
     }
 
-    private Task Drained()
+    internal Task Drained()
     {
         lock (_lock)
         {
@@ -171,16 +201,27 @@ public sealed class LogProducer : IAsyncDisposable
         }
     }
 
-    private void ThrowIfFailed()
+    // Throws a report's error, if it has one, and lets the producer continue.
+    private void Throw(FailureReport report)
     {
-        if (_failure is { } failure)
+        lock (_lock)
         {
-            _isFailureReported = true;
-            failure.Throw();
+            if ((report.Failure ?? report.Refusal) is not { } error)
+            {
+                return;
+            }
+
+            report.IsReported = true;
+            if (report == _report && !_stopsOnFailure && _disposal is not { IsCompleted: true })
+            {
+                _report = new() { Refusal = report.Failure is null ? null : report.Refusal };
+            }
+
+            error.Throw();
         }
     }
 
-    // Returns no batch for an append that is rejected as overloaded.
+    // Returns no batch for a record that is rejected.
     private (PendingBatch? Batch, short Index, long Bytes) Add(LogMessage message, bool isEnqueued)
     {
         if (message is not { Value.Length: > 0 and <= LogCommandCodec.RecordBytesMax, Headers: null })
@@ -193,19 +234,18 @@ public sealed class LogProducer : IAsyncDisposable
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_disposal is not null, this);
-            bool isOverloaded = _abandonedBytes > _maxBufferedBytes;
-            if (isOverloaded && isEnqueued)
+            if (_report.Failure is not null)
             {
-                _failure ??= ExceptionDispatchInfo.Capture(BatchSender.FailureOf(Overloaded));
+                Throw(_report);
             }
 
-            ThrowIfFailed();
-            if (isOverloaded)
+            if (_abandonedBytes > _maxBufferedBytes || _owner is { IsStopping: true } || !TryStartSending())
             {
                 return default;
             }
 
-            if (_unsent.Count == 0 || _last!.IsEnqueued != isEnqueued || !_last.HasRoom(bytes))
+            if (_unsent.Count == 0 || _last!.IsEnqueued != isEnqueued || !_last.HasRoom(bytes)
+                || _last.FailedWith is not null || _time.GetElapsedTime(_last.QueuedAt) > _maxBatchAge)
             {
                 _last = new() { QueuedAt = _time.GetTimestamp(), IsEnqueued = isEnqueued };
                 _unsent.Enqueue(_last);
@@ -220,15 +260,20 @@ public sealed class LogProducer : IAsyncDisposable
                 _waiting.Enqueue((_last.Admission, _addedBytes - _maxBufferedBytes));
             }
 
-            if (!_isSending)
-            {
-                // The loop serves all callers, so it must not inherit this one's trace context.
-                _isSending = true;
-                ThreadPool.UnsafeQueueUserWorkItem(static self => _ = self.SendAllAsync(), this, preferLocal: false);
-            }
-
             return (_last, index, bytes);
         }
+    }
+
+    private bool TryStartSending()
+    {
+        if (!_isSending && _owner?.TryAdd(this) != false)
+        {
+            // The loop serves all callers, so it must not inherit this one's trace context.
+            _isSending = true;
+            ThreadPool.UnsafeQueueUserWorkItem(static self => _ = self.SendAllAsync(), this, preferLocal: false);
+        }
+
+        return _isSending;
     }
 
     // Never throws, and ends with the last batch, which disposal awaits.
@@ -236,24 +281,7 @@ public sealed class LogProducer : IAsyncDisposable
     {
         for (PendingBatch? batch = TakeNext(0); batch is not null; batch = TakeNext(batch.Bytes))
         {
-            SendOutcome[] outcomes = [await SendAsync(batch, batch.Records).ConfigureAwait(false)];
-            if (batch.Records.Count > 1 && !batch.IsEnqueued && outcomes[0].Error?.SourceException
-                is ArgumentException or KeyValueStoreException { Error: StoreError.UpgradePending })
-            {
-                // Only the node knows which sizes and headers it accepts. A refused record must not fail other callers.
-                outcomes = new SendOutcome[batch.Records.Count];
-                for (int i = 0; i < outcomes.Length; i++)
-                {
-                    outcomes[i] = await SendAsync(batch, [batch.Records[i]]).ConfigureAwait(false);
-                }
-            }
-
-            if ((batch.IsEnqueued || _sender.HasLostRecords)
-                && outcomes[^1] is { Result.Outcome: not WriteOutcome.Committed } failed)
-            {
-                _failure ??= failed.Error ?? ExceptionDispatchInfo.Capture(BatchSender.FailureOf(failed.Result));
-            }
-
+            SendOutcome[] outcomes = await SendAsync(batch, 0, batch.Records.Count).ConfigureAwait(false);
             lock (_lock)
             {
                 _abandonedBytes -= batch.AbandonedBytes;
@@ -262,17 +290,77 @@ public sealed class LogProducer : IAsyncDisposable
         }
     }
 
-    private async ValueTask<SendOutcome> SendAsync(PendingBatch batch, List<LogMessage> records)
+    // Returns an outcome for each record, or one for a whole batch.
+    private async ValueTask<SendOutcome[]> SendAsync(PendingBatch batch, int start, int count)
     {
-        try
+        bool isWhole = count == batch.Records.Count;
+        List<LogMessage> records = isWhole ? batch.Records : batch.Records.GetRange(start, count);
+        SendOutcome outcome = batch.FailedWith is null
+            ? await _sender.SendAsync(records, batch.QueuedAt, batch.IsEnqueued).ConfigureAwait(false)
+            : NotSent;
+        if (outcome.IsRefusal && count > 1)
         {
-            return new(_failure is null
-                ? await _sender.SendAsync(records, batch.QueuedAt, batch.IsEnqueued).ConfigureAwait(false)
-                : new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.Stopping });
+            // Only the node knows which sizes and headers it accepts. A refused record must not fail the others.
+            int half = count / 2;
+            SendOutcome[] first = await SendAsync(batch, start, half).ConfigureAwait(false);
+            return [.. first, .. await SendAsync(batch, start + half, count - half).ConfigureAwait(false)];
         }
-        catch (Exception error)
+
+        if (batch.IsEnqueued && !outcome.IsCommitted)
         {
-            return new(default, ExceptionDispatchInfo.Capture(error));
+            NotifyFailed(records, outcome.ToException());
+        }
+
+        if (batch.FailedWith is null && !outcome.IsCommitted && (batch.IsEnqueued || outcome.IsLoss))
+        {
+            (Exception error, long failed) = Fail(batch, start, count, outcome);
+            _owner?.Logger.RecordsFailed(error, LogName, failed);
+        }
+
+        return isWhole ? [outcome] : outcome.PerRecord(count);
+    }
+
+    // Fails the queued records too, so that none passes a record that the application may send again.
+    private (Exception Error, long Records) Fail(PendingBatch batch, int start, int count, SendOutcome outcome)
+    {
+        lock (_lock)
+        {
+            if (outcome.IsRefusal && !_stopsOnFailure)
+            {
+                _report.Refusal ??= outcome.Error;
+                return (outcome.ToException(), count);
+            }
+
+            long records = batch.IsEnqueued ? -start : 0;
+            foreach (PendingBatch each in _unsent.Prepend(batch))
+            {
+                each.FailedWith = _report;
+                records += each.IsEnqueued ? each.Records.Count : 0;
+            }
+
+            LogAppendResult result = outcome.Result;
+            string stored = result.Outcome == WriteOutcome.Indeterminate ? $"the first {count} may be" : "none is";
+            _report.Failure = outcome.Error ?? ExceptionDispatchInfo.Capture(
+                new WriteFailedException(result.Outcome, result.Reason, result.Detail)
+                {
+                    Scope = $" Of the last {records} records enqueued for log '{LogName}', {stored} stored.",
+                });
+            return (_report.Failure.SourceException, records);
+        }
+    }
+
+    private void NotifyFailed(List<LogMessage> records, Exception error)
+    {
+        foreach (LogMessage record in records)
+        {
+            try
+            {
+                _onRecordFailed?.Invoke(record with { Value = record.Value.ToArray() }, error);
+            }
+            catch (Exception thrown)
+            {
+                _owner?.Logger.FailureCallbackFailed(thrown, LogName);
+            }
         }
     }
 
@@ -287,6 +375,11 @@ public sealed class LogProducer : IAsyncDisposable
             }
 
             _isSending = _unsent.TryDequeue(out PendingBatch? next);
+            if (!_isSending)
+            {
+                _owner?.Remove(this);
+            }
+
             return next;
         }
     }

@@ -11,6 +11,16 @@ public sealed class LogProducerOptions
     /// default.</summary>
     public TimeSpan DeliveryTimeout { get; set; } = TimeSpan.FromMinutes(2);
 
+    /// <summary>Gets or sets whether the first enqueued record that fails stops the producer for good, so that the log
+    /// has no gap. By default the producer continues once a call has thrown the failure.</summary>
+    public bool StopOnFailure { get; set; }
+
+    /// <summary>Gets or sets a callback that gets a copy of each enqueued record that fails, in order, with its error.
+    /// The record may be in the log only if that is an Indeterminate <see cref="WriteFailedException"/>.</summary>
+    /// <remarks>Sending waits for the callback, which must not call the producer. Partitions call it concurrently.
+    /// </remarks>
+    public Action<LogMessage, Exception>? OnRecordFailed { get; set; }
+
     /// <summary>Gets or sets the clock; null for the system's.</summary>
     public TimeProvider? TimeProvider { get; set; }
 }

@@ -6,6 +6,7 @@ using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Kv.Shell;
 using Replication.Log.Machine;
+using Replication.Log.Producing.Shell;
 using Replication.Log.Shell;
 using Replication.Primitives;
 using Replication.Raft.Quorums;
@@ -16,7 +17,7 @@ namespace Replication.Log;
 
 /// <summary>A replicated log: one group whose records have dense positions from 1 on. Callable from any
 /// thread.</summary>
-public sealed class ReplicatedLog : IReplicatedLog
+public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
 {
     [ThreadStatic]
     private static ExactBufferWriter? _buffer;
@@ -72,6 +73,10 @@ public sealed class ReplicatedLog : IReplicatedLog
 
     /// <summary>Gets what measures and traces the calls.</summary>
     internal RequestMeter Requests { get; init; } = RequestMeter.None;
+
+    internal ProducerSet? Producers { get; init; }
+
+    ProducerSet? IOwnedLog.Producers => Producers;
 
     private LogStreams Streams => field ??= new(this, _group, _pages, _published);
 

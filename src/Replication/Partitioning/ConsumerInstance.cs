@@ -46,7 +46,13 @@ internal sealed class ConsumerInstance(
             Array.ForEach(_slots, slot => slot.Stop?.Dispose());
         }
 
-        await Task.WhenAll(_slots.Select(slot => slot.Run).OfType<Task>()).ConfigureAwait(false);
+        foreach (Slot slot in _slots)
+        {
+            await CollectRunAsync(slot).ConfigureAwait(false);
+        }
+
+        await Task.WhenAll(_slots.Where(slot => slot.IsAtEnd).Select(slot => slot.Failed).OfType<Task>())
+            .ConfigureAwait(false);
     }
 
     // A new consumer finds the end of every partition before it delivers from any. Otherwise it would skip the records
@@ -107,8 +113,10 @@ internal sealed class ConsumerInstance(
             {
                 await (slot.Stop?.CancelAsync() ?? Task.CompletedTask).ConfigureAwait(false);
             }
-            else if (slot.Run is null)
+            else if (slot.Run is null && (slot.Failed is null
+                || options.Time.GetElapsedTime(slot.FailedAt) >= options.MaxRetryDelay))
             {
+                slot.Failed = null;
                 slot.Stop = CancellationTokenSource.CreateLinkedTokenSource(stop);
                 slot.Run = slot.Consumer.RunAsync(
                     (record, token) => handler(slot.Index, record, token), slot.Stop.Token);
@@ -121,16 +129,36 @@ internal sealed class ConsumerInstance(
             : pause).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private async Task CollectAsync(Slot slot)
+    private async Task CollectRunAsync(Slot slot)
     {
-        if (slot.Run is { IsCompleted: true } run)
+        if (slot.Run is not { IsCompleted: true } run)
+        {
+            return;
+        }
+
+        try
         {
             await run.ConfigureAwait(false);
             slot.IsAtEnd |= !slot.Stop!.IsCancellationRequested;
-            slot.Stop.Dispose();
-            (slot.Run, slot.Stop) = (null, null);
+        }
+        catch (Exception) when (options.StopAtEnd)
+        {
+            // It is thrown when the other partitions have finished.
+            (slot.Failed, slot.IsAtEnd) = (run, true);
+        }
+        catch (Exception error) when (options is { Logger: { } logger, StopsOnFailure: false })
+        {
+            logger.ConsumerFailed(error, name, log.Partitions[slot.Index].Name);
+            (slot.Failed, slot.FailedAt) = (run, options.Time.GetTimestamp());
         }
 
+        slot.Stop!.Dispose();
+        (slot.Run, slot.Stop) = (null, null);
+    }
+
+    private async Task CollectAsync(Slot slot)
+    {
+        await CollectRunAsync(slot).ConfigureAwait(false);
         if (slot.Reading is { IsCompleted: true } reading)
         {
             LogInfo? info = await reading.ConfigureAwait(false);
@@ -166,6 +194,11 @@ internal sealed class ConsumerInstance(
         public Task<LogInfo?>? Reading { get; set; }
 
         public Task? Run { get; set; }
+
+        /// <summary>Gets or sets the last run, if it failed and no other has started.</summary>
+        public Task? Failed { get; set; }
+
+        public long FailedAt { get; set; }
 
         public CancellationTokenSource? Stop { get; set; }
 

@@ -21,9 +21,12 @@ public sealed class PartitionedConsumer
     /// <summary>Gets the consumer's name.</summary>
     public string Name { get; }
 
-    /// <summary>Runs an instance. An error that ends one partition ends the run.</summary>
+    /// <summary>Runs an instance.</summary>
+    /// <remarks>A partition that fails is logged and restarted, while the others continue. With
+    /// <see cref="LogConsumerOptions.StopAtEnd"/>, its error is thrown once they have finished. With neither that nor
+    /// a <see cref="LogConsumerOptions.Logger"/> it would go unnoticed, so it ends the run.</remarks>
     /// <param name="handler">Gets a partition and its next record. Calls for different partitions run concurrently.
-    /// Its token fires when the run is stopped, or the partition is handed over or lost.</param>
+    /// Its token fires when the partition is lost, or after the grace period of a stop or handover.</param>
     /// <param name="cancellationToken">Stops the run, which waits for the handlers, commits, releases its partitions
     /// and returns normally.</param>
     /// <inheritdoc cref="LogConsumer.RunAsync" path="/exception"/>

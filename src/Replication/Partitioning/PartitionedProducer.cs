@@ -18,6 +18,8 @@ public sealed class PartitionedProducer : IAsyncDisposable
         {
             MaxBufferedBytes = Math.Max(1, options.MaxBufferedBytes / log.Partitions.Count),
             DeliveryTimeout = options.DeliveryTimeout,
+            StopOnFailure = options.StopOnFailure,
+            OnRecordFailed = options.OnRecordFailed,
             TimeProvider = options.TimeProvider,
         };
         _log = log;
@@ -49,9 +51,27 @@ public sealed class PartitionedProducer : IAsyncDisposable
 
     /// <summary>Waits for all earlier records in all partitions, and throws if an enqueued one failed.</summary>
     public Task FlushAsync(CancellationToken cancellationToken = default) =>
-        Task.WhenAll(_producers.Select(producer => producer.FlushAsync(cancellationToken)));
+        WaitForAllAsync(_producers.Select(producer => producer.FlushAsync(cancellationToken)));
 
     /// <summary>Sends the remaining records, and throws a failure that no call has reported.</summary>
     public ValueTask DisposeAsync() =>
-        new(Task.WhenAll(_producers.Select(producer => producer.DisposeAsync().AsTask())));
+        new(WaitForAllAsync(_producers.Select(producer => producer.DisposeAsync().AsTask())));
+
+    // Each partition reports a failure only once, so the one exception must not hide that of another partition.
+    private static async Task WaitForAllAsync(IEnumerable<Task> partitions)
+    {
+        Task all = Task.WhenAll(partitions);
+        await all.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (all.Exception?.InnerExceptions is { Count: > 1 } errors
+            && errors.OfType<WriteFailedException>().MinBy(error => error.IsSafeToRetry) is { } worst)
+        {
+            throw new WriteFailedException(worst.Outcome, worst.Reason)
+            {
+                Scope = string.Concat(
+                    errors.Select(each => (each as WriteFailedException)?.Scope ?? $" {each.Message}")),
+            };
+        }
+
+        await all.ConfigureAwait(false);
+    }
 }

@@ -1,10 +1,13 @@
 using System.Diagnostics;
+using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Time.Testing;
+using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
 using Replication.Log;
 using Replication.Log.Consuming;
+using Replication.Partitioning;
 using Replication.Primitives;
 using static Replication.Grpc.Tests.Streams.StreamCalls;
 
@@ -217,6 +220,106 @@ public sealed class ConsumerTests : SingleNodeTest
             });
 
         await consumer.ExpectAsync("first c");
+    }
+
+    [Theory(Timeout = Limit)]
+    [InlineData(true, 3, "c")]
+    [InlineData(false, 4, "")]
+    public async Task Trimmed_records_are_skipped_on_request_and_counted(bool isRemote, int first, string seen)
+    {
+        IReplicatedLog log = await FilledAsync(isRemote);
+        await log.ClaimConsumerAsync("c", "only", Minute);
+        await log.TrimAsync(first);
+        long skipped = 0;
+        using MeterListener listener = new();
+        listener.InstrumentPublished = (instrument, _) =>
+        {
+            if (instrument.Name == MetricNames.ConsumerSkipped)
+            {
+                listener.EnableMeasurementEvents(instrument);
+            }
+        };
+        listener.SetMeasurementEventCallback<long>((_, count, _, _) => skipped += count);
+        listener.Start();
+
+        await using RunningConsumer consumer =
+            new(log, options => (options.Instance, options.SkipTrimmed, options.StopAtEnd) = ("only", true, !isRemote));
+
+        await LoopbackCluster.UntilAsync(async () => (await log.GetInfoAsync()).Consumers[0].Lag == 0);
+        Assert.Equal((seen, first - 1L), (consumer.Seen, skipped));
+    }
+
+    [Fact(Timeout = Limit)]
+    public async Task A_handler_finishes_its_record_within_the_grace_period()
+    {
+        IReplicatedLog log = await FilledAsync();
+        using CancellationTokenSource stop = new();
+
+        await log.CreateConsumer("c", Quick(options => options.ShutdownGracePeriod = 60 * Minute)).RunAsync(
+            async (_, token) =>
+            {
+                await stop.CancelAsync();
+                await Task.Delay(20, token);
+            },
+            stop.Token);
+
+        Assert.True((await log.GetInfoAsync()).Consumers is [{ Lag: 2, ActiveInstance: null }]);
+    }
+
+    [Fact(Timeout = Limit)]
+    public async Task A_hung_handler_is_logged_while_it_runs_and_at_a_stop()
+    {
+        FakeTimeProvider time = new();
+        using RecordingLog events = new();
+        TaskCompletionSource release = Signal();
+        RunningConsumer consumer = new(
+            await FilledAsync(),
+            each => (each.TimeProvider, each.Logger, each.ShutdownGracePeriod) = (time, events, each.CommitInterval),
+            (_, _) => release.Task);
+        await consumer.ExpectAsync("a");
+
+        time.Advance(61 * Minute);
+        await events.LineAsync(3748, "record 1 ");
+        Task stopped = consumer.DisposeAsync().AsTask();
+        await events.LineAsync(3749, "record 1 ");
+
+        Assert.False(stopped.IsCompleted);
+        release.SetResult();
+        await stopped;
+    }
+
+    [Theory(Timeout = Limit)]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_failed_partition_does_not_interrupt_another(bool stopAtEnd)
+    {
+        (IReplicatedLog trimmed, IReplicatedLog healthy) = (await FilledAsync(), Client.ReplicatedLog("dead"));
+        await trimmed.ClaimConsumerAsync("c", "only", Minute);
+        await trimmed.TrimAsync(3);
+        await healthy.AppendStringAsync("x");
+        using RecordingLog events = new();
+        using CancellationTokenSource stop = new();
+        LogConsumerOptions options = Quick(each =>
+            (each.Instance, each.Logger, each.MaxRetryDelay, each.StopAtEnd) = ("only", events, default, stopAtEnd));
+        PartitionedLog log = new("p", [trimmed, healthy]);
+
+        Task run = log.CreateConsumer("c", options).RunAsync((_, _, token) => new(Task.Delay(300, token)), stop.Token);
+        if (stopAtEnd)
+        {
+            await Assert.ThrowsAsync<LogTrimmedException>(() => run);
+        }
+        else
+        {
+            await events.CountAsync(3746, 2);
+            await trimmed.ResetConsumerAsync("c", LogStart.Beginning);
+            await LoopbackCluster.UntilAsync(
+                async () => (await log.GetInfoAsync()).All(info => info.Consumers is [{ Lag: 0 }]));
+            await stop.CancelAsync();
+            await run;
+        }
+
+        Assert.Equal(0, (await healthy.GetInfoAsync()).Consumers[0].Lag);
+        Assert.Single(events.Lines(3740), line => line.Contains("'dead'", StringComparison.Ordinal));
     }
 
     protected override void Define(ReplicaHostDefinition definition)

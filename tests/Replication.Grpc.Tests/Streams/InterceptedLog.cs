@@ -1,11 +1,12 @@
 using Replication.Kv;
 using Replication.Log;
+using Replication.Log.Producing.Shell;
 using Replication.Sessions;
 
 namespace Replication.Grpc.Tests.Streams;
 
 /// <summary>A real log whose batches and commits a test can delay, drop, or answer wrongly.</summary>
-internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog
+internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog, IOwnedLog
 {
     /// <summary>Gets or sets what happens to a batch with a request id. The argument sends it.</summary>
     public Func<Func<Task<LogAppendResult>>, Task<LogAppendResult>> OnBatch { get; set; } = send => send();
@@ -17,6 +18,8 @@ internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog
     public Func<LogConsumerClaim, Task> AfterClaim { get; set; } = _ => Task.CompletedTask;
 
     public ClientSession? Session { get; private set; }
+
+    public ProducerSet? Producers { get; init; }
 
     public string Name => log.Name;
 

@@ -7,7 +7,7 @@ namespace Replication.Grpc.Tests.Streams;
 public sealed class ProducerGapTests
 {
     [Fact(Timeout = 180_000)]
-    public async Task An_enqueuing_producer_continues_only_if_its_last_record_survived()
+    public async Task An_enqueuing_producer_reports_a_lost_record_before_it_continues()
     {
         await using Scene scene = new(1);
         await scene.StartAsync();
@@ -28,7 +28,8 @@ public sealed class ProducerGapTests
         await SendAsync(kept, 5);
         var error = await Assert.ThrowsAsync<KeyValueStoreException>(() => SendAsync(cut, 6));
         Assert.Contains("from position 4 on", error.Message, StringComparison.Ordinal);
-        Assert.Equal([1, 2, 3, 5], await scene.Log.ReadAsync(1).Select(record => record.Value.Length).ToListAsync());
+        await SendAsync(cut, 4);
+        Assert.Equal([1, 2, 3, 5, 4], await scene.Log.ReadAsync(1).Select(each => each.Value.Length).ToListAsync());
     }
 
     private static async Task SendAsync(LogProducer producer, int bytes)

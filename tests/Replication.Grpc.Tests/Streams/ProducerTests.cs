@@ -1,7 +1,10 @@
+using System.Text;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
 using Replication.Log;
+using Replication.Log.Producing.Shell;
+using Replication.Partitioning;
 using Replication.Primitives;
 using static Replication.Grpc.Tests.Streams.StreamCalls;
 
@@ -158,6 +161,121 @@ public sealed class ProducerTests : SingleNodeTest
         Assert.Equal("a b c", await log.TextAsync());
     }
 
+    [Theory(Timeout = Limit)]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_lost_response_after_idle_time_costs_no_record(bool hasExpired)
+    {
+        JumpingClock time = new();
+        InterceptedLog log = new(LogOf(true));
+        await using LogProducer producer = log.CreateProducer(new() { TimeProvider = time });
+        await producer.SendAsync("a");
+        long session = log.Session!.Id;
+        if (hasExpired)
+        {
+            await log.CloseSessionAsync(log.Session, default);
+        }
+
+        time.Seconds += 170;
+        int calls = 0;
+        log.OnBatch = async send => await send() is var result && ++calls % 2 == 0 ? result : NoResponse;
+
+        Assert.Equal(2, (await producer.SendAsync("b")).Position);
+        Assert.Equal(("a b", hasExpired), (await log.TextAsync(), log.Session.Id != session));
+    }
+
+    [Theory(Timeout = Limit)]
+    [InlineData(false, "a b c d", new[] { 20_000 })]
+    [InlineData(true, "a b", new[] { 20_000, 1, 1 })]
+    public async Task A_bad_enqueued_record_fails_alone_by_default(bool stops, string stored, int[] failedSizes)
+    {
+        (InterceptedLog log, Task sending, TaskCompletionSource open) = Gated();
+        List<int> failed = [];
+        await using LogProducer producer = log.CreateProducer(
+            new() { StopOnFailure = stops, OnRecordFailed = (record, _) => failed.Add(record.Value.Length) });
+        await EnqueueAsync(producer, "a");
+        await sending;
+        await EnqueueAsync(producer, "b", new('x', 20_000), "c", "d");
+        open.SetResult();
+
+        await Assert.ThrowsAsync<ArgumentException>(() => producer.FlushAsync());
+
+        Assert.Equal(stored, await log.TextAsync());
+        Assert.Equal(failedSizes, failed);
+        Assert.Equal(stops, await Record.ExceptionAsync(() => EnqueueAsync(producer, "e")) is not null);
+    }
+
+    [Fact(Timeout = Limit)]
+    public async Task A_missing_log_is_not_taken_for_a_bad_record()
+    {
+        await using LogProducer producer = Client.ReplicatedLog("typo").CreateProducer();
+        await EnqueueAsync(producer, "a");
+        await producer.Drained();
+
+        await Assert.ThrowsAsync<ArgumentException>(() => EnqueueAsync(producer, "b"));
+    }
+
+    [Fact(Timeout = Limit)]
+    public async Task A_producer_continues_once_it_has_reported_an_outage_to_all_who_wait()
+    {
+        FakeTimeProvider time = new();
+        (InterceptedLog log, Task sending, TaskCompletionSource open) = Gated(NoResponse);
+        List<string> failed = [];
+        await using LogProducer producer = log.CreateProducer(new()
+        {
+            TimeProvider = time,
+            OnRecordFailed = (record, error) =>
+            {
+                failed.Add($"{Encoding.UTF8.GetString(record.Value.Span)} {((WriteFailedException)error).Outcome}");
+                throw new FormatException("A faulty callback must not stop the producer.");
+            },
+        });
+        await EnqueueAsync(producer, "a");
+        await sending;
+        await EnqueueAsync(producer, "b", "c");
+        Task[] flushes = [producer.FlushAsync(), producer.FlushAsync()];
+        time.Advance(TimeSpan.FromMinutes(2));
+        open.SetResult();
+
+        await Assert.ThrowsAsync<WriteFailedException>(() => flushes[0]);
+        var report = await Assert.ThrowsAsync<WriteFailedException>(() => flushes[1]);
+        await EnqueueAsync(producer, "d");
+        await producer.FlushAsync();
+
+        Assert.Matches("last 3 records .* the first 1 may be stored", report.Message);
+        Assert.Equal(["a Indeterminate", "b Rejected", "c Rejected"], failed);
+        Assert.Equal("d", await log.TextAsync());
+    }
+
+    [Fact(Timeout = Limit)]
+    public async Task A_stop_during_an_outage_logs_the_records_that_it_gives_up()
+    {
+        using RecordingLog events = new();
+        ProducerSet node = new(events) { StallTimeout = TimeSpan.FromMilliseconds(1) };
+        InterceptedLog log = new(LogOf(false)) { Producers = node, OnBatch = _ => Task.FromResult(NoResponse) };
+        LogProducer producer = log.CreateProducer(new() { DeliveryTimeout = TimeSpan.FromDays(1) });
+        await EnqueueAsync(producer, "a", "b");
+
+        await node.StopAsync();
+
+        await Assert.ThrowsAsync<WriteFailedException>(() => producer.DisposeAsync().AsTask());
+        Assert.Contains("2 enqueued", Assert.Single(events.Lines(3750)), StringComparison.Ordinal);
+    }
+
+    [Fact(Timeout = Limit)]
+    public async Task A_partitioned_flush_reports_every_partition_that_failed()
+    {
+        LogAppendResult full = new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.DiskFull };
+        InterceptedLog partition = new(LogOf(false)) { OnBatch = _ => Task.FromResult(full) };
+        await using var producer = new PartitionedLog("p", [partition, partition]).CreateProducer();
+        await producer.EnqueueAsync("a", new byte[1]);
+        await producer.EnqueueAsync("users/ada", new byte[1]);
+
+        var report = await Assert.ThrowsAsync<WriteFailedException>(() => producer.FlushAsync());
+
+        Assert.Matches("none is stored.*none is stored", report.Message);
+    }
+
     [Fact(Timeout = Limit)]
     public async Task The_examples_of_the_manual_work()
     {
@@ -173,6 +291,14 @@ public sealed class ProducerTests : SingleNodeTest
         definition.Options.KeyValue.ValueBytesMax = 10_000;
     }
 
+    private static async Task EnqueueAsync(LogProducer producer, params string[] records)
+    {
+        foreach (string record in records)
+        {
+            await producer.EnqueueAsync(Encoding.UTF8.GetBytes(record));
+        }
+    }
+
     /// <summary>Holds the first batch until it is let through, or answered with a given result.</summary>
     private (InterceptedLog Log, Task Sending, TaskCompletionSource Open) Gated(LogAppendResult? result = null)
     {
@@ -186,5 +312,13 @@ public sealed class ProducerTests : SingleNodeTest
             return result ?? await send();
         };
         return (log, sending.Task, open);
+    }
+
+    /// <summary>Skips time, and keeps real timers.</summary>
+    private sealed class JumpingClock : TimeProvider
+    {
+        public int Seconds { get; set; }
+
+        public override long GetTimestamp() => base.GetTimestamp() + (Seconds * TimestampFrequency);
     }
 }

@@ -27,6 +27,7 @@ internal static class StreamCalls
             ClaimTimeout = TimeSpan.FromHours(1),
             CommitInterval = TimeSpan.FromMilliseconds(10),
             RetryDelay = TimeSpan.Zero,
+            ShutdownGracePeriod = TimeSpan.Zero,
         };
         configure?.Invoke(options);
         return options;

@@ -176,6 +176,43 @@ public sealed class StreamMachineTests : IDisposable
         Assert.Equal([1, 2, 3], (await all).Select(result => result.Position));
     }
 
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public async Task From_format_5_a_reset_to_the_start_outlasts_retention(bool isRecorded, bool isToStart)
+    {
+        LogUpkeep upgrade = new(1, 7) { Upgrades = true, IsRecorded = isRecorded };
+        await _group.ProposeAsync(upgrade.ToPayload(), default);
+        await _log.ConsumeAllAsync();
+        await _log.SetRetentionAsync(new() { MaxBytes = 10 });
+        Assert.Equal(3, await AppendAndRetainAsync());
+        bool follows = isRecorded && isToStart;
+
+        await _log.ResetConsumerAsync("c", isToStart ? LogStart.Beginning : LogStart.At(3));
+        Reopen();
+        Assert.Equal(6, await AppendAndRetainAsync());
+        Assert.Equal(follows ? 1 : 4, _log.LocalInfo!.Consumers[0].Lag);
+        LogConsumerClaim claim = (await _log.ClaimConsumerAsync("c", "a", Hour))!;
+        Reopen(fromSnapshot: true);
+
+        Assert.Equal(follows ? 5 : 2, claim.Cursor.Position);
+        Assert.Equal(follows ? 6 : 9, await AppendAndRetainAsync());
+        Assert.True(await _log.CommitConsumerAsync(claim, claim.Cursor));
+
+        // From here on, a trimmed record is a gap again.
+        _group.NowMilliseconds += RetentionRules.HeadStartMilliseconds;
+        Assert.Equal(12, await AppendAndRetainAsync());
+        Assert.Equal(claim, await _log.ClaimConsumerAsync("c", "a", Hour));
+
+        async Task<long> AppendAndRetainAsync()
+        {
+            await _log.AppendBatchAsync(Batch(3));
+            await RetainAsync();
+            return Head.Bounds.First;
+        }
+    }
+
     [Fact]
     public async Task A_recovery_ends_claims_and_keeps_cursors()
     {

@@ -92,7 +92,7 @@ public sealed class PartitionedLogTests : PartitionTestBase
     }
 
     [Fact]
-    public async Task A_record_that_cannot_be_handled_ends_the_run()
+    public async Task A_record_that_cannot_be_handled_ends_a_run_that_has_no_logger()
     {
         PartitionedLog log = await CreateLogAsync("l", 2);
         await log.AppendStringAsync("k", "v");

@@ -15,7 +15,7 @@ namespace Replication.Testing.Simulation.Streams;
 internal sealed class SimulatedProducer(GeoWorld world, OperationRecorder history, int number)
 {
     private readonly LogConnection _connection = new(world);
-    private readonly ProducerState _state = new();
+    private readonly ProducerState _state = new(maxIdle: TimeSpan.FromSeconds(2));
     private long _nextId = number * 1_000_000L;
 
     /// <summary>Appends until a batch commits that began after a moment.</summary>
@@ -45,6 +45,7 @@ internal sealed class SimulatedProducer(GeoWorld world, OperationRecorder histor
 
     private async Task<LogAppendResult> SendAsync(LogMessage[] batch, WriteDurability durability)
     {
+        _state.Begin(new(world.Timeline.Now / TimeSpan.NanosecondsPerTick));
         do
         {
             if (_state.Next != ProducerStep.Append)
@@ -72,6 +73,15 @@ internal sealed class SimulatedProducer(GeoWorld world, OperationRecorder histor
                 _state.OnHistory(info.HistoryId);
             }
 
+            return;
+        }
+
+        if (_state.Next == ProducerStep.RenewSession)
+        {
+            (RequestId request, LogAppendCondition condition) = (_state.Request, _state.RenewalCondition);
+            (bool isOk, LogAppendResult renewal) = await _connection
+                .CallAsync(log => log.AppendBatchAsync([new(new byte[1])], condition, request)).ConfigureAwait(false);
+            _state.OnRenewed(isOk ? renewal : new() { Outcome = WriteOutcome.Indeterminate });
             return;
         }
 

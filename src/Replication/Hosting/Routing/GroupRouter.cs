@@ -168,7 +168,8 @@ internal sealed class GroupRouter : IGroupAccess
             return this;
         }
 
-        ObjectDisposedException.ThrowIf(_host.IsStopping, _host);
+        // A stopping node still routes calls while its producers send their last records.
+        ObjectDisposedException.ThrowIf(_definition.Producers.Aborted.IsCancellationRequested, _host);
         if (View.FindGroup(group) is { IsLost: true })
         {
             throw new QuorumUnavailableException(View.DescribeLoss(group), RejectReason.NoQuorum, NodeId.None);
@@ -231,6 +232,6 @@ internal sealed class GroupRouter : IGroupAccess
     private InvokedStore RouteStore(string group, OwnGroup? own = null) =>
         new(group, new RoutedCalls<IKeyValueStore>(this, group, (at, name) => at.Store(name), own));
 
-    private InvokedLog RouteLog(string group, OwnGroup? own = null) =>
-        new(group, new RoutedCalls<IReplicatedLog>(this, group, (at, name) => at.Log(name), own));
+    private InvokedLog RouteLog(string group, OwnGroup? own = null) => new(
+        group, new RoutedCalls<IReplicatedLog>(this, group, (at, name) => at.Log(name), own), _definition.Producers);
 }

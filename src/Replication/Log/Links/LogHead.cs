@@ -15,6 +15,7 @@ internal sealed record LogHead : GroupHead
     private const long SettingsTag = 41;
     private const long HoldTag = 42;
     private const long HeadersTag = 43;
+    private const long ConsumerStartTag = 70;
 
     public LogBounds Bounds
     {
@@ -106,6 +107,12 @@ internal sealed record LogHead : GroupHead
     public long EndOf(long? historyId) => Epochs.SkipWhile(epoch => epoch.HistoryId != historyId).Skip(1)
         .Select(epoch => epoch.AfterRevision).DefaultIfEmpty().Min();
 
+    /// <summary>Gets the cursor after which a consumer continues.</summary>
+    public LogCursor CursorOf(StoredConsumer consumer) =>
+        consumer.FollowsStart && Bounds.First - 1 is var trimmed && trimmed > consumer.Cursor.Position
+            ? new(HistoryOf(trimmed).Id, trimmed, default)
+            : consumer.Cursor;
+
     public void NoteHeaders(long position, long headerBytes)
     {
         if (headerBytes > 0 && IsUpgraded)
@@ -178,6 +185,14 @@ internal sealed record LogHead : GroupHead
         {
             NumberList.Write(ref writer, HeadersTag, HeadersThrough);
         }
+
+        foreach ((int index, StoredConsumer each) in Settings.Consumers.Index())
+        {
+            if (IsRecorded && (each.FollowsStart || each.HoldsUntil > 0))
+            {
+                NumberList.Write(ref writer, ConsumerStartTag, index, each.FollowsStart ? 1 : 0, each.HoldsUntil);
+            }
+        }
     }
 
     protected override void ReadUpgradedField(long[] field)
@@ -196,6 +211,11 @@ internal sealed record LogHead : GroupHead
                 break;
             case [HeadersTag, long through]:
                 HeadersThrough = through;
+                break;
+            case [ConsumerStartTag, >= 0 and long index, long follows, long until]
+                when index < Settings.Consumers.Length:
+                Settings =
+                    Settings.With(Settings.Consumers[index] with { FollowsStart = follows != 0, HoldsUntil = until });
                 break;
             default:
                 base.ReadUpgradedField(field);

@@ -152,6 +152,12 @@ internal sealed record StoredConsumer(string Name, LogCursor Cursor)
     /// <summary>Gets the log time of the claim or its last commit, in Unix milliseconds.</summary>
     public long RenewedAt { get; init; }
 
+    /// <summary>Gets whether it was reset to the first record kept, and has not been claimed since. Format 5.</summary>
+    public bool FollowsStart { get; init; }
+
+    /// <summary>Gets the log time until which retention waits for it, in Unix milliseconds. Format 5.</summary>
+    public long HoldsUntil { get; init; }
+
     /// <summary>Gets who may commit. A claim that has timed out stays valid until another instance takes over.
     /// </summary>
     public string? OwnerIn(long historyId) => ClaimId.HistoryId == historyId ? Instance : null;

@@ -54,7 +54,7 @@ internal readonly struct LogStreamMachine(
                 return Commit(control, consumer, records);
             case LogCommandKind.Reset when consumer is not null:
                 LogReply start = records.Seek(control.Start);
-                return start.Status == LogStatus.Done ? Store(new(control.Name, start.Cursor)) : start;
+                return start.Status == LogStatus.Done ? Store(StartAt(control, start.Cursor)) : start;
             case LogCommandKind.Delete when consumer is not null:
                 head.Settings = head.Settings.Without(control.Name);
                 return Done;
@@ -97,8 +97,15 @@ internal readonly struct LogStreamMachine(
         LogReply start = !head.AreLinksUpgraded ? new(LogStatus.UpgradePending)
             : head.Settings.Consumers.Length >= LogLimits.MaxConsumers ? new(LogStatus.TooManyConsumers)
             : records.Seek(control.Start);
-        return start.Status == LogStatus.Done ? Claim(control, new(control.Name, start.Cursor)) : start;
+        return start.Status == LogStatus.Done ? Claim(control, StartAt(control, start.Cursor)) : start;
     }
+
+    // Retention moves the first record on, so such a start is fixed only by the next claim.
+    private StoredConsumer StartAt(LogControl control, LogCursor cursor) => new(control.Name, cursor)
+    {
+        FollowsStart = head.IsRecorded && control.Start is { IsEnd: false, Position: null }
+            && cursor.Position < head.Bounds.First,
+    };
 
     private LogReply Claim(LogControl control, StoredConsumer consumer)
     {
@@ -109,8 +116,12 @@ internal readonly struct LogStreamMachine(
             return Declined;
         }
 
+        bool racesRetention = consumer.FollowsStart && head.Bounds.First > 1 && head.Settings.Retention != default;
         consumer = consumer with
         {
+            Cursor = head.CursorOf(consumer),
+            FollowsStart = false,
+            HoldsUntil = racesRetention ? Now + RetentionRules.HeadStartMilliseconds : consumer.HoldsUntil,
             Instance = control.Instance,
             ClaimId = isOwner ? consumer.ClaimId : (head.HistoryId, context.Id.Index.Value),
             TimeoutMilliseconds = control.TimeoutMilliseconds,

@@ -8,6 +8,10 @@ namespace Replication.Log.Machine;
 /// and the replicated state give the result, so a delayed entry cannot trim too much.</summary>
 internal static class RetentionRules
 {
+    /// <summary>How long retention waits for an instance that starts at the first record kept, which is about to be
+    /// trimmed. Part of format 5.</summary>
+    public const long HeadStartMilliseconds = 10_000;
+
     /// <summary>Gets from when an entry may trim something, in Unix milliseconds; null if the log must change first.
     /// It reads no record.</summary>
     public static long? DueAt(LogHead head)
@@ -39,6 +43,14 @@ internal static class RetentionRules
         CursorCheck records = new(state, head);
         (_, long first, long next) = head.Bounds;
         long limit = policy.WaitUpToBytes is long wait ? Math.Max(FirstNeeded(head), FirstWithin(wait, next)) : next;
+        foreach (StoredConsumer consumer in head.Settings.Consumers)
+        {
+            if (consumer.Instance is not null && now.UnixMilliseconds < consumer.HoldsUntil)
+            {
+                limit = Math.Min(limit, Math.Max(first, consumer.Cursor.Position + 1));
+            }
+        }
+
         long bySize = policy.MaxBytes is long bytes ? FirstWithin(bytes, limit) : first;
         long byAge = first;
         if (AgeOf(policy) is long age)

@@ -8,6 +8,7 @@ internal enum ProducerStep
 {
     ReadHistory,
     OpenSession,
+    RenewSession,
     Append,
 }
 
@@ -15,8 +16,11 @@ internal enum ProducerStep
 /// <remarks>Each request acknowledges all earlier ones, so the log refuses an abandoned batch once it has seen a later
 /// one. That holds only within a session, which is therefore kept until it has refused a request or its history has
 /// ended.</remarks>
-internal sealed class ProducerState
+/// <param name="maxIdle">How long a session may go unused and still outlast all attempts at a batch.</param>
+internal sealed class ProducerState(TimeSpan maxIdle)
 {
+    private TimeSpan _begunAt;
+    private TimeSpan? _renewedAt;
     private long? _historyId;
     private long _sequence;
     private (long HistoryId, long Position)? _required;
@@ -24,7 +28,8 @@ internal sealed class ProducerState
 
     public ProducerStep Next => _historyId is null ? ProducerStep.ReadHistory
         : SessionId == 0 ? ProducerStep.OpenSession
-        : ProducerStep.Append;
+        : _begunAt - _renewedAt <= maxIdle ? ProducerStep.Append
+        : ProducerStep.RenewSession;
 
     /// <summary>Gets the session in use; 0 if there is none.</summary>
     public long SessionId { get; private set; }
@@ -40,11 +45,39 @@ internal sealed class ProducerState
     public LogAppendCondition ProbeCondition =>
         new() { ExpectedPosition = long.MaxValue, ExpectedHistoryId = _required?.HistoryId };
 
+    /// <summary>Gets a condition that always fails, and whose result <see cref="OnRenewed"/> takes.</summary>
+    public LogAppendCondition RenewalCondition => Condition with { ExpectedPosition = long.MaxValue };
+
     /// <summary>Gets the first lost position, once a required record is lost. Nothing may be sent then.</summary>
     public long? LostFrom { get; private set; }
 
     /// <summary>Names a committed record that the log must have for any later batch to be sent.</summary>
     public void Require(long historyId, long position) => _required = (historyId, position);
+
+    /// <summary>Allows sending again, because the loss is being reported.</summary>
+    public void AcceptLoss() => (_required, LostFrom) = (null, null);
+
+    /// <summary>Starts a batch, at a time of a monotonic clock.</summary>
+    /// <remarks>An idle session is renewed first. If the batch itself found it expired, after an attempt without a
+    /// response, its outcome would be unknown.</remarks>
+    public void Begin(TimeSpan now) => _begunAt = now;
+
+    /// <summary>Takes the result of a renewal, which was sent with <see cref="Request"/>.</summary>
+    public void OnRenewed(LogAppendResult result)
+    {
+        _sequence++;
+        if (result.Outcome == WriteOutcome.ConditionFailed && result.HistoryId == _historyId)
+        {
+            _renewedAt = _begunAt;
+        }
+        else if (result.Outcome != WriteOutcome.Indeterminate)
+        {
+            OnAppended(result);
+        }
+    }
+
+    /// <summary>Makes the next batch start with a renewal.</summary>
+    public void RequireRenewal() => _renewedAt = null;
 
     public void OnProbed(LogAppendResult probe)
     {
@@ -63,7 +96,7 @@ internal sealed class ProducerState
 
     public void OnHistory(long historyId) => _historyId = historyId;
 
-    public void OnSession(long sessionId) => (SessionId, _sequence) = (sessionId, 1);
+    public void OnSession(long sessionId) => (SessionId, _sequence, _renewedAt) = (sessionId, 1, _begunAt);
 
     /// <summary>Takes the result of an attempt. One without a response counts as Indeterminate.</summary>
     /// <returns>The batch's final result; null to continue with <see cref="Next"/>, or to give up.</returns>
@@ -72,6 +105,7 @@ internal sealed class ProducerState
         switch (result)
         {
             case { Outcome: WriteOutcome.Committed }:
+                _renewedAt = _begunAt;
                 return Finish(result);
             case { Outcome: WriteOutcome.Indeterminate }:
                 IsUnresolved = true;

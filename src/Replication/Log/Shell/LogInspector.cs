@@ -70,8 +70,8 @@ internal sealed class LogInspector(GroupClient group, LogStateMachine machine)
         return Array.ConvertAll(head.Settings.Consumers, consumer => new LogConsumerInfo
         {
             Name = consumer.Name,
-            Cursor = consumer.Cursor,
-            Lag = head.Revision - consumer.Cursor.Position,
+            Cursor = head.CursorOf(consumer),
+            Lag = head.Revision - head.CursorOf(consumer).Position,
             ActiveInstance = head.IsPrimary ? consumer.ActiveAt(head.HistoryId, now) : null,
             WaitingInstances = machine.Waiters.Of(consumer.Name, now),
         });

@@ -8,12 +8,16 @@ namespace Replication.Log.Consuming.Shell;
 
 /// <summary>Calls a consumer's handler in the record's trace, with retries and the dead-letter log.</summary>
 internal sealed class RecordDispatcher(
-    string log, string consumer, Func<LogRecord, CancellationToken, ValueTask> handler, LogConsumerOptions options)
+    string log, string consumer, Func<LogRecord, CancellationToken, ValueTask> handler, LogConsumerOptions options,
+    HandlerWatch watch)
 {
     private const string SpanName = "replication.log.process";
 
     /// <summary>Returns only if the consumer may move past the record.</summary>
-    public async ValueTask DispatchAsync(LogRecord record, CancellationToken token)
+    /// <param name="record">The record.</param>
+    /// <param name="stop">Prevents further attempts.</param>
+    /// <param name="token">Cancels the running attempt.</param>
+    public async ValueTask DispatchAsync(LogRecord record, CancellationToken stop, CancellationToken token)
     {
         for (int retry = 0; ; retry++)
         {
@@ -22,15 +26,21 @@ internal sealed class RecordDispatcher(
             {
                 try
                 {
+                    watch.Begin(record.Position);
                     await handler(record, token).ConfigureAwait(false);
                     return;
                 }
                 catch (Exception error)
                 {
                     // An interrupted handler can throw anything, and that says nothing about the record.
+                    stop.ThrowIfCancellationRequested();
                     token.ThrowIfCancellationRequested();
                     activity?.Fail(error.GetType().Name);
                     failure = error;
+                }
+                finally
+                {
+                    watch.End();
                 }
             }
 
@@ -42,7 +52,7 @@ internal sealed class RecordDispatcher(
 
             options.Logger?.HandlerFailed(failure, consumer, log, record.Position);
             TimeSpan delay = new RetrySchedule(options.RetryDelay, options.MaxRetryDelay).DelayOf(retry);
-            await Task.Delay(delay, options.Time, token).ConfigureAwait(false);
+            await Task.Delay(delay, options.Time, stop).ConfigureAwait(false);
         }
     }
 

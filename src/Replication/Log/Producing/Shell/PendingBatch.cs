@@ -7,7 +7,24 @@ using Replication.Primitives;
 namespace Replication.Log.Producing.Shell;
 
 /// <summary>The result of sending records, or the exception that it threw.</summary>
-internal readonly record struct SendOutcome(LogAppendResult Result, ExceptionDispatchInfo? Error = null);
+internal readonly record struct SendOutcome(LogAppendResult Result, ExceptionDispatchInfo? Error = null)
+{
+    /// <summary>Gets whether the node refused the size or the headers of one of the records.</summary>
+    public bool IsRefusal { get; init; }
+
+    /// <summary>Gets whether the log has lost an earlier enqueued record that it had committed.</summary>
+    public bool IsLoss { get; init; }
+
+    public bool IsCommitted => Result.Outcome == WriteOutcome.Committed;
+
+    public Exception ToException() => Error?.SourceException ?? BatchSender.FailureOf(Result);
+
+    /// <summary>Gets the outcome of one of the records.</summary>
+    public SendOutcome At(int index) =>
+        IsCommitted ? this with { Result = Result with { Position = Result.Position + index } } : this;
+
+    public SendOutcome[] PerRecord(int count) => [.. Enumerable.Range(0, count).Select(At)];
+}
 
 /// <summary>Copies of records that are sent together, and the source of their results.</summary>
 /// <remarks>A task's token is the index of its record, so an append allocates no task.</remarks>
@@ -33,6 +50,9 @@ internal sealed class PendingBatch : IValueTaskSource<LogAppendResult>
 
     /// <summary>Gets whether its records were enqueued, so that nobody waits for their results.</summary>
     public bool IsEnqueued { get; init; }
+
+    /// <summary>Gets or sets the report of a failure in or before this batch. Nothing more of it is sent.</summary>
+    public FailureReport? FailedWith { get; set; }
 
     /// <summary>Gets a task that completes, without an exception, when every record has its result.</summary>
     public Task Done => _done.Task;
