@@ -207,7 +207,7 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
     // A request id changes its session, even if the request only reads.
     private RequestId InSession(RequestId request)
     {
-        if (request != default)
+        if (request with { Stamp = null } != default)
         {
             Demand(AccessRights.Write, "Session");
         }

@@ -24,7 +24,7 @@ public sealed class ForwardingReader : IKeyValueHistory
         GetRequest request = ReadRequests.Get(_name, key, consistency);
         request.OnBehalfOf = _identity;
         return _calls.ReadAsync(
-            StoreMethods.Get, request, CallKinds.Of(consistency), ReadConversions.ToStore, cancellationToken);
+            KeyValueMethods.Get, request, CallKinds.Of(consistency), ReadConversions.ToStore, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -35,7 +35,7 @@ public sealed class ForwardingReader : IKeyValueHistory
         ScanRequest request = ReadRequests.Scan(_name, from, to, limit, consistency);
         request.OnBehalfOf = _identity;
         return _calls.ReadAsync(
-            StoreMethods.Scan, request, CallKinds.Of(consistency), ReadConversions.ToStore, cancellationToken);
+            KeyValueMethods.Scan, request, CallKinds.Of(consistency), ReadConversions.ToStore, cancellationToken);
     }
 
     /// <inheritdoc/>

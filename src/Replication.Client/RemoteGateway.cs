@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
@@ -40,7 +39,7 @@ public sealed class RemoteGateway
         RangeRequest request = ReadRequests.Range(_store, query, consistency);
         request.PartialResults = (PartialResults)partial;
         ScanResponse response = await CallAsync(
-            (channel, range, options) => channel.KeyValue.RangeAsync(range, options), request, cancellationToken)
+            KeyValueMethods.Range, request, cancellationToken)
             .ConfigureAwait(false);
         return new(response.ToStore(), response.Coverage.Map(CoverageConversions.ToStore));
     }
@@ -50,33 +49,36 @@ public sealed class RemoteGateway
         ReadOnlyMemory<byte> key, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
         ExplainResponse response = await CallAsync(
-            (channel, get, options) => channel.Gateway.ExplainAsync(get, options),
-            ReadRequests.Get(_store, key, consistency), cancellationToken).ConfigureAwait(false);
+            StoreMethods.Explain, ReadRequests.Get(_store, key, consistency), cancellationToken)
+            .ConfigureAwait(false);
         return response.Plan;
     }
 
     private async Task<TResponse> CallAsync<TRequest, TResponse>(
-        UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken token)
+        IRemoteMethod<TRequest, TResponse> method, TRequest request, CancellationToken token)
         where TResponse : class
     {
         long start = _caller.Time.GetTimestamp();
         Attempt<TRequest, TResponse> attempt = new(method, () => _timeout - _caller.Time.GetElapsedTime(start));
-        var result = await _caller.CallAsync(attempt, request, CallKind.Read, token).ConfigureAwait(false);
+        var result = await _caller.CallAsync(attempt, request, token).ConfigureAwait(false);
         return result.Response ?? throw (result.Failure?.StatusCode == global::Grpc.Core.StatusCode.Unimplemented
             ? new ArgumentException("The server is not a gateway. Give the address of 'replication gateway'.")
             : RemoteOutcomes.OfFailedRead(result, _store, token));
     }
 
-    private sealed class Attempt<TRequest, TResponse>(UnaryMethod<TRequest, TResponse> method, Func<TimeSpan> timeLeft)
+    private sealed class Attempt<TRequest, TResponse>(
+        IRemoteMethod<TRequest, TResponse> method, Func<TimeSpan> timeLeft)
         : IRemoteMethod<TRequest, TResponse>
         where TResponse : class
     {
+        public RemoteMethod Descriptor => method.Descriptor;
+
         public ValueTask<TResponse> CallAsync(
             NodeConnection node, TRequest request, bool isPipelined, CallLimits options)
         {
             TimeSpan left = timeLeft();
             options = left > options.Timeout ? options with { Timeout = left } : options;
-            return new(node.Channel.UnaryAsync(method, request, options));
+            return method.CallAsync(node, request, isPipelined: false, options);
         }
     }
 }

@@ -15,11 +15,9 @@ namespace Replication.Grpc;
 /// A key-value store of a cluster, reached over the network. Same calls and outcomes as <see cref="KeyValueStore"/>.
 /// </summary>
 /// <remarks>
-/// Callable from any thread. The leader is found and followed. Reads are retried while there is time, writes only if
-/// nothing entered
-/// any log, or if they carry a request id of a client session: then the retry is executed at most once. A write without
-/// one whose answer
-/// is lost is Indeterminate. If no node could be reached in time and nothing was sent, a write is Rejected(NoQuorum).
+/// Callable from any thread. The leader is found and followed. Reads and writes are retried while there is time, and a
+/// write executes at most once. It is Indeterminate if its response is lost and the deadline passes, the store's
+/// history changes, or the cluster does not deduplicate writes. If nothing was sent, it is Rejected(NoQuorum).
 /// Leave keys and values unchanged until the call ends.
 /// </remarks>
 public sealed class RemoteKeyValueStore : IKeyValueStore
@@ -75,7 +73,8 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     {
         GetRequest request = ReadRequests.Get(Name, key, consistency);
         RemoteResult<GetResponse> result = await _caller
-            .CallAsync(StoreMethods.Get, request, CallKinds.Of(consistency), cancellationToken).ConfigureAwait(false);
+            .CallAsync(KeyValueMethods.Get, request, CallKinds.Of(consistency), cancellationToken)
+            .ConfigureAwait(false);
         GetResponse response = result.Response ?? throw _calls.ReadFailure(result, cancellationToken);
         return response.ToStore();
     }
@@ -117,7 +116,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     {
         ScanRequest request = ReadRequests.Scan(Name, from, to, limit, consistency);
         return await _calls.ReadAsync(
-            StoreMethods.Scan, request, CallKinds.Of(consistency), ReadConversions.ToStore, cancellationToken)
+            KeyValueMethods.Scan, request, CallKinds.Of(consistency), ReadConversions.ToStore, cancellationToken)
             .ConfigureAwait(false);
     }
 
@@ -159,7 +158,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
             Request = request.ToApi(),
             Acknowledgement = _acknowledgement.ToApi(),
         };
-        return WriteAsync(StoreMethods.Put, message, request, cancellationToken);
+        return WriteAsync(KeyValueMethods.Put, message, cancellationToken);
     }
 
     /// <summary>Removes a key.</summary>
@@ -177,12 +176,10 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
             Request = request.ToApi(),
             Acknowledgement = _acknowledgement.ToApi(),
         };
-        return WriteAsync(StoreMethods.Delete, message, request, cancellationToken);
+        return WriteAsync(KeyValueMethods.Delete, message, cancellationToken);
     }
 
-    /// <summary>
-    /// Sets a key if it holds a certain value. Never retried without a request id once it may have entered a log.
-    /// </summary>
+    /// <summary>Sets a key if it holds a certain value.</summary>
     /// <param name="key">The key.</param>
     /// <param name="expected">The value it must hold; null demands that the key is not there.</param>
     /// <param name="value">Its new value.</param>
@@ -209,7 +206,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
             message.Expected = ApiConversions.Copy(demanded);
         }
 
-        return WriteAsync(StoreMethods.CompareAndSet, message, request, cancellationToken);
+        return WriteAsync(KeyValueMethods.CompareAndSet, message, cancellationToken);
     }
 
     /// <summary>Sets a key if it holds the contents of an array.</summary>
@@ -248,7 +245,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
             Request = request.ToApi(),
             Acknowledgement = _acknowledgement.ToApi(),
         };
-        return WriteAsync(StoreMethods.Append, message, request, cancellationToken);
+        return WriteAsync(KeyValueMethods.Append, message, cancellationToken);
     }
 
     /// <summary>Executes a batch as one.</summary>
@@ -268,7 +265,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
             Operations = { batch },
             TrimResults = true,
         };
-        return WriteAsync(StoreMethods.Batch, message, request, cancellationToken);
+        return WriteAsync(KeyValueMethods.Batch, message, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -302,21 +299,21 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     {
         ArgumentNullException.ThrowIfNull(transaction);
         return _calls.WriteAsync(
-            StoreMethods.TentativeTxn, transaction.ToApi(Name, default), CallKind.Write,
+            KeyValueMethods.TentativeTxn, transaction.ToApi(Name, default),
             response => TentativeWrite.Parse(response.WriteId), cancellationToken);
     }
 
     /// <inheritdoc/>
     public ValueTask<TentativeOutcome> GetOutcomeAsync(
         TentativeWrite write, CancellationToken cancellationToken = default) => _calls.ReadAsync(
-        StoreMethods.GetOutcome, new GetOutcomeRequest { Group = Name, WriteId = write.ToString() }, CallKind.Read,
+        KeyValueMethods.GetOutcome, new GetOutcomeRequest { Group = Name, WriteId = write.ToString() }, CallKind.Read,
         response => new TentativeOutcome((TentativeState)response.State, response.Header.Position), cancellationToken);
 
     /// <inheritdoc/>
     public async ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default)
     {
         CompactRequest request = new() { Group = Name, Revision = revision };
-        await _calls.WriteAsync(StoreMethods.Compact, request, CallKind.Write, r => r, cancellationToken)
+        await _calls.WriteAsync(StoreMethods.Compact, request, r => r, cancellationToken)
             .ConfigureAwait(false);
     }
 
@@ -326,7 +323,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     {
         HoldRequest request =
             new() { Group = Name, HoldId = holdId, Revision = revision, DurationMs = Durations.ToMs(duration) };
-        await _calls.WriteAsync(StoreMethods.Hold, request, CallKind.RepeatableWrite, r => r, cancellationToken)
+        await _calls.WriteAsync(StoreMethods.Hold, request, r => r, cancellationToken)
             .ConfigureAwait(false);
     }
 
@@ -338,11 +335,11 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
 
     /// <inheritdoc/>
     public ValueTask<LeaseInfo?> KeepAliveAsync(long leaseId, CancellationToken cancellationToken = default) =>
-        _calls.WriteAsync(StoreMethods.KeepAlive, Lease(leaseId), CallKind.RepeatableWrite, LeaseOf, cancellationToken);
+        _calls.WriteAsync(StoreMethods.KeepAlive, Lease(leaseId), LeaseOf, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<bool> RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken = default) =>
-        _calls.WriteAsync(StoreMethods.RevokeLease, Lease(leaseId), CallKind.Write, r => r.Found, cancellationToken);
+        _calls.WriteAsync(StoreMethods.RevokeLease, Lease(leaseId), r => r.Found, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<LeaseInfo?> GetLeaseAsync(long leaseId, CancellationToken cancellationToken = default) =>
@@ -368,7 +365,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     /// <exception cref="ArgumentException">The timeout is out of its bounds.</exception>
     public ValueTask<ClientSession> OpenSessionAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        _caller.OpenSessionAsync(StoreMethods.OpenSession, Name, timeout, cancellationToken);
+        _caller.OpenSessionAsync(KeyValueMethods.OpenSession, Name, timeout, cancellationToken);
 
     /// <summary>Closes a client session: later writes with its request ids are Rejected(SessionExpired).</summary>
     /// <param name="session">The session.</param>
@@ -376,14 +373,13 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     /// <returns>Whether this call closed it; false if it was gone already or nobody can say.</returns>
     /// <exception cref="Errors.QuorumUnavailableException">No node could say in time. Safe to retry.</exception>
     public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default) =>
-        _caller.CloseSessionAsync(StoreMethods.CloseSession, Name, session, cancellationToken);
+        _caller.CloseSessionAsync(KeyValueMethods.CloseSession, Name, session, cancellationToken);
 
     private async ValueTask<KeyValueWriteResult> WriteAsync<TRequest>(
-        RemoteMethod<TRequest, WriteResponse> method, TRequest message, RequestId request,
-            CancellationToken cancellationToken)
+        IRemoteMethod<TRequest, WriteResponse> method, TRequest message, CancellationToken cancellationToken)
     {
         RemoteResult<WriteResponse> result = await _caller
-            .CallAsync(method, message, CallKinds.Of(request), cancellationToken).ConfigureAwait(false);
+            .CallAsync(method, message, cancellationToken).ConfigureAwait(false);
         KeyValueWriteResult written = result.Response is { } response
             ? RemoteOutcomes.ToStore(response, (message as BatchRequest)?.Operations.Count ?? 0)
             : RemoteOutcomes.OfFailedWrite(result, Name, cancellationToken);

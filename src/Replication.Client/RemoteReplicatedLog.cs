@@ -63,7 +63,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
             Acknowledgement = _acknowledgement,
             GeoLink = _link,
         };
-        return _calls.WriteAsync(LogMethods.Append, message, request, cancellationToken);
+        return _calls.WriteAsync(LogMethods.Append, message, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -102,7 +102,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
             Acknowledgement = _acknowledgement,
             GeoLink = _link,
         };
-        return _calls.WriteAsync(LogMethods.Trim, message, request, cancellationToken);
+        return _calls.WriteAsync(LogMethods.Trim, message, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -128,7 +128,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
             message.ExpectedHistoryId = historyId;
         }
 
-        return _calls.WriteAsync(LogMethods.AppendBatch, message, request, cancellationToken);
+        return _calls.WriteAsync(LogMethods.AppendBatch, message, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -166,7 +166,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
         LogControl valid = LogControl.SetRetention(retention);
         LogSetRetentionRequest request =
             new() { Group = Name, Retention = valid.Retention.ToApi(), Durability = _durability };
-        await _calls.ControlAsync(LogMethods.SetRetention, request, CallKind.Write, default, cancellationToken)
+        await _calls.ControlAsync(LogMethods.SetRetention, request, default, cancellationToken)
             .ConfigureAwait(false);
     }
 
@@ -186,7 +186,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
             Durability = _durability,
         };
         return (await _calls
-            .ControlAsync(LogMethods.ClaimConsumer, request, CallKind.RepeatableWrite, start, cancellationToken)
+            .ControlAsync(LogMethods.ClaimConsumer, request, start, cancellationToken)
             .ConfigureAwait(false)).Claim?.ToLog();
     }
 
@@ -204,7 +204,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
             Durability = _durability,
         };
         return (await _calls
-            .ControlAsync(LogMethods.CommitConsumer, request, CallKind.RepeatableWrite, default, cancellationToken)
+            .ControlAsync(LogMethods.CommitConsumer, request, default, cancellationToken)
             .ConfigureAwait(false)).Stored;
     }
 
@@ -212,7 +212,6 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
     public async ValueTask<bool> ResetConsumerAsync(
         string name, LogStart start, CancellationToken cancellationToken = default)
     {
-        // Not resent: a second reset to the end would skip further records.
         LogResetConsumerRequest request = new()
         {
             Group = Name,
@@ -220,7 +219,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
             Start = start.ToApi(),
             Durability = _durability,
         };
-        return (await _calls.ControlAsync(LogMethods.ResetConsumer, request, CallKind.Write, start, cancellationToken)
+        return (await _calls.ControlAsync(LogMethods.ResetConsumer, request, start, cancellationToken)
             .ConfigureAwait(false)).Found;
     }
 
@@ -230,7 +229,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
         LogDeleteConsumerRequest request =
             new() { Group = Name, Consumer = LogControl.CheckName(name), Durability = _durability };
         return (await _calls
-            .ControlAsync(LogMethods.DeleteConsumer, request, CallKind.Write, default, cancellationToken)
+            .ControlAsync(LogMethods.DeleteConsumer, request, default, cancellationToken)
             .ConfigureAwait(false)).Found;
     }
 

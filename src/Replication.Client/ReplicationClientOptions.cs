@@ -28,6 +28,7 @@ public sealed class ReplicationClientOptions
 
     /// <summary>
     /// Gets or sets how long one attempt may take, where another may follow: reads, and writes with a request id.
+    /// Other writes get at least half of the time that is left.
     /// </summary>
     /// <value>The default value is 2 s. From 10 ms to 10 min.</value>
     public TimeSpan AttemptTimeout { get; set; } = TimeSpan.FromSeconds(2);

@@ -266,20 +266,20 @@ public sealed class GrpcTransport
     private async Task ListenAsync(ServiceTable services, ConnectionFilter? peers, CancellationToken cancellationToken)
     {
         bool needsOperator = _options.UsesTls && _gate is null;
+        HistoryService history = new(_keyValue, _forwarder, _time, _logger);
+        (LeaseService leases, LogService logs) = (new(_keyValue), new(_keyValue.Calls, _time));
         services
             .Add(new HealthService(_health, IsReadyAsync, _time))
             .Add(new BackupService(() => _host?.Backups, _errors, _judge.Hello.Identity.ClusterId, needsOperator))
             .Add(new DiagnosticsService(_reporter, _errors, needsOperator, _time))
             .Add(new KeyValueService(_keyValue, _time, _logger) { Forwarder = _forwarder })
             .Add(new RoutingService(_forwarder.Peers, _keyValue.Calls, _errors))
-            .Add(new HistoryService(_keyValue, _forwarder, _time, _logger))
+            .Add(history).Add(leases).Add(logs).Add(new StampedWriteService(_keyValue.Calls, leases, history, logs))
             .Add(new LinkService(_keyValue.Calls, AuthorizeChange))
             .Add(new LinkAdminService(new LinkService(_keyValue.Calls, AuthorizeChange)))
             .Add(new CatalogService(() => _host?.Catalog, _errors, AuthorizeChange, _membership.Placement))
             .Add(new ImportService(_keyValue.Calls, _judge.Hello.Identity.ClusterId, needsOperator))
             .Add(new EnrollmentService(_judge.Hello.Identity, _directory, _waiting, AuthorizeChange))
-            .Add(new LeaseService(_keyValue))
-            .Add(new LogService(_keyValue.Calls, _time))
             .Add(new StateMachineService(_keyValue.Calls, _logger))
             .Add(new RecoveryService(_membership, _errors))
             .Add(new ClusterService(_membership, _errors))

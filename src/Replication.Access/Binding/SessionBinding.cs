@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text;
 using Replication.Access.Rules;
 using Replication.Primitives;
 using Replication.Sessions;
@@ -25,12 +26,22 @@ internal static class SessionBinding
         return new ClientSession(id, await open(stored, timeout, cancellationToken).ConfigureAwait(false));
     }
 
-    public static RequestId Translate(this Principal principal, RequestId request) => request.SessionId < MinId
-        ? request
-        : request with { SessionId = StoredId(principal.Owner ?? default, request.SessionId) };
+    public static RequestId Translate(this Principal principal, RequestId request) => request with
+    {
+        SessionId =
+            request.SessionId < MinId ? request.SessionId : StoredId(principal.Owner ?? default, request.SessionId),
+        Stamp = request.Stamp is { IsValid: true } stamp
+            ? stamp with { Principal = StampOwner(principal) }
+            : request.Stamp,
+    };
 
     public static ClientSession Translate(this Principal principal, ClientSession session) =>
         session is { Id: >= MinId } ? new(StoredId(principal.Owner ?? default, session.Id), session.Timeout) : session;
+
+    // A host may have made the first attempt on its own replica, where it has no principal.
+    private static long StampOwner(Principal principal) => principal.IsHost || !principal.IsAuthenticated
+        ? 0
+        : (principal.Owner ?? OwnerId.Of(Encoding.UTF8.GetBytes(principal.Serialize()))).High | 1;
 
     private static long StoredId(OwnerId owner, long id) => CommandEnvelope.MinBoundSession | (owner.Hash(id) >>> 2);
 }

@@ -76,12 +76,40 @@ internal static class ApiConversions
     public static LogId ToLogId(this LogPosition? position) =>
         position is null ? default : new LogId(new Term(position.Term), new LogIndex(position.Index));
 
-    public static RequestIdOfStore ToStore(this RequestId? id) =>
-        id is null ? default : new RequestIdOfStore(id.SessionId, id.Sequence, id.AcknowledgedBelow);
+    public static RequestIdOfStore ToStore(this RequestId? id)
+    {
+        if (id is null)
+        {
+            return new() { Stamp = Sessions.WriteStamp.Unstamped };
+        }
 
-    public static RequestId? ToApi(this RequestIdOfStore id) => id.IsNone
-        ? null
-        : new RequestId { SessionId = id.SessionId, Sequence = id.Sequence, AcknowledgedBelow = id.AcknowledgedBelow };
+        // An invalid stamp fails the check of session ids.
+        Sessions.WriteStamp? stamp = id.IsStamp
+            ? new(id.Writer, id.Sequence, new(id.BasisHistory, id.BasisPosition)) { IsResent = id.Resent }
+            : null;
+        return stamp is { IsValid: true }
+            ? new() { Stamp = stamp }
+            : new(id.SessionId, id.Sequence, id.AcknowledgedBelow) { Stamp = Sessions.WriteStamp.Unstamped };
+    }
+
+    public static RequestId? ToApi(this RequestIdOfStore id) => id switch
+    {
+        { IsNone: false } =>
+            new() { SessionId = id.SessionId, Sequence = id.Sequence, AcknowledgedBelow = id.AcknowledgedBelow },
+        { Stamp: { IsValid: true } stamp } => new()
+        {
+            SessionId = RequestId.StampSession,
+            Writer = stamp.Writer,
+            Sequence = stamp.Sequence,
+            BasisHistory = stamp.Basis.History,
+            BasisPosition = stamp.Basis.Position,
+            Resent = stamp.IsResent,
+        },
+        _ => null,
+    };
+
+    public static StampBasis ToApi(this Sessions.WriteBasis basis) =>
+        new() { History = basis.History, Position = basis.Position };
 
     /// <exception cref="ArgumentException">A number or a name is out of bounds.</exception>
     public static CopyRuleOfStore? ToStore(this CopyRule? rule) => rule is null

@@ -74,7 +74,8 @@ internal static class ErrorDetails
             RejectReason.Overloaded or RejectReason.DiskFull or RejectReason.LogFull or RejectReason.SessionsFull
                 or RejectReason.MemoryFull => StatusCode.ResourceExhausted,
             RejectReason.SessionExpired or RejectReason.MajorityNotActive or RejectReason.CopyRuleUnmet
-                or RejectReason.WitnessCantTurn or RejectReason.NotPrimary => StatusCode.FailedPrecondition,
+                or RejectReason.WitnessCantTurn or RejectReason.NotPrimary
+                or RejectReason.StampRefused => StatusCode.FailedPrecondition,
             RejectReason.SequenceReused or RejectReason.InvalidArgument => StatusCode.InvalidArgument,
             RejectReason.SequenceOutOfWindow or RejectReason.LogTrimmed => StatusCode.OutOfRange,
             RejectReason.UnknownGroup => StatusCode.NotFound,

@@ -46,15 +46,11 @@ internal sealed class NodeChannel : IDisposable
 
     public CallInvoker Invoker => field ??= _channel.CreateCallInvoker();
 
-    public Api.V1.Routing.RoutingClient Routing => new(_channel);
-
     public KeyValueClient KeyValue { get; }
 
     public Api.V1.History.HistoryClient History { get; }
 
     public Api.V1.Leases.LeasesClient Leases { get; }
-
-    public Api.V1.Imports.ImportsClient Imports => new(_channel);
 
     public LogClient Log { get; }
 
@@ -68,15 +64,11 @@ internal sealed class NodeChannel : IDisposable
 
     public Api.V1.NodeDiagnostics.NodeDiagnosticsClient Diagnostics => new(_channel);
 
-    public Api.V1.Catalog.CatalogClient Catalog => new(_channel);
-
     public Api.V1.ClusterNodes.ClusterNodesClient Cluster => new(_channel);
 
     public HealthClient Health { get; }
 
     public Api.V1.Bootstrap.BootstrapClient Bootstrap => new(_channel);
-
-    public Api.V1.Gateway.GatewayClient Gateway => new(_channel);
 
     /// <summary>Makes a unary call and classifies its failure.</summary>
     /// <exception cref="CallException">The call failed.</exception>

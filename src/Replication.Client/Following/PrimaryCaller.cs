@@ -127,10 +127,16 @@ internal sealed class PrimaryCaller<THandle>(PrimaryTracker tracker, Func<Primar
     private async ValueTask<T> RunAsync<T>(Func<Primary, CancellationToken, ValueTask<T>> call, CancellationToken token)
     {
         long start = tracker.Time.GetTimestamp();
-        while (true)
+        RetryState retry = new(tracker.CallTimeout);
+        for (Primary? known = tracker.Current; ; known = null)
         {
-            Primary primary = await tracker.FindAsync(start, token).ConfigureAwait(false);
-            using var end = CancellationTokenSource.CreateLinkedTokenSource(token, primary.Abandoned);
+            Primary primary = known ?? await tracker.FindAsync(start, token).ConfigureAwait(false);
+
+            // The cluster's client has the same timeout, so only an attempt that starts late needs a timer.
+            using AttemptDeadline? deadline =
+                known is null ? new(retry.Remaining(tracker.Time.GetElapsedTime(start)), tracker.Time, token) : null;
+            using var end =
+                CancellationTokenSource.CreateLinkedTokenSource(deadline?.Token ?? token, primary.Abandoned);
             try
             {
                 return await call(primary, end.Token).ConfigureAwait(false);
@@ -138,11 +144,25 @@ internal sealed class PrimaryCaller<THandle>(PrimaryTracker tracker, Func<Primar
             catch (OperationCanceledException) when (end.IsCancellationRequested)
             {
                 token.ThrowIfCancellationRequested();
+                if (!MayRetry())
+                {
+                    throw new QuorumUnavailableException(
+                        $"No primary responded within the CallTimeout of {tracker.CallTimeout}. Check the endpoints, "
+                            + "and that a majority of its nodes is running.",
+                        RejectReason.NoQuorum, default);
+                }
             }
-            catch (NotPrimaryException) when (tracker.HasTime(start))
+            catch (NotPrimaryException)
             {
                 await tracker.RefreshAsync(token).ConfigureAwait(false);
+                if (!MayRetry())
+                {
+                    throw;
+                }
             }
         }
+
+        bool MayRetry() => !tracker.IsDisposed && RetryStep.Retry
+            == retry.After(CallKind.Write, AttemptFailure.Transient, tracker.Time.GetElapsedTime(start));
     }
 }

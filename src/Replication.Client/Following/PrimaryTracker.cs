@@ -31,9 +31,13 @@ internal sealed class PrimaryTracker : IDisposable
 
     public TimeProvider Time { get; }
 
+    public TimeSpan CallTimeout => _options.CallTimeout;
+
+    public Primary? Current => _primary;
+
     public bool IsDisposed => _isDisposed;
 
-    public bool HasTime(long start) => !_isDisposed && Time.GetElapsedTime(start) < _options.CallTimeout;
+    public bool HasTime(long start) => !_isDisposed && Time.GetElapsedTime(start) < CallTimeout;
 
     /// <summary>Gets the primary, or waits for one as long as a call that began at a timestamp may.</summary>
     public async ValueTask<Primary> FindAsync(long start, CancellationToken token)

@@ -159,7 +159,7 @@ internal sealed class BootstrapRun(
         catch (CallException e) when (e.StatusCode == StatusCode.Unimplemented)
         {
             StatusResponse status =
-                await CallAsync(address, new StatusRequest(), KeyValueMethods.Status).ConfigureAwait(false);
+                await CallAsync(address, new StatusRequest(), KeyValueMethods.Status.Stub).ConfigureAwait(false);
             members.AddRange(status.Members.Select(member => (member.NodeId, member.Address)));
             _unstarted?.Remove(status.NodeId);
             _levels.TryAdd(status.NodeId, null);

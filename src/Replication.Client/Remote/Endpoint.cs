@@ -50,7 +50,11 @@ internal sealed class Endpoint : IDisposable
         }
 
         Health = new EndpointHealth(
-            new NodeProbe(_connections[0].Channel, silenceTimeout) { ListsMembers = owner?.Peers is null },
+            new NodeProbe(_connections[0].Channel, silenceTimeout)
+            {
+                ListsMembers = owner?.Peers is null,
+                Stamps = owner?.Stamps,
+            },
             options.ConnectTimeout,
             () => Array.ForEach(_connections, connection => connection.Reconnect()),
             time);

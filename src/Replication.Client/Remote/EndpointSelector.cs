@@ -1,7 +1,7 @@
 namespace Replication.Grpc.Remote;
 
 /// <summary>Chooses the node for each attempt, and checks the nodes in use in the background. Thread-safe.</summary>
-/// <remarks>The choice affects only availability. <see cref="FailureVerdict"/> decides what is safe to retry.</remarks>
+/// <remarks>The choice affects only availability. <see cref="Errors.RetryState"/> decides what is safe.</remarks>
 internal sealed class EndpointSelector : IDisposable
 {
     private readonly EndpointSet _endpoints;

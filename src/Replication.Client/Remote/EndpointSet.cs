@@ -40,6 +40,9 @@ internal sealed class EndpointSet : IDisposable
 
     public RouteTable Routes { get; }
 
+    public StampSource Stamps =>
+        field ?? Interlocked.CompareExchange(ref field, new(isNode: Peers is not null, _time), null) ?? field;
+
     /// <summary>Gets the cluster as a node knows it, if this is that node's own client.</summary>
     public IPeerDirectory? Peers { get; init; }
 

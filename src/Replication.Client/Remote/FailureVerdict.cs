@@ -4,47 +4,35 @@ using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Remote;
 
-/// <summary>What a failed attempt allows.</summary>
-/// <param name="MayHaveEntered">Whether the write may stand in a log.</param>
-/// <param name="MayRetry">Whether another attempt is safe and has a chance.</param>
+/// <summary>Classifies a failed gRPC attempt for <see cref="RetryState"/>.</summary>
+/// <param name="Failure">How it failed.</param>
 /// <param name="IsUnreachable">Whether the node should be left alone for a moment.</param>
-internal readonly record struct FailureVerdict(bool MayHaveEntered, bool MayRetry, bool IsUnreachable)
+internal readonly record struct FailureVerdict(AttemptFailure Failure, bool IsUnreachable = false)
 {
-    /// <summary>Judges a failure. The one place that decides what is safe.</summary>
-    public static FailureVerdict Of(CallException failure, ReplicationError? error, CallKind kind)
+    /// <summary>Gets whether another attempt may succeed. That does not make it safe for a write.</summary>
+    public bool IsTemporary => Failure is AttemptFailure.Transient or AttemptFailure.Unknown;
+
+    public static FailureVerdict Of(CallException failure, ReplicationError? error) => error switch
     {
-        if (error is { Outcome: WriteOutcome.Indeterminate })
-        {
-            return new FailureVerdict(true, kind != CallKind.Write, false);
-        }
+        { Outcome: WriteOutcome.Indeterminate } => new(AttemptFailure.Unknown),
 
-        if (error is { Reason: RejectReason.StoreError })
-        {
-            bool dependsOnNode = error.StoreError
-                is StoreErrorCode.SessionNotReady or StoreErrorCode.TooStale or StoreErrorCode.TooManyWatchers;
-            return new FailureVerdict(false, dependsOnNode, false);
-        }
+        // Without a leader to name, the node is cut off or at its connection limit.
+        { Reason: RejectReason.NodeFailed or RejectReason.Stopping }
+            or { Reason: RejectReason.Overloaded or RejectReason.NoQuorum, Leader: null } =>
+            new(AttemptFailure.Transient, IsUnreachable: true),
+        not null => new(DependsOnNodeOrTime(error) ? AttemptFailure.Transient : AttemptFailure.Permanent),
+        _ when failure.IsFromServer && IsRefusedUnseen(failure.StatusCode) => new(AttemptFailure.Permanent),
+        _ => new(failure.WasNeverSent ? AttemptFailure.Transient : AttemptFailure.Unknown, IsUnreachable: true),
+    };
 
-        if (error is not null)
-        {
-            // Without a leader to name, the node is cut off or at its connection limit.
-            return new FailureVerdict(false, IsPassing(error.Reason), error
-                is { Reason: RejectReason.NodeFailed or RejectReason.Stopping }
-                or { Reason: RejectReason.Overloaded or RejectReason.NoQuorum, Leader: null });
-        }
-
-        if (failure.IsFromServer && IsRefusedUnseen(failure.StatusCode))
-        {
-            return new FailureVerdict(false, false, false);
-        }
-
-        if (failure.WasNeverSent)
-        {
-            return new FailureVerdict(false, true, true);
-        }
-
-        // Nobody said what became of it.
-        return new FailureVerdict(kind is not (CallKind.Read or CallKind.LocalRead), kind != CallKind.Write, true);
+    /// <summary>Classifies an attempt with a stamp. Older nodes reject its session id, or lack its method.</summary>
+    public static FailureVerdict OfStamped(CallException failure, ReplicationError? error)
+    {
+        FailureVerdict verdict = Of(failure, error);
+        bool isStampRefused = verdict.Failure == AttemptFailure.Permanent
+            && (error?.Reason is RejectReason.StampRefused or RejectReason.InvalidArgument
+                || failure.StatusCode == StatusCode.Unimplemented);
+        return isStampRefused ? new(AttemptFailure.StampRefused) : verdict;
     }
 
     /// <summary>Codes that the service gives, without details of ours, only before a handler runs.</summary>
@@ -52,8 +40,10 @@ internal readonly record struct FailureVerdict(bool MayHaveEntered, bool MayRetr
         StatusCode.Unimplemented or StatusCode.Unauthenticated or StatusCode.PermissionDenied
         or StatusCode.ResourceExhausted;
 
-    private static bool IsPassing(RejectReason reason) => reason is
-        RejectReason.NotLeader or RejectReason.NoQuorum or RejectReason.Overloaded or RejectReason.TransferInProgress
-        or RejectReason.Stopping or RejectReason.Starting or RejectReason.NodeFailed or RejectReason.UnknownGroup
-        or RejectReason.CredentialsExpired;
+    private static bool DependsOnNodeOrTime(ReplicationError error) => error.Reason == RejectReason.StoreError
+        ? error.StoreError
+            is StoreErrorCode.SessionNotReady or StoreErrorCode.TooStale or StoreErrorCode.TooManyWatchers
+        : error.Reason is RejectReason.NotLeader or RejectReason.NoQuorum or RejectReason.Overloaded
+            or RejectReason.TransferInProgress or RejectReason.Starting or RejectReason.UnknownGroup
+            or RejectReason.CredentialsExpired;
 }

@@ -1,11 +1,25 @@
+using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 
 namespace Replication.Grpc.Remote;
 
 /// <summary>A call that <see cref="RemoteCaller"/> can attempt on any node.</summary>
-internal interface IRemoteMethod<in TRequest, TResponse>
+internal interface IRemoteMethod<TRequest, TResponse>
 {
+    RemoteMethod Descriptor { get; }
+
+    /// <summary>Gets whether <see cref="WithStamp"/> has an effect.</summary>
+    bool TakesStamps => false;
+
+    /// <summary>Gets when a request may be repeated.</summary>
+    CallKind KindOf(TRequest request) => Descriptor.Kind;
+
+    /// <summary>Sets or removes the stamp, in a copy if the request was sent before.</summary>
+    TRequest WithStamp(TRequest request, RequestId? stamp, bool wasSent) => request;
+
+    ResponseHeader? HeaderOf(TResponse response) => null;
+
     /// <summary>Finds the leader to be tried next; null for the node that answered, or none.</summary>
     NodeHint? LeaderOf(TResponse response) => null;
 

@@ -13,7 +13,7 @@ namespace Replication.Grpc.Remote;
 internal sealed class LogCalls(string name, RemoteCaller caller)
 {
     public async ValueTask<TResponse> ReadAsync<TRequest, TResponse>(
-        RemoteMethod<TRequest, TResponse> method, TRequest request, ReadConsistency level, LogStart start,
+        IRemoteMethod<TRequest, TResponse> method, TRequest request, ReadConsistency level, LogStart start,
         CancellationToken token)
         where TResponse : class
     {
@@ -24,11 +24,10 @@ internal sealed class LogCalls(string name, RemoteCaller caller)
     /// <summary>Changes a consumer or the retention.</summary>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public async ValueTask<TResponse> ControlAsync<TRequest, TResponse>(
-        RemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, LogStart start,
-        CancellationToken token)
+        IRemoteMethod<TRequest, TResponse> method, TRequest request, LogStart start, CancellationToken token)
         where TResponse : class
     {
-        var result = await caller.CallAsync(method, request, kind, token).ConfigureAwait(false);
+        var result = await caller.CallAsync(method, request, token).ConfigureAwait(false);
         if (result.Response is { } response)
         {
             // A refused retry does not show that nothing was stored.
@@ -43,10 +42,9 @@ internal sealed class LogCalls(string name, RemoteCaller caller)
 
     /// <summary>Appends or trims.</summary>
     public async ValueTask<LogAppendResult> WriteAsync<TRequest>(
-        RemoteMethod<TRequest, LogWriteResponse> method, TRequest request, Sessions.RequestId id,
-        CancellationToken token)
+        IRemoteMethod<TRequest, LogWriteResponse> method, TRequest request, CancellationToken token)
     {
-        var result = await caller.CallAsync(method, request, CallKinds.Of(id), token).ConfigureAwait(false);
+        var result = await caller.CallAsync(method, request, token).ConfigureAwait(false);
         if (result.Response is not { } response)
         {
             return WriteFailure(result, default, token);

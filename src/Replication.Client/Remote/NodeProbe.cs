@@ -17,6 +17,9 @@ internal sealed class NodeProbe(NodeChannel channel, TimeSpan timeout)
     /// </summary>
     public bool ListsMembers { get; init; } = true;
 
+    /// <summary>Gets what learns from the status, so that a new or idle client's write has a basis.</summary>
+    public StampSource? Stamps { get; init; }
+
     /// <summary>Asks whether the node can serve current data.</summary>
     /// <exception cref="CallException">The node did not respond.</exception>
     public async Task<bool> IsReadyAsync()
@@ -45,9 +48,10 @@ internal sealed class NodeProbe(NodeChannel channel, TimeSpan timeout)
                 return await IsReadyAsync().ConfigureAwait(false) ? [] : null;
             }
 
-            StatusResponse status = await channel
-                .UnaryAsync(KeyValueMethods.Status, new StatusRequest { Group = _group }, new(timeout))
-                .ConfigureAwait(false);
+            StatusRequest request = new() { Group = _group, BasisGroups = { Stamps?.Wanted ?? [] } };
+            StatusResponse status =
+                await channel.UnaryAsync(KeyValueMethods.Status, request, new(timeout)).ConfigureAwait(false);
+            Stamps?.Learn(status);
             _group = status.Groups.FirstOrDefault()?.Group ?? "";
             return status.Members;
         }

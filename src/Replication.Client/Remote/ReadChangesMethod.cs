@@ -9,6 +9,8 @@ namespace Replication.Grpc.Remote;
 /// <summary>Reads one batch of changes. A revision can be very large, so the timeout applies per fragment.</summary>
 internal sealed class ReadChangesMethod(TimeProvider time) : IRemoteMethod<ChangesRequest, ChangeBatch>
 {
+    public RemoteMethod Descriptor => StoreMethods.ReadChanges;
+
     public async ValueTask<ChangeBatch> CallAsync(
         NodeConnection node, ChangesRequest request, bool isPipelined, CallLimits options)
     {

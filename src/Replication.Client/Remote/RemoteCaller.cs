@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Replication.Diagnostics;
 using Replication.Errors;
@@ -46,9 +47,14 @@ internal sealed class RemoteCaller(
     /// <inheritdoc cref="ReplicaRoute.IsDetour"/>
     public bool IsDetour(string group, Endpoint node) => endpoints.Routes.Of(group)?.IsDetour(node) == true;
 
-    /// <summary>Makes a call.</summary>
+    /// <summary>Makes a call of the method's own kind.</summary>
+    public Task<RemoteResult<TResponse>> CallAsync<TRequest, TResponse>(
+        IRemoteMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken)
+        where TResponse : class => CallAsync(method, request, method.KindOf(request), cancellationToken);
+
+    /// <summary>Makes a call whose kind depends on its arguments, such as the read level.</summary>
     /// <param name="method">The method.</param>
-    /// <param name="request">The request; equal in all attempts.</param>
+    /// <param name="request">The request; equal in all attempts, except for its stamp.</param>
     /// <param name="kind">When it may be made again.</param>
     /// <param name="cancellationToken">Ends the call and its attempts.</param>
     public Task<RemoteResult<TResponse>> CallAsync<TRequest, TResponse>(
@@ -63,7 +69,7 @@ internal sealed class RemoteCaller(
 
     /// <summary>Makes a call once it has a permit. The wait is part of the call's time.</summary>
     public async Task<RemoteResult<TResponse>> CallInTurnAsync<TRequest, TResponse>(
-        SemaphoreSlim permits, IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind,
+        SemaphoreSlim permits, IRemoteMethod<TRequest, TResponse> method, TRequest request,
         CancellationToken cancellationToken)
         where TResponse : class
     {
@@ -79,7 +85,7 @@ internal sealed class RemoteCaller(
         try
         {
             return await new RemoteCaller(endpoints, selector, TimeLeft(start), attemptTimeout, time)
-                .CallAsync(method, request, kind, cancellationToken).ConfigureAwait(false);
+                .CallAsync(method, request, cancellationToken).ConfigureAwait(false);
         }
         finally
         {
@@ -108,13 +114,22 @@ internal sealed class RemoteCaller(
     {
         long start = time.GetTimestamp();
         RemoteResult<TResponse> result = default;
+        RetryState retry = new(callTimeout);
         bool isPipelined = method.IsPipelined(request);
+        string? group = method.Descriptor.RoutedGroupOf(request);
         Route route = new(start, Leader: null, Excluded: [], Tried: []);
         TimeSpan patience = attemptTimeout;
+        WriteStamping stamping = new(kind == CallKind.Write && method.TakesStamps ? endpoints.Stamps : null, group);
         for (int attempt = 0; MayAttempt(start, cancellationToken); attempt++)
         {
+            if (stamping.TakeStale() is { } stale)
+            {
+                await stale.FetchAsync(FetchBasisAsync).WaitAsync(TimeLeft(start) / 2, time, cancellationToken)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
             bool isLocal = kind == CallKind.LocalRead && result.Failure is null;
-            Endpoint? endpoint = endpoints.Routes.Find(request) is { } replicas
+            Endpoint? endpoint = endpoints.Routes.Find(group) is { } replicas
                 ? await ChooseReplicaAsync(replicas, route, isLocal, cancellationToken).ConfigureAwait(false)
                 : await ChooseAsync(route, isLocal, cancellationToken).ConfigureAwait(false);
             TimeSpan left = TimeLeft(start);
@@ -125,17 +140,22 @@ internal sealed class RemoteCaller(
                     return result;
                 }
 
-                if (endpoints.Peers is not null && endpoints.Routes.Find(request) is null)
+                if (endpoints.Peers is not null && endpoints.Routes.Find(group) is null)
                 {
                     ReplicationError deleted = new() { Reason = RejectReason.UnknownGroup };
                     return result with { Failure = new(StatusCode.NotFound, "It was deleted."), Error = deleted };
                 }
 
-                await PauseAsync(attempt, isElsewhere: false, cancellationToken).ConfigureAwait(false);
+                await PauseAsync(PauseOf(attempt), start, cancellationToken);
                 continue;
             }
 
-            TimeSpan limit = kind == CallKind.Write || left < patience ? left : patience;
+            if (stamping.Advance(retry.MayHaveExecuted))
+            {
+                request = method.WithStamp(request, stamping.Stamp, wasSent: attempt > 0);
+            }
+
+            TimeSpan limit = kind == CallKind.Write ? stamping.LimitOf(left, patience) : Min(left, patience);
             try
             {
                 endpoint.Used.Record();
@@ -143,8 +163,9 @@ internal sealed class RemoteCaller(
                 CallLimits options = new(limit, cancellationToken);
                 NodeConnection node = endpoint.NextConnection(isPipelined);
                 TResponse response = await method.CallAsync(node, request, isPipelined, options).ConfigureAwait(false);
-                Succeeded(request, endpoint, kind, method.LeaderOf(response));
-                return new() { Response = response, Endpoint = endpoint, MayHaveEntered = result.MayHaveEntered };
+                Succeeded(group, endpoint, kind, method.LeaderOf(response));
+                stamping.Succeeded(kind == CallKind.Write ? method.HeaderOf(response) : null);
+                return new() { Response = response, Endpoint = endpoint, MayHaveEntered = retry.MayHaveExecuted };
             }
             catch (OperationCanceledException)
             {
@@ -155,8 +176,13 @@ internal sealed class RemoteCaller(
             {
                 e.Address = endpoint.Address;
                 ReplicationError? error = ErrorDetails.Find(e);
-                FailureVerdict verdict = FailureVerdict.Of(e, error, kind);
-                result = Record(result, e, error, verdict);
+                (FailureVerdict verdict, CallKind sent) = stamping.Failed(e, error, kind);
+                RetryStep step = retry.After(sent, verdict.Failure, time.GetElapsedTime(start));
+                if (verdict.Failure != AttemptFailure.StampRefused || step == RetryStep.Indeterminate)
+                {
+                    result = Record(result, e, error, verdict) with { MayHaveEntered = retry.MayHaveExecuted };
+                }
+
                 if (IsOnlyBusy(endpoint, e, error, limit))
                 {
                     // New connections and equally short attempts would add load, and fail again.
@@ -164,61 +190,17 @@ internal sealed class RemoteCaller(
                     patience = error is null ? limit * 2 : patience;
                 }
 
-                if (error?.Reason == RejectReason.Overloaded && verdict is { MayRetry: true, IsUnreachable: false })
-                {
-                    endpoints.Routes.Learn(error.Route);
-                    route = route with
-                    {
-                        Leader = null,
-                        Tried = kind == CallKind.LocalRead ? [.. route.Tried.Union([endpoint])] : [],
-                    };
-                    if (!await BackOffAsync(start, attempt, cancellationToken).ConfigureAwait(false))
-                    {
-                        break;
-                    }
-
-                    continue;
-                }
-
-                if (RouteAfter(request, error) is { } placed)
-                {
-                    ReplicationError? cause = error ?? (verdict.IsUnreachable ? null : Overloaded);
-                    if (!verdict.MayRetry)
-                    {
-                        Leave(verdict.IsUnreachable || verdict.MayHaveEntered ? placed : null, endpoint, cause);
-                        return result with { Endpoint = endpoint };
-                    }
-
-                    // Each replica is asked once without a pause, but not each node of a large cluster.
-                    bool isBusy = error?.Reason is RejectReason.Overloaded or RejectReason.CredentialsExpired;
-                    bool isRepeat = isBusy || route.Tried.Contains(endpoint)
-                        || route.Tried.Length > placed.Hint.Replicas.Count;
-                    Leave(isBusy && !verdict.IsUnreachable ? null : placed, endpoint, cause);
-                    route = route with { Tried = isRepeat ? [] : [.. route.Tried, endpoint] };
-                    if (isRepeat)
-                    {
-                        // The pause grows slowly unless the leader is busy, because a handover ends soon.
-                        await Task.Delay(Retries.DelayOf(attempt / (isBusy ? 2 : 12)), time, cancellationToken)
-                            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                    }
-
-                    // An attempt that is cut short would turn this refusal into an unknown outcome.
-                    if (error is not null && TimeLeft(start) < callTimeout / 10)
-                    {
-                        break;
-                    }
-
-                    continue;
-                }
-
-                route = Redirect(route, endpoint, error, verdict);
-                route = kind == CallKind.LocalRead ? route with { Tried = [.. route.Tried.Union([endpoint])] } : route;
-                if (!verdict.MayRetry)
+                (route, TimeSpan pause) = Steer(route, group, kind, new(attempt, endpoint, error, verdict));
+                if (step == RetryStep.Indeterminate || verdict.Failure == AttemptFailure.Permanent)
                 {
                     return result with { Endpoint = endpoint };
                 }
 
-                await PauseAsync(attempt, route.Leader is not null, cancellationToken).ConfigureAwait(false);
+                await PauseAsync(step == RetryStep.Reject ? TimeSpan.Zero : pause, start, cancellationToken);
+                if (retry.After(sent, verdict.Failure, time.GetElapsedTime(start)) == RetryStep.Reject)
+                {
+                    break;
+                }
             }
         }
 
@@ -252,13 +234,57 @@ internal sealed class RemoteCaller(
                 && node.Served.IsWithin(waited / 2)
             : error.Reason == RejectReason.Overloaded);
 
-    // Returns false near the end of the call, where an attempt would turn a refusal into an unknown outcome.
-    private async Task<bool> BackOffAsync(long start, int attempt, CancellationToken cancellationToken)
+    private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
+
+    private async Task FetchBasisAsync(StampSource.Group group)
     {
-        long ticks = Math.Clamp(TimeLeft(start).Ticks, 0, OverloadRetries.DelayOf(attempt).Ticks);
-        await Task.Delay(TimeSpan.FromTicks(ticks), time, cancellationToken)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return TimeLeft(start) >= callTimeout / 10;
+        RemoteResult<StampBasis> result = await CallAsync(
+            StoreMethods.GetBasis, new() { Group = group.Name }, CancellationToken.None).ConfigureAwait(false);
+        if (result.Response is { } basis)
+        {
+            group.Learn(basis.History, basis.Position);
+        }
+        else if (result.Failure?.StatusCode == StatusCode.Unimplemented)
+        {
+            group.Learn(history: 0, position: 0);
+        }
+    }
+
+    /// <summary>Chooses where the next attempt goes, and how long it waits.</summary>
+    private (Route, TimeSpan) Steer(Route route, string? group, CallKind kind, FailedAttempt failed)
+    {
+        (int attempt, Endpoint endpoint, ReplicationError? error, FailureVerdict verdict) = failed;
+        Endpoint[] triedLocally = kind == CallKind.LocalRead ? [.. route.Tried.Union([endpoint])] : [];
+        if (verdict.Failure == AttemptFailure.StampRefused)
+        {
+            return (route, attempt < 2 ? TimeSpan.Zero : Retries.DelayOf(attempt));
+        }
+
+        if (error?.Reason == RejectReason.Overloaded && !verdict.IsUnreachable)
+        {
+            endpoints.Routes.Learn(error.Route);
+            return (route with { Leader = null, Tried = triedLocally }, OverloadRetries.DelayOf(attempt));
+        }
+
+        if (RouteAfter(group, error) is not { } placed)
+        {
+            // A named leader is asked at once, but never in a tight circle.
+            route = Redirect(route, endpoint, error, verdict);
+            route = kind == CallKind.LocalRead ? route with { Tried = triedLocally } : route;
+            return (route, attempt < 2 && route.Leader is not null ? TimeSpan.Zero : PauseOf(attempt));
+        }
+
+        bool isBusy = error?.Reason is RejectReason.Overloaded or RejectReason.CredentialsExpired;
+        if (verdict.IsUnreachable || (verdict.IsTemporary && !isBusy))
+        {
+            Leave(placed, endpoint, error ?? (verdict.IsUnreachable ? null : Overloaded));
+        }
+
+        // Each replica is asked once without a pause, but not each node of a large cluster. The pause grows slowly
+        // unless the leader is busy, because a handover ends soon.
+        return isBusy || route.Tried.Contains(endpoint) || route.Tried.Length > placed.Hint.Replicas.Count
+            ? (route with { Tried = [] }, Retries.DelayOf(attempt / (isBusy ? 2 : 12)))
+            : (route with { Tried = [.. route.Tried, endpoint] }, TimeSpan.Zero);
     }
 
     // A store's refusal says more than a later attempt that only ran out of time or reached no node. So does the
@@ -267,20 +293,17 @@ internal sealed class RemoteCaller(
         in RemoteResult<TResponse> before, CallException failure, ReplicationError? error, FailureVerdict verdict)
         where TResponse : class
     {
-        bool mayHaveEntered = before.MayHaveEntered || verdict.MayHaveEntered;
         bool isTelling = before.Error is { Reason: RejectReason.StoreError }
             || (IsPatient && before.Error is { Reason: RejectReason.NoQuorum });
-        return isTelling && error is null && verdict.MayRetry
-            ? before with { MayHaveEntered = mayHaveEntered }
-            : new() { Failure = failure, Error = error, MayHaveEntered = mayHaveEntered };
+        return isTelling && error is null && verdict.IsTemporary ? before : new() { Failure = failure, Error = error };
     }
 
-    private TimeSpan TimeLeft(long start) => callTimeout - time.GetElapsedTime(start);
+    private TimeSpan TimeLeft(long start) => new RetryState(callTimeout).Remaining(time.GetElapsedTime(start));
 
     private bool MayAttempt(long start, CancellationToken cancellationToken) =>
         !cancellationToken.IsCancellationRequested && !endpoints.IsDisposed && TimeLeft(start) > TimeSpan.Zero;
 
-    private ReplicaRoute? RouteAfter<TRequest>(TRequest request, ReplicationError? error)
+    private ReplicaRoute? RouteAfter(string? group, ReplicationError? error)
     {
         if (error is { Reason: RejectReason.UnknownGroup })
         {
@@ -290,13 +313,13 @@ internal sealed class RemoteCaller(
 
         return HasTooManyWatchers(error)
             ? null
-            : endpoints.Routes.Learn(error?.Route) ?? endpoints.Routes.Find(request);
+            : endpoints.Routes.Learn(error?.Route) ?? endpoints.Routes.Find(group);
     }
 
-    private void Leave(ReplicaRoute? placed, Endpoint endpoint, ReplicationError? error)
+    private void Leave(ReplicaRoute placed, Endpoint endpoint, ReplicationError? error)
     {
-        placed?.Failed(endpoint, error);
-        if (placed is not null && (endpoint.IsAvoided || !placed.Replicas.Contains(endpoint)))
+        placed.Failed(endpoint, error);
+        if (endpoint.IsAvoided || !placed.Replicas.Contains(endpoint))
         {
             selector.Failed(endpoint);
         }
@@ -344,11 +367,11 @@ internal sealed class RemoteCaller(
         }
 
         // The other half of the time is left for the call itself.
-        TimeSpan limit = TimeSpan.FromTicks(Math.Max(TimeLeft(route.Start).Ticks / 2, 0));
+        TimeSpan limit = TimeLeft(route.Start) / 2;
         return new(selector.ChooseAsync(isLocal, route.Excluded, limit, cancellationToken));
     }
 
-    private void Succeeded<TRequest>(TRequest request, Endpoint endpoint, CallKind kind, NodeHint? leader)
+    private void Succeeded(string? group, Endpoint endpoint, CallKind kind, NodeHint? leader)
     {
         endpoint.Health.Responded();
         if (kind != CallKind.LocalRead)
@@ -356,7 +379,7 @@ internal sealed class RemoteCaller(
             endpoint.Served.Record();
         }
 
-        if (leader is not null && (endpoints.Routes.Learn(leader.Route) ?? endpoints.Routes.Find(request)) is null)
+        if (leader is not null && (endpoints.Routes.Learn(leader.Route) ?? endpoints.Routes.Find(group)) is null)
         {
             selector.ForwardedTo(leader.Address);
         }
@@ -377,7 +400,7 @@ internal sealed class RemoteCaller(
         else if (error?.Reason is RejectReason.Overloaded or RejectReason.InvalidArgument or RejectReason.LogTrimmed
             || Denials.IsDenial(error)
             || error is { PrimaryEndpoints.Count: > 0 }
-            || (error?.Reason == RejectReason.StoreError && !verdict.MayRetry))
+            || (error?.Reason == RejectReason.StoreError && !verdict.IsTemporary))
         {
             return route with { Leader = null };
         }
@@ -404,24 +427,15 @@ internal sealed class RemoteCaller(
         };
     }
 
-    private async Task PauseAsync(int attempt, bool isElsewhere, CancellationToken cancellationToken)
-    {
-        // A named leader is asked at once, and each known node once, before any pause; but never in a tight circle.
-        int round = attempt / Math.Max(1, endpoints.All.Length);
-        if (attempt < 2 && isElsewhere)
-        {
-            return;
-        }
+    // The pause grows once each known node has been asked.
+    private TimeSpan PauseOf(int attempt) => Retries.DelayOf(attempt / Math.Max(1, endpoints.All.Length));
 
-        try
-        {
-            await Task.Delay(Retries.DelayOf(round), time, cancellationToken).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException)
-        {
-            // The loop looks at the token.
-        }
-    }
+    // The loop looks at the token. A timer counts whole milliseconds, so one more reaches the deadline.
+    private ConfiguredTaskAwaitable PauseAsync(TimeSpan pause, long start, CancellationToken token) =>
+        Task.Delay(Min(pause, TimeLeft(start) + TimeSpan.FromMilliseconds(1)), time, token)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    private sealed record FailedAttempt(int Number, Endpoint Node, ReplicationError? Error, FailureVerdict Verdict);
 
     /// <summary>What one call has learned about where to go.</summary>
     /// <param name="Start">When the call began.</param>

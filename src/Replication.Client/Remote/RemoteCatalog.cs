@@ -3,6 +3,7 @@ using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
 using Replication.Hosting.Cataloging;
+using static Replication.Grpc.Remote.ClusterMethods;
 using GroupId = Replication.Primitives.GroupId;
 using GroupKind = Replication.Primitives.GroupKind;
 
@@ -11,27 +12,11 @@ namespace Replication.Grpc.Remote;
 /// <summary>Calls <c>replication.v1.Catalog</c>. Thread-safe.</summary>
 internal sealed class RemoteCatalog(RemoteCaller caller)
 {
-    private static readonly RemoteMethod<CreateStoreRequest, CreateStoreResponse> Create = new(
-        static (channel, request, options) => channel.Catalog.CreateStoreAsync(request, options), static _ => null);
-
-    private static readonly RemoteMethod<CreatePlacedStoreRequest, CreateStoreResponse> CreatePlaced = new(
-        static (channel, request, options) => channel.Catalog.CreatePlacedStoreAsync(request, options),
-        static _ => null);
-
-    private static readonly RemoteMethod<ListStoresRequest, ListStoresResponse> List = new(
-        static (channel, request, options) => channel.Catalog.ListStoresAsync(request, options), static _ => null);
-
-    private static readonly RemoteMethod<UpdateStoreRequest, UpdateStoreResponse> Update = new(
-        static (channel, request, options) => channel.Catalog.UpdateStoreAsync(request, options), static _ => null);
-
-    private static readonly RemoteMethod<DeleteStoreRequest, DeleteStoreResponse> Delete = new(
-        static (channel, request, options) => channel.Catalog.DeleteStoreAsync(request, options), static _ => null);
-
     public async Task<StoreInfo> CreateAsync(string name, GroupKind kind, CancellationToken token)
     {
         CatalogCalls.Check(name, kind);
         CreateStoreRequest request = new() { Group = name, Kind = (StoreKind)kind };
-        return Read((await CallAsync(Create, request, name, token).ConfigureAwait(false)).Store);
+        return Read((await CallAsync(CreateStore, request, name, token).ConfigureAwait(false)).Store);
     }
 
     public async Task<StoreInfo> CreateAsync(string name, GroupKind kind, StoreLayout layout, CancellationToken token)
@@ -50,13 +35,13 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
             Replicas = layout.Replicas ?? 0,
             Partitions = layout.Partitions ?? 0,
         };
-        return Read((await CallAsync(CreatePlaced, request, name, token).ConfigureAwait(false)).Store);
+        return Read((await CallAsync(CreatePlacedStore, request, name, token).ConfigureAwait(false)).Store);
     }
 
     /// <summary>Lists all names; null if the policy hides some of the catalog's.</summary>
     public async Task<IReadOnlyList<StoreInfo>?> TryListAllAsync(CancellationToken token)
     {
-        ListStoresResponse response = await CallAsync(List, new(), "the catalog", token).ConfigureAwait(false);
+        ListStoresResponse response = await CallAsync(ListStores, new(), "the catalog", token).ConfigureAwait(false);
         return response.HasHidden ? null : [.. response.Stores.Select(Read)];
     }
 
@@ -64,14 +49,15 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
     public async Task<IReadOnlyList<StoreInfo>> ListAsync(string name, CancellationToken token)
     {
         ListStoresResponse response =
-            await CallAsync(List, new() { Group = name }, "the catalog", token).ConfigureAwait(false);
+            await CallAsync(ListStores, new() { Group = name }, "the catalog", token).ConfigureAwait(false);
         return [.. response.Stores.Select(Read)];
     }
 
     public Task UpdateAsync(string name, int? replicas, CancellationToken token)
     {
         ReplicaCounts.Check(name, replicas);
-        return CallAsync(Update, new() { Group = name, Replicas = replicas ?? 0, All = replicas is null }, name, token);
+        return CallAsync(
+            UpdateStore, new() { Group = name, Replicas = replicas ?? 0, All = replicas is null }, name, token);
     }
 
     public async Task<bool> DeleteAsync(string name, GroupId id, CancellationToken token)
@@ -91,7 +77,7 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
         }
 
         DeleteStoreRequest request = new() { Group = name, Id = id.Value };
-        return (await CallAsync(Delete, request, name, token).ConfigureAwait(false)).Deleted;
+        return (await CallAsync(DeleteStore, request, name, token).ConfigureAwait(false)).Deleted;
     }
 
     private static StoreInfo Read(StoreDescription store) =>
@@ -103,13 +89,13 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
         };
 
     private async Task<TResponse> CallAsync<TRequest, TResponse>(
-        RemoteMethod<TRequest, TResponse> method, TRequest request, string name, CancellationToken token)
+        IRemoteMethod<TRequest, TResponse> method, TRequest request, string name, CancellationToken token)
         where TResponse : class
     {
         // A node that waits for new members must get the time to say why it gave up.
         RemoteCaller chosen = request is UpdateStoreRequest { All: true } ? caller.WithoutAttemptTimeout() : caller;
         RemoteResult<TResponse> result =
-            await chosen.CallAsync(method, request, CallKind.Read, token).ConfigureAwait(false);
+            await chosen.CallAsync(method, request, token).ConfigureAwait(false);
         return result.Response ?? throw result switch
         {
             { Error.CatalogError: not CatalogErrorCode.Unspecified and var code } => new CatalogException(

@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Kv.Importing;
@@ -8,9 +7,6 @@ namespace Replication.Grpc.Remote;
 /// <summary>Sends the steps of an import from etcd.</summary>
 internal sealed class RemoteImport(string group, StoreCalls calls)
 {
-    private static readonly RemoteMethod<ImportStepRequest, ImportStepResponse> Method = new(
-        static (channel, request, options) => channel.Imports.RunStepAsync(request, options), static _ => null);
-
     public ValueTask<ImportReply> RunAsync(ImportRequest step, CancellationToken cancellationToken)
     {
         ImportStepRequest request = new()
@@ -23,7 +19,7 @@ internal sealed class RemoteImport(string group, StoreCalls calls)
             Page = ApiConversions.Wrap(step.Page),
             From = ApiConversions.Wrap(step.From),
         };
-        return calls.WriteAsync(Method, request, CallKind.RepeatableWrite, ReplyOf, cancellationToken);
+        return calls.WriteAsync(StoreMethods.Import, request, ReplyOf, cancellationToken);
     }
 
     private static ImportReply ReplyOf(ImportStepResponse response) =>

@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Grpc.Api;
@@ -21,7 +20,7 @@ internal sealed class RemoteLinks(string group, RemoteCaller caller, TimeSpan ca
         Exchange method = new(isStatus ? null : callTimeout > MinOperationTimeout ? callTimeout : MinOperationTimeout);
         LinkRequest request = new() { Group = group, Message = ApiConversions.Wrap(message) };
         RemoteResult<LinkResponse> result =
-            await caller.CallAsync(method, request, CallKind.Read, token).ConfigureAwait(false);
+            await caller.CallAsync(method, request, token).ConfigureAwait(false);
         if (isStatus && result.Response?.Leader is { } leader && !Interlocked.Exchange(ref _hasSoughtLeader, true))
         {
             // Only the leader knows why copying fails. Later calls follow it in the background.
@@ -38,6 +37,8 @@ internal sealed class RemoteLinks(string group, RemoteCaller caller, TimeSpan ca
 
     private sealed class Exchange(TimeSpan? timeout) : IRemoteMethod<LinkRequest, LinkResponse>
     {
+        public RemoteMethod Descriptor => LinkMethods.Exchange;
+
         public NodeHint? LeaderOf(LinkResponse response) => response.Leader;
 
         public ValueTask<LinkResponse> CallAsync(

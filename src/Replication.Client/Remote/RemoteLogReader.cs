@@ -151,7 +151,7 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller, ReaderPo
             _streamUnsupported.Record();
         }
         else if (stream.Failure is { StatusCode: not StatusCode.Unauthenticated } failure && !caller.IsDisposed
-            && FailureVerdict.Of(failure, ErrorDetails.Find(failure), CallKind.Read).MayRetry)
+            && FailureVerdict.Of(failure, ErrorDetails.Find(failure)).IsTemporary)
         {
             caller.StreamFailed(node, ErrorDetails.Find(failure));
         }
@@ -160,7 +160,7 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller, ReaderPo
     // Such a call has used up its timeout, with pauses, so repeating it does not spin.
     private bool IsOutage(in RemoteResult<LogReadResponse> result) =>
         result is { IsCancelled: false, Failure: { } failure, Error: not { Reason: RejectReason.UnknownGroup } }
-        && !caller.IsDisposed && FailureVerdict.Of(failure, result.Error, CallKind.Read).MayRetry;
+        && !caller.IsDisposed && FailureVerdict.Of(failure, result.Error).IsTemporary;
 
     private LogReadRequest RequestOf(ReaderPosition from, ReadConsistency level)
     {

@@ -1,24 +1,14 @@
-using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
-using Replication.Grpc.Calls;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
+using static Replication.Grpc.Remote.MembershipMethods;
 
 namespace Replication.Grpc.Remote;
 
 /// <summary>Asks a cluster who belongs to its groups, and changes that. Callable from any thread.</summary>
 internal sealed class RemoteMembership(RemoteCaller caller)
 {
-    private static readonly RemoteMethod<GetMembersRequest, GetMembersResponse> GetMembers = new(
-        MembershipMethods.GetMembers, static r => r.Groups.Count == 1 ? LeaderElsewhere(r.NodeId, r.Groups[0]) : null);
-
-    private static readonly RemoteMethod<ChangeMembersRequest, ChangeMembersResponse> ChangeMembers = new(
-        MembershipMethods.ChangeMembers, static r => LeaderElsewhere(r.NodeId, r.Members));
-
-    private static readonly RemoteMethod<TransferLeadershipRequest, TransferLeadershipResponse> Transfer =
-        new(MembershipMethods.TransferLeadership, static r => r.Leader);
-
     public async Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken)
     {
         GetMembersResponse response =
@@ -59,15 +49,11 @@ internal sealed class RemoteMembership(RemoteCaller caller)
 
     public async Task TransferLeadershipAsync(string group, NodeId target, CancellationToken cancellationToken)
     {
-        // A transfer pauses the group's writes, so it is repeated only if it certainly did not start.
         TransferLeadershipRequest request = new() { Group = group, NodeId = target.Value };
         RemoteResult<TransferLeadershipResponse> result =
-            await caller.CallAsync(Transfer, request, CallKind.Write, cancellationToken).ConfigureAwait(false);
+            await caller.CallAsync(TransferLeadership, request, cancellationToken).ConfigureAwait(false);
         _ = result.Response ?? throw RemoteOutcomes.OfFailedRead(result, group, cancellationToken);
     }
-
-    private static NodeHint? LeaderElsewhere(int node, GroupMembers members) =>
-        members.Leader?.NodeId == node ? null : members.Leader;
 
     private static GroupMembership Read(GroupMembers members) => new()
     {
@@ -78,13 +64,12 @@ internal sealed class RemoteMembership(RemoteCaller caller)
         Leader = new NodeId(members.Leader?.NodeId ?? 0),
     };
 
-    // All of them may be made again: a change that is done isn't done twice.
     private async Task<TResponse> CallAsync<TRequest, TResponse>(
-        RemoteMethod<TRequest, TResponse> method, TRequest request, string group, CancellationToken cancellationToken)
+        IRemoteMethod<TRequest, TResponse> method, TRequest request, string group, CancellationToken cancellationToken)
         where TResponse : class
     {
         RemoteResult<TResponse> result =
-            await caller.CallAsync(method, request, CallKind.Read, cancellationToken).ConfigureAwait(false);
+            await caller.CallAsync(method, request, cancellationToken).ConfigureAwait(false);
         return result.Response ?? throw RemoteOutcomes.OfFailedRead(result, group, cancellationToken);
     }
 }

@@ -1,124 +1,182 @@
 using Google.Protobuf;
+using Grpc.Core;
+using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
+using Replication.Kv;
 
 namespace Replication.Grpc.Remote;
 
-/// <summary>How the client makes a call: on the stream with others where it can, alone otherwise.</summary>
-/// <param name="method">The method as gRPC.</param>
-/// <param name="leaderOf">Finds in a response the leader to be tried next; null for the node that answered, or
-/// none.</param>
-/// <param name="wrap">Makes a request part of the stream; null for what always goes alone.</param>
-/// <param name="unwrap">Finds the response in an answer of the stream.</param>
+/// <summary>Describes one gRPC method to the client, to forwarding nodes and to the access check.</summary>
+internal abstract class RemoteMethod(string name, CallKind kind, AccessRule access)
+{
+    public const string Package = "replication.v1";
+
+    /// <summary>Gets the service and the method, such as <c>KeyValue/Put</c>.</summary>
+    public string Name => name;
+
+    public string Path { get; } = $"/{Package}.{name}";
+
+    /// <summary>Gets the name under which a request with a stamp is sent, if older servers would ignore the stamp.
+    /// </summary>
+    public string? StampedName { get; init; }
+
+    /// <summary>Gets when a request without a request id or a stamp may be repeated.</summary>
+    public CallKind Kind => kind;
+
+    public bool IsRead => kind is CallKind.Read or CallKind.LocalRead;
+
+    public AccessRule Access => access;
+
+    /// <summary>Gets whether the receiving node serves a request that names a group, and never forwards it.</summary>
+    public bool IsNodeLocal { get; init; }
+
+    /// <summary>Gets the group that a request names; null if the method has none.</summary>
+    public abstract string? GroupOf(object? request);
+
+    /// <summary>Gets the group whose replicas serve a request; null if any node does.</summary>
+    public string? RoutedGroupOf(object? request) => IsNodeLocal ? null : GroupOf(request);
+
+    /// <summary>Redirects a request for a whole store to its keys' partition. False if no single one can serve it.
+    /// </summary>
+    /// <exception cref="ArgumentException">The request is malformed.</exception>
+    public abstract bool TrySelectPartition(object request, int count);
+
+    /// <summary>Gets the ranges whose data the response may contain or depend on.</summary>
+    /// <exception cref="ArgumentException">The request is malformed.</exception>
+    public abstract IEnumerable<KeyRange> RevealedBy(object request);
+
+    /// <summary>Gets the words that audit events add to the name. They are untrusted text.</summary>
+    public abstract IEnumerable<string> AuditWordsOf(object? request);
+
+    public abstract LinkAction LinkActionOf(object request);
+}
+
+/// <inheritdoc/>
 internal sealed class RemoteMethod<TRequest, TResponse>(
-    UnaryMethod<TRequest, TResponse> method,
-    Func<TResponse, NodeHint?> leaderOf,
-    Func<TRequest, PipelinedCall>? wrap = null,
-    Func<PipelinedAnswer, TResponse>? unwrap = null) : IRemoteMethod<TRequest, TResponse>
-    where TResponse : class
+    string name, CallKind kind, AccessRule access, Func<TRequest, string>? group = null)
+    : RemoteMethod(name, kind, access), IRemoteMethod<TRequest, TResponse>
+    where TRequest : class, IMessage<TRequest>, new()
+    where TResponse : class, IMessage<TResponse>, new()
 {
     // Others on the stream would wait behind a larger one.
     private const int PipelinedBytesMax = 64 << 10;
 
-    public NodeHint? LeaderOf(TResponse response) => leaderOf(response);
+    private Method<TRequest, TResponse>? _plain;
+    private Method<TRequest, TResponse>? _stamped;
+
+    /// <summary>Gets the keys that choose a partition, and how the request is redirected to it.</summary>
+    public (Func<TRequest, IEnumerable<KeyRange>> Of, Action<TRequest, string> SetGroup) Keys { get; init; }
+
+    /// <summary>Gets the ranges that the response reveals, if they are not the <see cref="Keys"/>.</summary>
+    public Func<TRequest, IEnumerable<KeyRange>>? Reveals { get; init; }
+
+    public Func<TRequest, ReadOptions?>? Options { get; init; }
+
+    /// <summary>Gets the field for a request id or a stamp.</summary>
+    public (Func<TRequest, RequestId?> Of, Action<TRequest, RequestId?> Set) Id { get; init; }
+
+    public Func<TRequest, IEnumerable<string>>? AuditWords { get; init; }
+
+    public Func<TRequest, LinkAction>? Link { get; init; }
+
+    public Func<TResponse, ResponseHeader?>? Header { get; init; }
+
+    /// <summary>Gets what finds the leader in a response without a <see cref="Header"/>.</summary>
+    public Func<TResponse, NodeHint?>? Leader { get; init; }
+
+    /// <summary>Gets how the call travels on the shared stream.</summary>
+    public (Func<TRequest, PipelinedCall> Wrap, Func<PipelinedAnswer, TResponse> Unwrap) Pipeline { get; init; }
+
+    /// <summary>Gets what tells that a response may be too large for the shared stream.</summary>
+    public Func<TRequest, bool>? IsLarge { get; init; }
+
+    public UnaryMethod<TRequest, TResponse> Stub => field ??= (channel, request, options) =>
+        channel.Invoker.AsyncUnaryCall(MethodFor(request), null, options, request);
+
+    RemoteMethod IRemoteMethod<TRequest, TResponse>.Descriptor => this;
+
+    public override string? GroupOf(object? request) => group?.Invoke((TRequest)request!);
+
+    public override bool TrySelectPartition(object request, int count)
+    {
+        // Each partition numbers its sessions and revisions, so the same number means something else in another.
+        var typed = (TRequest)request;
+        if (Keys.Of is null || Id.Of?.Invoke(typed) is { SessionId: > 0 } || HasRevision(Options?.Invoke(typed))
+            || Keys.Of(typed).Select(range => KeyOwnership.PartitionOf(range, count)).Distinct().ToArray()
+                is not [int only])
+        {
+            return false;
+        }
+
+        Keys.SetGroup(typed, new Primitives.PartitionName(group!(typed), only, count).ToString());
+        return true;
+    }
+
+    public override IEnumerable<KeyRange> RevealedBy(object request) =>
+        (Reveals ?? Keys.Of)?.Invoke((TRequest)request) ?? [];
+
+    public override IEnumerable<string> AuditWordsOf(object? request) => AuditWords?.Invoke((TRequest)request!) ?? [];
+
+    public override LinkAction LinkActionOf(object request) => Link!((TRequest)request);
+
+    public CallKind KindOf(TRequest request) => Id.Of?.Invoke(request) is null ? Kind : CallKind.RepeatableWrite;
+
+    public bool TakesStamps => Id.Set is not null;
+
+    public TRequest WithStamp(TRequest request, RequestId? stamp, bool wasSent)
+    {
+        // An earlier attempt may still be serializing the request.
+        request = wasSent ? request.Clone() : request;
+        Id.Set(request, stamp);
+        return request;
+    }
+
+    public ResponseHeader? HeaderOf(TResponse response) => Header?.Invoke(response);
+
+    public NodeHint? LeaderOf(TResponse response) => Leader is null ? HeaderOf(response)?.Leader : Leader(response);
 
     public bool IsPipelined(TRequest request) =>
-        wrap is not null && request is IMessage message && message.CalculateSize() <= PipelinedBytesMax;
+        Pipeline.Wrap is not null && IsLarge?.Invoke(request) != true && request.CalculateSize() <= PipelinedBytesMax;
 
     public async ValueTask<TResponse> CallAsync(
         NodeConnection node, TRequest request, bool isPipelined, CallLimits options) => !isPipelined
-        ? await node.Channel.UnaryAsync(method, request, options).ConfigureAwait(false)
-        : unwrap!(await node.CallAsync(wrap!(request), options).ConfigureAwait(false));
+        ? await node.Channel.UnaryAsync(Stub, request, options).ConfigureAwait(false)
+        : Pipeline.Unwrap(await node.CallAsync(Pipeline.Wrap(request), options).ConfigureAwait(false));
+
+    private static bool HasRevision(ReadOptions? options) => options is not null
+        && (options.Revision != 0 || options.HistoryId != 0 || options.Fallbacks.Any(f => HasRevision(f.Options)));
+
+    private static Method<TRequest, TResponse> Bind(string route)
+    {
+        string[] parts = route.Split('/');
+        return new(
+            MethodType.Unary, $"{Package}.{parts[0]}", parts[1], MarshallerOf<TRequest>(), MarshallerOf<TResponse>());
+    }
+
+    private static Marshaller<T> MarshallerOf<T>()
+        where T : IMessage<T>, new()
+    {
+        MessageParser<T> parser = new(() => new());
+        return new(
+            (message, context) =>
+            {
+                context.SetPayloadLength(message.CalculateSize());
+                message.WriteTo(context.GetBufferWriter());
+                context.Complete();
+            },
+            context => parser.ParseFrom(context.PayloadAsReadOnlySequence()));
+    }
+
+    private Method<TRequest, TResponse> MethodFor(TRequest request) =>
+        StampedName is null || Id.Of(request) is null ? _plain ??= Bind(Name) : _stamped ??= Bind(StampedName);
 }
 
-/// <summary>The calls of a store.</summary>
-internal static class StoreMethods
+/// <summary>Calls a described method on one node, without retries.</summary>
+internal static class RemoteMethodExtensions
 {
-    public static readonly RemoteMethod<GetRequest, GetResponse> Get = new(
-        KeyValueMethods.Get, static r => r.Header?.Leader,
-        static r => new PipelinedCall { Get = r }, static a => a.Get);
-
-    public static readonly RemoteMethod<PutRequest, WriteResponse> Put =
-        Write(KeyValueMethods.Put, static r => new PipelinedCall { Put = r });
-
-    public static readonly RemoteMethod<DeleteRequest, WriteResponse> Delete =
-        Write(KeyValueMethods.Delete, static r => new PipelinedCall { Delete = r });
-
-    public static readonly RemoteMethod<CompareAndSetRequest, WriteResponse> CompareAndSet =
-        Write(KeyValueMethods.CompareAndSet, static r => new PipelinedCall { CompareAndSet = r });
-
-    public static readonly RemoteMethod<AppendRequest, WriteResponse> Append =
-        Write(KeyValueMethods.Append, static r => new PipelinedCall { Append = r });
-
-    public static readonly RemoteMethod<BatchRequest, WriteResponse> Batch =
-        Write(KeyValueMethods.Batch, static r => new PipelinedCall { Batch = r });
-
-    public static readonly RemoteMethod<ScanRequest, ScanResponse> Scan =
-        new(KeyValueMethods.Scan, static r => r.Header?.Leader);
-
-    public static readonly RemoteMethod<CommitBatchRequest, WriteResponse> CommitBatch = new(
-        static (channel, request, options) => channel.KeyValue.CommitBatchAsync(request, options),
-        static r => r.Header?.Leader, static r => new PipelinedCall { CommitBatch = r }, static a => a.Write);
-
-    public static readonly RemoteMethod<TxnRequest, TxnResponse> Txn = new(
-        static (channel, request, options) => channel.KeyValue.TxnAsync(request, options),
-        static r => r.Header?.Leader, static r => new PipelinedCall { Txn = r }, static a => a.Txn);
-
-    public static readonly RemoteMethod<TxnRequest, TxnResponse> LargeTxn = new(
-        static (channel, request, options) => channel.KeyValue.TxnAsync(request, options),
-        static r => r.Header?.Leader);
-
-    public static readonly RemoteMethod<RangeRequest, ScanResponse> Range = new(
-        static (channel, request, options) => channel.KeyValue.RangeAsync(request, options),
-        static r => r.Header?.Leader, static r => new PipelinedCall { Range = r }, static a => a.Range);
-
-    public static readonly RemoteMethod<RangeRequest, ScanResponse> LargeRange = new(
-        static (channel, request, options) => channel.KeyValue.RangeAsync(request, options),
-        static _ => null);
-
-    public static readonly RemoteMethod<TxnRequest, TentativeTxnResponse> TentativeTxn = new(
-        static (channel, request, options) => channel.KeyValue.TentativeTxnAsync(request, options),
-        static _ => null);
-
-    public static readonly RemoteMethod<GetOutcomeRequest, GetOutcomeResponse> GetOutcome = new(
-        static (channel, request, options) => channel.KeyValue.GetOutcomeAsync(request, options),
-        static _ => null);
-
-    public static readonly RemoteMethod<CompactRequest, CompactResponse> Compact = new(
-        static (channel, request, options) => channel.History.CompactAsync(request, options),
-        static _ => null);
-
-    public static readonly RemoteMethod<HoldRequest, HoldResponse> Hold = new(
-        static (channel, request, options) => channel.History.HoldAsync(request, options),
-        static _ => null);
-
-    public static readonly RemoteMethod<GrantLeaseRequest, LeaseResponse> GrantLease = new(
-        static (channel, request, options) => channel.Leases.GrantAsync(request, options),
-        static _ => null);
-
-    public static readonly RemoteMethod<LeaseRequest, LeaseResponse> KeepAlive = new(
-        static (channel, request, options) => channel.Leases.KeepAliveAsync(request, options),
-        static _ => null);
-
-    public static readonly RemoteMethod<LeaseRequest, LeaseResponse> RevokeLease = new(
-        static (channel, request, options) => channel.Leases.RevokeAsync(request, options),
-        static _ => null);
-
-    public static readonly RemoteMethod<LeaseRequest, LeaseResponse> GetLease = new(
-        static (channel, request, options) => channel.Leases.GetAsync(request, options),
-        static _ => null);
-
-    public static readonly RemoteMethod<ListLeasesRequest, ListLeasesResponse> ListLeases = new(
-        static (channel, request, options) => channel.Leases.ListAsync(request, options),
-        static _ => null);
-
-    public static readonly RemoteMethod<OpenSessionRequest, OpenSessionResponse> OpenSession =
-        new(KeyValueMethods.OpenSession, static r => r.Header?.Leader);
-
-    public static readonly RemoteMethod<CloseSessionRequest, CloseSessionResponse> CloseSession =
-        new(KeyValueMethods.CloseSession, static r => r.Header?.Leader);
-
-    private static RemoteMethod<TRequest, WriteResponse> Write<TRequest>(
-        UnaryMethod<TRequest, WriteResponse> method, Func<TRequest, PipelinedCall> wrap) =>
-        new(method, static r => r.Header?.Leader, wrap, static a => a.Write);
+    public static Task<TResponse> UnaryAsync<TRequest, TResponse>(
+        this NodeChannel channel, RemoteMethod<TRequest, TResponse> method, TRequest request, CallLimits limits)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new() => channel.UnaryAsync(method.Stub, request, limits);
 }

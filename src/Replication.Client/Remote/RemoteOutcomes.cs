@@ -85,7 +85,7 @@ internal static class RemoteOutcomes
         string detail = result.FailureText ?? "timed out before the first attempt";
         ThrowIfMistake(result.Failure?.Status.Detail, result.Error, group);
         bool isRefused = result.Failure is { } failure
-            && !FailureVerdict.Of(failure, result.Error, CallKind.Read).MayRetry;
+            && !FailureVerdict.Of(failure, result.Error).IsTemporary;
         if (isRefused && result.Error is null)
         {
             return new ReplicationException($"The call to '{group}' was refused: {detail}.", result.Failure!);

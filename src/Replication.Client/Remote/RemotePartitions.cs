@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting.Routing;
 using GroupKind = Replication.Primitives.GroupKind;
@@ -9,15 +8,12 @@ namespace Replication.Grpc.Remote;
 /// <summary>Asks for the partitions of a store or log.</summary>
 internal static class RemotePartitions
 {
-    private static readonly RemoteMethod<LocateRequest, LocateResponse> Locate =
-        new(static (channel, request, options) => channel.Routing.LocateAsync(request, options), static _ => null);
-
     /// <summary>Learns their routes and returns their number. Gateways and older nodes have no partitions.</summary>
     public static async Task<int?> CountAsync(
         RemoteCaller caller, RouteTable routes, string name, GroupKind? kind, CancellationToken token)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        var result = await caller.CallAsync(Locate, new LocateRequest { Group = name }, CallKind.LocalRead, token)
+        var result = await caller.CallAsync(StoreMethods.Locate, new LocateRequest { Group = name }, token)
             .ConfigureAwait(false);
         if (result.Failure?.StatusCode is StatusCode.Unimplemented or StatusCode.NotFound)
         {

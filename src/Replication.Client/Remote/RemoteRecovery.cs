@@ -7,17 +7,12 @@ namespace Replication.Grpc.Remote;
 /// <summary>Calls <c>replication.v1.ClusterRecovery</c>. Thread-safe.</summary>
 internal sealed class RemoteRecovery(RemoteCaller caller)
 {
-    private static readonly RemoteMethod<RecoverRequest, RecoverResponse> Recover = new(
-        static (node, request, options) =>
-            new ClusterRecovery.ClusterRecoveryClient(node.Invoker).RecoverAsync(request, options),
-        static _ => null);
-
     public async Task<RecoverResponse> RecoverAsync(RecoverRequest request, CancellationToken token)
     {
         // A second attempt at another node would interrupt the first.
         RemoteResult<RecoverResponse> result =
             await caller.WithoutAttemptTimeout()
-                .CallAsync(Recover, request, CallKind.Read, token).ConfigureAwait(false);
+                .CallAsync(ClusterMethods.Recover, request, token).ConfigureAwait(false);
         return result.Response ?? throw (result.Failure?.StatusCode == StatusCode.Unimplemented
             ? new ClusterException(
                 ClusterError.Refused,

@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Sessions;
 
@@ -8,7 +7,7 @@ namespace Replication.Grpc.Remote;
 internal static class RemoteSessions
 {
     public static async ValueTask<ClientSession> OpenSessionAsync(
-        this RemoteCaller caller, RemoteMethod<OpenSessionRequest, OpenSessionResponse> method, string group,
+        this RemoteCaller caller, IRemoteMethod<OpenSessionRequest, OpenSessionResponse> method, string group,
         TimeSpan? timeout, CancellationToken cancellationToken)
     {
         // On the wire 0 asks for the default. The node checks the bounds.
@@ -20,20 +19,20 @@ internal static class RemoteSessions
 
         OpenSessionRequest request = new() { Group = group, TimeoutMs = milliseconds };
         RemoteResult<OpenSessionResponse> result =
-            await caller.CallAsync(method, request, CallKind.Read, cancellationToken).ConfigureAwait(false);
+            await caller.CallAsync(method, request, cancellationToken).ConfigureAwait(false);
         return result.Response is { } response
             ? new ClientSession(response.SessionId, TimeSpan.FromMilliseconds(response.TimeoutMs))
             : throw RemoteOutcomes.OfFailedRead(result, group, cancellationToken);
     }
 
     public static async ValueTask<bool> CloseSessionAsync(
-        this RemoteCaller caller, RemoteMethod<CloseSessionRequest, CloseSessionResponse> method, string group,
+        this RemoteCaller caller, IRemoteMethod<CloseSessionRequest, CloseSessionResponse> method, string group,
         ClientSession session, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(session);
         CloseSessionRequest request = new() { Group = group, SessionId = session.Id };
         RemoteResult<CloseSessionResponse> result =
-            await caller.CallAsync(method, request, CallKind.Read, cancellationToken).ConfigureAwait(false);
+            await caller.CallAsync(method, request, cancellationToken).ConfigureAwait(false);
         return result.Response?.Closed ?? throw RemoteOutcomes.OfFailedRead(result, group, cancellationToken);
     }
 }

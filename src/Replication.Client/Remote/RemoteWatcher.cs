@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Grpc.Core;
-using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
@@ -21,6 +20,8 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
 
     // During an outage only this many watches look for a node.
     private readonly SemaphoreSlim _resuming = new(128);
+
+    public RemoteMethod Descriptor => StoreMethods.Watch;
 
     public IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken token) =>
         RunAsync(ChangeQuery.Validated(query), token);
@@ -53,7 +54,7 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
 
         // The start fails like any read, so that a wrong address does not look like an idle store.
         RemoteResult<Subscription> started =
-            await caller.CallAsync(this, request, CallKind.LocalRead, token).ConfigureAwait(false);
+            await caller.CallAsync(this, request, token).ConfigureAwait(false);
         while (true)
         {
             using Subscription watch = started.Response ?? throw calls.ReadFailure(started, token);
@@ -120,7 +121,7 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
     private async Task ProbeAsync(KeySelector keys, CancellationToken token)
     {
         RangeRequest probe = new() { Group = name, Query = new() { Keys = keys, Limit = 1, KeysOnly = true } };
-        var read = await caller.CallAsync(StoreMethods.Range, probe, CallKind.Read, token).ConfigureAwait(false);
+        var read = await caller.CallAsync(KeyValueMethods.Range, probe, token).ConfigureAwait(false);
 
         // These refusals come only after a leader has confirmed the read.
         if (read.Response is null
@@ -135,7 +136,7 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
     {
         if (requireLeader)
         {
-            return await caller.CallAsync(this, request, CallKind.LocalRead, token).ConfigureAwait(false);
+            return await caller.CallAsync(this, request, token).ConfigureAwait(false);
         }
 
         await _resuming.WaitAsync(token).ConfigureAwait(false);
@@ -144,7 +145,7 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
             for (long retry = SlowRetry; ; retry++)
             {
                 RemoteResult<Subscription> result =
-                    await caller.CallAsync(this, request, CallKind.LocalRead, token).ConfigureAwait(false);
+                    await caller.CallAsync(this, request, token).ConfigureAwait(false);
                 if (!MayRetry(result) || result.Error?.Reason == RejectReason.UnknownGroup)
                 {
                     return result;
@@ -164,5 +165,5 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
     private bool MayRetry(in RemoteResult<Subscription> result) =>
         result is { IsCancelled: false, Failure: { } failure } && !caller.IsDisposed
         && failure is not { IsFromServer: true, StatusCode: StatusCode.Unknown }
-        && FailureVerdict.Of(failure, result.Error, CallKind.Read).MayRetry;
+        && FailureVerdict.Of(failure, result.Error).IsTemporary;
 }

@@ -11,8 +11,7 @@ internal sealed class RouteTable(EndpointSet endpoints, TimeProvider time)
 
     private ConcurrentDictionary<string, ReplicaRoute>? _routes;
 
-    public ReplicaRoute? Find<TRequest>(TRequest request) =>
-        (_routes is not null || endpoints.Peers is not null) && request is IGroupRequest call ? Of(call.Group) : null;
+    public ReplicaRoute? Find(string? group) => group is null ? null : Of(group);
 
     public ReplicaRoute? Of(string group)
     {

@@ -12,9 +12,6 @@ namespace Replication.Grpc.Remote;
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
 internal sealed class StoreCalls(string name, RemoteCaller caller)
 {
-    // Other calls on the shared stream would wait behind a larger response.
-    private const int MaxPipelinedKeys = 256;
-
     // Thousands of concurrent grants would all time out, and with them the renewals of the leases that exist.
     private readonly SemaphoreSlim _grants = new(128);
 
@@ -29,11 +26,11 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
 
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public async ValueTask<TResult> WriteAsync<TRequest, TResponse, TResult>(
-        IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, Func<TResponse, TResult> convert,
+        IRemoteMethod<TRequest, TResponse> method, TRequest request, Func<TResponse, TResult> convert,
         CancellationToken token)
         where TResponse : class
     {
-        RemoteResult<TResponse> result = await caller.CallAsync(method, request, kind, token).ConfigureAwait(false);
+        RemoteResult<TResponse> result = await caller.CallAsync(method, request, token).ConfigureAwait(false);
         return convert(Written(result, token));
     }
 
@@ -41,7 +38,7 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
         GrantLeaseRequest request, Func<LeaseResponse, LeaseInfo> convert, CancellationToken token)
     {
         RemoteResult<LeaseResponse> result = await caller
-            .CallInTurnAsync(_grants, StoreMethods.GrantLease, request, CallKind.RepeatableWrite, token)
+            .CallInTurnAsync(_grants, StoreMethods.GrantLease, request, token)
             .ConfigureAwait(false);
         return convert(Written(result, token));
     }
@@ -54,19 +51,14 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
 
         // A count takes time in proportion to its range, and another attempt would start from the first key.
         StoreCalls calls = query.CountOnly ? new(name, caller.WithoutAttemptTimeout()) : this;
-        return calls.ReadAsync(
-            IsLarge(request.Query) ? StoreMethods.LargeRange : StoreMethods.Range, request, CallKinds.Of(level),
-            ReadConversions.ToStore, token);
+        return calls.ReadAsync(KeyValueMethods.Range, request, CallKinds.Of(level), ReadConversions.ToStore, token);
     }
 
     public async ValueTask<TransactionResult> CommitAsync(
         KeyValueTransaction transaction, CommitOptions options, CancellationToken token)
     {
         TxnRequest request = transaction.ToApi(name, options);
-        bool isLarge = request.Then.Concat(request.Otherwise).Any(operation => IsLarge(operation.GetRange));
-        RemoteResult<TxnResponse> result = await caller.CallAsync(
-            isLarge ? StoreMethods.LargeTxn : StoreMethods.Txn, request, CallKinds.Of(options.Request), token)
-            .ConfigureAwait(false);
+        var result = await caller.CallAsync(KeyValueMethods.Txn, request, token).ConfigureAwait(false);
         if (result.Response is not { } response)
         {
             KeyValueWriteResult failed = WriteFailure(result, token);
@@ -110,7 +102,7 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
             SessionTokens = { options.Session },
         };
         RemoteResult<WriteResponse> result = await caller
-            .CallAsync(StoreMethods.CommitBatch, request, CallKinds.Of(options.Request), token).ConfigureAwait(false);
+            .CallAsync(KeyValueMethods.CommitBatch, request, token).ConfigureAwait(false);
         KeyValueWriteResult written = result.Response is { } response
             ? RemoteOutcomes.ToStore(response, request.Batch.Operations.Count)
             : WriteFailure(result, token);
@@ -119,8 +111,6 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
 
     public Exception ReadFailure<TResponse>(in RemoteResult<TResponse> result, CancellationToken token)
         where TResponse : class => Unsupported(result) ?? RemoteOutcomes.OfFailedRead(result, name, token);
-
-    private static bool IsLarge(RangeRead? query) => query is { Limit: > MaxPipelinedKeys, CountOnly: false };
 
     private TResponse Written<TResponse>(in RemoteResult<TResponse> result, CancellationToken token)
         where TResponse : class

@@ -3,6 +3,7 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
+using Replication.Grpc.Remote;
 
 namespace Replication.Grpc.Surveys;
 

@@ -38,6 +38,7 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
     public async ValueTask<T> WriteStoreAsync<T>(string group, Func<IKeyValueStore, ValueTask<T>> write)
     {
         bool isSubmitted = false;
+        WriteStamp.Ambient ??= WriteStamp.Unstamped;
         try
         {
             ValueTask<T> pending = write(StoreOf(group, WriteOutcome.Rejected).Inner);
@@ -100,6 +101,7 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
     /// <summary>Runs an operation and turns the host's exceptions into statuses.</summary>
     public async Task<T> RunAsync<T>(string group, WriteOutcome outcome, Func<ValueTask<T>> operation)
     {
+        WriteStamp.Ambient ??= WriteStamp.Unstamped;
         try
         {
             return await operation().ConfigureAwait(false);
@@ -132,6 +134,10 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
         return true;
     });
 
+    /// <summary>Ends a write with INVALID_ARGUMENT.</summary>
+    public void Refuse(string group, string problem) =>
+        throw errors.Of(group, RejectReason.InvalidArgument, WriteOutcome.Rejected, problem);
+
     /// <summary>Validates a write, and returns its acknowledgement rule if it has one.</summary>
     public Raft.Quorums.CopyRule? ValidateWrite(string group, RequestId? request, CopyRule? rule, Action check) =>
         errors.Validate(group, WriteOutcome.Rejected, () =>
@@ -160,7 +166,9 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
     {
         if (outcome is Primitives.WriteOutcome.Committed or Primitives.WriteOutcome.ConditionFailed)
         {
-            return HeaderOf(group, id, ReadLevel.Linearizable, leader);
+            ResponseHeader header = HeaderOf(group, id, ReadLevel.Linearizable, leader);
+            (header.BasisHistory, header.BasisPosition) = Host?.BasisOf(group) ?? default;
+            return header;
         }
 
         ReplicationError error = new()
@@ -174,7 +182,7 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
         };
         string hint = error.Leader is null ? "" : $"; node {error.Leader.NodeId} at {error.Leader.Address} leads";
         throw ErrorDetails.ToException(error, outcome == Primitives.WriteOutcome.Rejected
-            ? $"The write was rejected by node {self}: {reason}{hint}. "
+            ? $"The write was rejected by node {self}: {error.Reason}{hint}. "
                 + RejectionAdvice.AppendTo("This call had no effect.", error.Reason)
             : $"The outcome of the write is unknown{(id == default ? "" : $"; it may commit at {id}")}.");
     }

@@ -35,6 +35,11 @@ internal interface IServedHost
 
     Hosting.Recovering.RecoveryCalls? Recovery => null;
 
+    bool AcceptsStamps => false;
+
+    /// <summary>Gets a basis for stamps; null if this host does not hold the group's data.</summary>
+    WriteBasis? BasisOf(string group) => null;
+
     /// <summary>Finds a store; null if this host has none of that name.</summary>
     IServedStore? FindStore(string group);
 

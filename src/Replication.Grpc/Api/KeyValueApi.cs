@@ -218,6 +218,16 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
             throw UnknownGroup(request.Group, WriteOutcome.Unspecified);
         }
 
+        response.AcceptsStamps = host.AcceptsStamps;
+        foreach (string group in response.Groups.Select(listed => listed.Group)
+            .Concat(request.BasisGroups.Take(Remote.StampSource.MaxProbedGroups)))
+        {
+            if (host.BasisOf(group) is { } basis && Calls.Caller?.Sees(group) != false)
+            {
+                response.Bases[group] = basis.ToApi();
+            }
+        }
+
         response.Members.AddRange(addresses.All);
         return response;
     }

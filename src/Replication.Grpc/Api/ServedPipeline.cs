@@ -228,7 +228,7 @@ internal sealed class ServedPipeline
             using MemoryReservation? request = PipelineMemory.IsLarge(call)
                 ? await _memory.ReserveRequestAsync(call, cancellationToken).ConfigureAwait(false)
                 : null;
-            if (WriteResults.HasReads(call.GroupRequest))
+            if (WriteResults.HasReads(call.Request))
             {
                 memory = await _memory.ReserveResultAsync(call, cancellationToken).ConfigureAwait(false);
             }

@@ -55,6 +55,11 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
 
     public IEnumerable<GroupStatus> Statuses => StatusesOf(host);
 
+    public bool AcceptsStamps => true;
+
+    public WriteBasis? BasisOf(string group) =>
+        host.FindGroup(group)?.Client is { IsWitness: false } replica ? replica.WriteBasis : null;
+
     public IServedStore? FindStore(string group) =>
         Find(group, static (host, name) => host.KeyValueStore(name)) is { } found
             ? _stores.GetValue(found, static store => new Store(store))

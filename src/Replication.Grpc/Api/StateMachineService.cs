@@ -20,6 +20,11 @@ internal sealed class StateMachineService(GroupCalls calls, ILogger logger) : St
     {
         string group = request.Group;
         ServedMachine served = Find(group, WriteOutcome.Rejected);
+        if (request.Request is { IsStamp: true })
+        {
+            calls.Refuse(group, "A state machine takes no stamps. Use the request ids of a session.");
+        }
+
         if (calls.ValidateWrite(group, request.Request, request.Acknowledgement, CheckCommand) is { } rule)
         {
             served = served.WithAcknowledgement(rule);

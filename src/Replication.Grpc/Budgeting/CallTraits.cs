@@ -26,6 +26,7 @@ internal static class CallTraits
     public static CallPriority PriorityOf(string path) => MethodOf(path) switch
     {
         "KeepAlive" or "Revoke" or "CommitConsumer" or "Check" or "Status" or "GetMembers" or "GetReport"
+            or "RevokeLease" or "GetBasis"
             or "LeaseRevoke" or "revoke" or "status" or "health" or "readyz" or "livez" => CallPriority.Essential,
         _ => IsResumable(path) || IsRenewalStream(path) ? CallPriority.Stream : CallPriority.Ordinary,
     };

@@ -53,7 +53,7 @@ internal sealed class PipelineMemory(RequestMemory budget) : IDisposable
     public async Task<MemoryReservation> ReserveResultAsync(PipelinedCall call, CancellationToken token)
     {
         MemoryReservation memory = new(budget, _responses);
-        long cost = await WriteResults.EstimateAsync(call.GroupRequest!, memory, Port).ConfigureAwait(false);
+        long cost = await WriteResults.EstimateAsync(call.Request!, memory, Port).ConfigureAwait(false);
         if (!memory.TryResize(cost))
         {
             await memory.WaitAsync(cost, call.Timeout, token).ConfigureAwait(false);

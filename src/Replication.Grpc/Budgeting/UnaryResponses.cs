@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Replication.Groups.Resources;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Remote;
 
 namespace Replication.Grpc.Budgeting;
 
@@ -10,11 +11,11 @@ internal static class UnaryResponses
 {
     /// <summary>Waits for room for what a write will return.</summary>
     public static Task PrepareAsync(object request, ServerCallContext context) => WriteResults.HasReads(request)
-        ? ReserveResultAsync((IGroupRequest)request, CallMemory.Of(context))
+        ? ReserveResultAsync(request, CallMemory.Of(context))
         : Task.CompletedTask;
 
     /// <summary>Reserves a response, or clears it and returns what to await before the call runs again.</summary>
-    public static Task? HoldOrDrop<T>(object request, ref T response, ServerCallContext context)
+    public static Task? HoldOrDrop<T>(ref T response, ServerCallContext context)
     {
         long cost = ResponseCosts.Of(response);
         if (cost <= RequestMemory.FreeBytes)
@@ -29,7 +30,7 @@ internal static class UnaryResponses
             return call.TryCharge(cost, CallPriority.Essential) ? null : throw MemoryRefusals.TooManyCalls();
         }
 
-        if (request is not (IGroupRead or QueryRequest))
+        if (RemoteMethods.Find(context.Method) is not { IsRead: true })
         {
             call.Response.KeepResult(cost);
         }
@@ -42,7 +43,7 @@ internal static class UnaryResponses
         return null;
     }
 
-    private static async Task ReserveResultAsync(IGroupRequest request, CallMemory call)
+    private static async Task ReserveResultAsync(object request, CallMemory call)
     {
         long cost = await WriteResults.EstimateAsync(request, call.Response, call.Port).ConfigureAwait(false);
         await call.ReserveAsync(call.Response, cost).ConfigureAwait(false);

@@ -25,7 +25,7 @@ internal static class WriteResults
     /// <summary>Gets what to reserve: the largest result while memory is plentiful, and else what the same reads
     /// return on this node now.</summary>
     public static async ValueTask<long> EstimateAsync(
-        IGroupRequest request, MemoryReservation memory, PortMemory? port)
+        object request, MemoryReservation memory, PortMemory? port)
     {
         MemoryLane lane = memory.Budget.LaneOf(memory.Use, MaxCost)!;
         if (lane.UsedBytes + MaxCost <= lane.LimitBytes / 4 && memory.TryResize(MaxCost))
@@ -33,7 +33,7 @@ internal static class WriteResults
             return MaxCost;
         }
 
-        if (port?.FindStore(request.Group) is not KeyValueStore store)
+        if (port?.FindStore((request as TxnRequest)?.Group ?? BatchOf(request)!.Group) is not KeyValueStore store)
         {
             // The node that executes it bounds the results in flight. They only accumulate here for slow readers.
             return lane.UsedBytes > lane.LimitBytes ? MaxCost : MinCost;
@@ -53,7 +53,7 @@ internal static class WriteResults
         }
     }
 
-    private static long Measure(StoreView view, IGroupRequest request)
+    private static long Measure(StoreView view, object request)
     {
         if (request is TxnRequest txn)
         {

@@ -7,6 +7,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Budgeting;
 using Replication.Grpc.Calls;
+using Replication.Grpc.Remote;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Wire;
 
@@ -28,7 +29,7 @@ internal sealed class CallForwarder(
     public Dictionary<string, IMethod> Methods { get; set; } = [];
 
     public bool Intercepts(ServerCallContext context, object? request) =>
-        (request is IGroupRequest call && peers.Router?.MayRoute(call.Group) == true)
+        (RemoteMethods.RoutedGroupOf(context.Method, request) is { } group && peers.Router?.MayRoute(group) == true)
         || ForwardedIdentities.IsClaimed(context);
 
     public async Task<CallOrigin?> IdentifyAsync(ServerCallContext context, object? request)
@@ -42,7 +43,8 @@ internal sealed class CallForwarder(
             ? null
             : await gate.Authenticator.AuthenticateAsync(context, CallTokens.WorkToken).ConfigureAwait(false);
         CallOrigin origin = new(context.GetHttpContext(), caller);
-        return request is IGroupRequest call && (origin.IsForwarded || caller?.Sees(call.Group) != false)
+        return RemoteMethods.RoutedGroupOf(context.Method, request) is { } group
+            && (origin.IsForwarded || caller?.Sees(group) != false)
             ? origin
             : null;
     }
@@ -52,7 +54,8 @@ internal sealed class CallForwarder(
         where TRequest : class
         where TResponse : class
     {
-        (var call, TResponse? response) = ((IGroupRequest)request, null);
+        GroupRequest call = new(RemoteMethods.Find(context.Method)!, request);
+        TResponse? response = null;
         await Router.RunAsync(new(origin, call, LimitsOf(context), ServeAsync, ForwardAsync)).ConfigureAwait(false);
         return response!;
 
@@ -70,7 +73,7 @@ internal sealed class CallForwarder(
                 await room.ConfigureAwait(false);
                 response = await SendAsync<TRequest, TResponse>(channel, context.Method, origin, request, limits)
                     .ConfigureAwait(false);
-                room = UnaryResponses.HoldOrDrop(request, ref response, context);
+                room = UnaryResponses.HoldOrDrop(ref response, context);
             }
 
             GroupRoute? route = RouteOf(call.Group);
@@ -88,7 +91,7 @@ internal sealed class CallForwarder(
         where TRequest : class
         where TResponse : class
     {
-        var call = (IGroupRequest)request;
+        GroupRequest call = new(RemoteMethods.Find(context.Method)!, request);
         TrackedWriter<TResponse> writer = new(responses);
         return Router.RunAsync(
             new(origin, call, LimitsOf(context), ServeAsync, ForwardAsync) { HasResponded = () => writer.HasWritten });
@@ -123,7 +126,8 @@ internal sealed class CallForwarder(
         }
 
         bool hasSent = false;
-        RoutedCall call = new(origin, request, new(null, token), () => serve(SendEventAsync), ForwardAsync);
+        RoutedCall call =
+            new(origin, new(StoreMethods.Watch, request), new(null, token), () => serve(SendEventAsync), ForwardAsync);
         return Router.RunAsync(call with { HasResponded = () => hasSent });
 
         Task SendEventAsync(WatchEvent next)
@@ -133,7 +137,7 @@ internal sealed class CallForwarder(
         }
 
         Task ForwardAsync(NodeChannel channel, CallLimits limits) => RelayAsync<ChangesRequest, ChangesResponse>(
-            channel, "/replication.v1.History/Watch", origin, request, limits,
+            channel, StoreMethods.Watch.Path, origin, request, limits,
             message => SendEventAsync(
                 new() { Response = message.ToByteString(), Route = hasSent ? null : RouteOf(request.Group) }));
     }

@@ -11,18 +11,24 @@ using PartitionName = Replication.Primitives.PartitionName;
 
 namespace Replication.Grpc.Forwarding;
 
+/// <summary>A request to a group. Its group changes when a partition is chosen.</summary>
+internal readonly record struct GroupRequest(RemoteMethod Method, object Message)
+{
+    public string Group => Method.GroupOf(Message)!;
+}
+
 /// <summary>A call that this node can serve or forward.</summary>
 internal sealed record RoutedCall(
-    CallOrigin Origin, IGroupRequest Request, CallLimits Limits, Func<Task> Serve,
+    CallOrigin Origin, GroupRequest Request, CallLimits Limits, Func<Task> Serve,
     Func<NodeChannel, CallLimits, Task> Forward)
 {
     /// <summary>Gets what tells that a stream has sent a message. Only its client can resume it then.</summary>
     public Func<bool> HasResponded { get; init; } = static () => false;
 }
 
-/// <summary>Decides where a call to a placed group runs, and whether a failure allows another attempt. Thread-safe.
-/// </summary>
-/// <remarks>The serving node applies the policy, so a call is checked and audited once.</remarks>
+/// <summary>Decides where a call to a placed group runs. Thread-safe.</summary>
+/// <remarks>The serving node applies the policy, so a call is checked and audited once. A write that may have
+/// been executed is resent by its client, which owns the deadline.</remarks>
 internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvider time)
 {
     private static readonly TimeSpan MaxSearchTime = TimeSpan.FromSeconds(5);
@@ -68,7 +74,7 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
     // Replaces the name of a whole store by that of the partition with the request's keys.
     private async Task ResolveAsync(RoutedCall call)
     {
-        (IGroupRequest request, string name) = (call.Request, call.Request.Group);
+        (GroupRequest request, string name) = (call.Request, call.Request.Group);
         GroupRouter router = peers.Router ?? throw errors.Starting(name, WriteOutcome.Rejected);
         call.Origin.Caller?.RequireVisible(name, "Open");
         await router.RefreshIfUnknownAsync(name, call.Limits.CancellationToken).ConfigureAwait(false);
@@ -84,8 +90,12 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
                 $"'{store}' has {count} partitions, so there is no '{name}'. Open it again if it was re-created.");
         }
 
-        int? index = errors.Validate(name, WriteOutcome.Rejected, () => RequestKeys.PartitionOf(request, count));
-        request.Group = index is int only ? new PartitionName(name, only, count).ToString() : throw Whole();
+        (RemoteMethod method, object message) = request;
+        if (!errors.Validate(name, WriteOutcome.Rejected, () => method.TrySelectPartition(message, count)))
+        {
+            throw Whole();
+        }
+
         await router.RefreshIfUnknownAsync(request.Group, call.Limits.CancellationToken).ConfigureAwait(false);
 
         // A link from a cluster with an ordinary store of this name has nothing to connect to.
@@ -94,7 +104,7 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
             {
                 Group = name,
                 NodeId = peers.Self.Value,
-                Reason = request is LinkRequest ? RejectReason.UnknownGroup : RejectReason.InvalidArgument,
+                Reason = request.Message is LinkRequest ? RejectReason.UnknownGroup : RejectReason.InvalidArgument,
                 Outcome = WriteOutcome.Rejected,
                 Partitions = count,
             },
@@ -108,8 +118,12 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
         // A rejection must arrive before the deadline, which would leave the outcome unknown to the caller.
         TimeSpan search = call.Limits.Timeout / 2 is { } half && half < MaxSearchTime ? half : MaxSearchTime;
         (Endpoint[] tried, int round, string problem) = ([], 0, "none responds");
+        CallKind kind = call.Request.Method.IsRead ? CallKind.Read : CallKind.Write;
+        RetryState retry = new(search);
+        AttemptFailure failure;
         do
         {
+            failure = AttemptFailure.Transient;
             if (await TryServeAsync(call).ConfigureAwait(false))
             {
                 return;
@@ -117,7 +131,7 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
 
             ReplicaRoute? route = peers.Routes.Of(group);
             RequireMayForward(call, route);
-            TimeSpan left = search - time.GetElapsedTime(start);
+            TimeSpan left = retry.Remaining(time.GetElapsedTime(start));
             if (route is null || await route.ChooseAsync(tried, left, token).ConfigureAwait(false) is not { } node)
             {
                 tried = [];
@@ -144,10 +158,17 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
             {
                 route.Failed(node, ErrorDetails.Find(e));
                 (tried, problem) = ([.. tried, node], e.Status.Detail.TrimEnd('.'));
-                RequireMayRepeat(call, e, problem);
+                RequireNoResponse(call, e, problem);
+                failure = FailureVerdict.Of(e, ErrorDetails.Find(e)).Failure;
             }
         }
-        while (time.GetElapsedTime(start) < search);
+        while (retry.After(kind, failure, time.GetElapsedTime(start)) == RetryStep.Retry);
+
+        if (retry.MayHaveExecuted)
+        {
+            throw errors.Of(group, RejectReason.None, WriteOutcome.Indeterminate,
+                $"Node {peers.Self} forwarded the call, and its outcome is unknown: {problem}.");
+        }
 
         throw errors.Of(group, RejectReason.NoQuorum, WriteOutcome.Rejected,
             $"Node {peers.Self} found no replica to serve '{group}': {problem}. This call had no effect.");
@@ -200,7 +221,7 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
         }
     }
 
-    private void RequireMayRepeat(RoutedCall call, CallException failure, string problem)
+    private void RequireNoResponse(RoutedCall call, CallException failure, string problem)
     {
         (string group, ReplicationError? error) = (call.Request.Group, ErrorDetails.Find(failure));
         if (call.HasResponded())
@@ -208,12 +229,6 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
             throw error is { Reason: RejectReason.NoQuorum }
                 ? failure
                 : peers.Moved(group, $"lost its stream from a replica of '{group}' ({problem}). Resume it");
-        }
-
-        if (error is null && !failure.WasNeverSent && call.Request is not IGroupRead)
-        {
-            throw errors.Of(group, RejectReason.None, WriteOutcome.Indeterminate,
-                $"Node {peers.Self} forwarded the call, and its outcome is unknown: {problem}.");
         }
     }
 
@@ -242,7 +257,7 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
     }
 
     // The serving node would withhold such keys, and a scan would then look empty through this node only.
-    private bool WouldHideKeys(Caller caller, IGroupRequest request)
+    private bool WouldHideKeys(Caller caller, GroupRequest request)
     {
         (Access.AccessPolicy policy, string? region) = (caller.Access.Policy, caller.Access.Region);
         string group = request.Group;
@@ -251,8 +266,9 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
             return false;
         }
 
-        Access.StoreRights rights = policy.RightsOf(caller.OnBehalfOf(AccessGate.IdentityIn(request)).Principal, group);
-        return errors.Validate(group, WriteOutcome.Rejected, () => RequestKeys.ReadBy(request)
+        caller = caller.OnBehalfOf(AccessGate.IdentityIn(request.Message));
+        Access.StoreRights rights = policy.RightsOf(caller.Principal, group);
+        return errors.Validate(group, WriteOutcome.Rejected, () => request.Method.RevealedBy(request.Message)
             .SelectMany(rights.ReadableParts).Any(part => !policy.AllowsEgress(group, part, region)));
     }
 }

@@ -8,6 +8,7 @@ using Replication.Access;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
+using Replication.Grpc.Remote;
 using Replication.Grpc.Security;
 
 namespace Replication.Grpc.Forwarding;
@@ -30,8 +31,8 @@ internal sealed class ForwardedIdentities(PeerGroups peers, AccessGate? gate)
         HttpContext http = context.GetHttpContext();
         X509Certificate2? node = http.Connection.ClientCertificate;
         bool isHost = http.Request.Headers[RoutingHeaders.Forwarded] == RoutingHeaders.ForHost;
-        if (request is not IGroupRequest && !RouteRules.IsPipeline(context.Method)
-            && context.Method != "/replication.v1.History/WatchMany")
+        if (RemoteMethods.RoutedGroupOf(context.Method, request) is null && !RouteRules.IsPipeline(context.Method)
+            && context.Method != StoreMethods.WatchMany.Path)
         {
             throw Deny(context, "this method is never forwarded");
         }

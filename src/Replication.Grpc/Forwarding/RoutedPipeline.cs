@@ -5,6 +5,7 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
+using Replication.Grpc.Remote;
 
 namespace Replication.Grpc.Forwarding;
 
@@ -28,8 +29,8 @@ internal sealed class RoutedPipeline(
     public bool IsLocal(GetRequest get) => (get.UseDefaultLevel && IsRouted(get.Group)) || _api.IsLocal(get);
 
     public ValueTask<PipelinedAnswer> AnswerAsync(PipelinedCall call, CancellationToken cancellationToken) =>
-        call.GroupRequest is { } request && IsRouted(request.Group)
-            ? AnswerPlacedAsync(call, request.Group, cancellationToken)
+        KeyValueMethods.Of(call)?.GroupOf(call.Request) is { } group && IsRouted(group)
+            ? AnswerPlacedAsync(call, group, cancellationToken)
             : _api.AnswerAsync(call, cancellationToken);
 
     public ValueTask<PipelinedAnswer[]?> AnswerGetsAsync(
@@ -120,8 +121,9 @@ internal sealed class RoutedPipeline(
     private async Task<PipelinedAnswer> RouteAsync(PipelinedCall call, CancellationToken token)
     {
         PipelinedAnswer answer = null!;
+        GroupRequest request = new(KeyValueMethods.Of(call)!, call.Request!);
         await forwarder.Router
-            .RunAsync(new(origin, call.GroupRequest!, new(call.Timeout, token), ServeAsync, ForwardAsync))
+            .RunAsync(new(origin, request, new(call.Timeout, token), ServeAsync, ForwardAsync))
             .ConfigureAwait(false);
         answer.Id = call.Id;
         return answer;
@@ -134,7 +136,7 @@ internal sealed class RoutedPipeline(
             try
             {
                 answer = await SendAsync(call, channel, limits).ConfigureAwait(false);
-                AddRoute(HeaderOf(answer), forwarder.RouteOf(call.GroupRequest!.Group));
+                AddRoute(HeaderOf(answer), forwarder.RouteOf(request.Group));
             }
             finally
             {
@@ -145,7 +147,7 @@ internal sealed class RoutedPipeline(
 
     private Task<PipelinedAnswer> SendAsync(PipelinedCall call, NodeChannel channel, CallLimits limits)
     {
-        return call.GroupRequest switch
+        return call.Request switch
         {
             GetRequest get => CallAsync(get, (GetResponse response) => new() { Get = response }),
             RangeRequest range => CallAsync(range, (ScanResponse response) => new() { Range = response }),
@@ -167,7 +169,7 @@ internal sealed class RoutedPipeline(
             where TRequest : class
             where TResponse : class =>
             wrap(await forwarder.SendAsync<TRequest, TResponse>(
-                channel, $"/replication.v1.KeyValue/{call.RequestCase}", origin, request, limits)
+                channel, KeyValueMethods.Of(call)!.Path, origin, request, limits)
                 .ConfigureAwait(false));
     }
 }

@@ -8,6 +8,7 @@ using Replication.Geo.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
+using Replication.Grpc.Remote;
 using Replication.Grpc.Security;
 using Replication.Grpc.Wire;
 
@@ -188,7 +189,7 @@ internal sealed class LinkEndpoint : IDisposable
     }
 
     private async Task<LinkResponse> UnaryAsync(
-        UnaryMethod<LinkRequest, LinkResponse> method, LinkRequest request, CallLimits limits)
+        RemoteMethod<LinkRequest, LinkResponse> method, LinkRequest request, CallLimits limits)
     {
         int generation = _generation;
         try

@@ -2,6 +2,7 @@ using Replication.Geo.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
+using Replication.Grpc.Remote;
 
 namespace Replication.Grpc.Linking;
 

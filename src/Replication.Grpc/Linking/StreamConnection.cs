@@ -1,6 +1,7 @@
 using System.Net;
 using Grpc.Core;
 using Replication.Grpc.Calls;
+using Replication.Grpc.Remote;
 
 namespace Replication.Grpc.Linking;
 

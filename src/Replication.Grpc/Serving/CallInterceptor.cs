@@ -74,7 +74,7 @@ internal sealed class CallInterceptor(
             Admit(context);
             await UnaryResponses.PrepareAsync(request, context).ConfigureAwait(false);
             TResponse response = await continuation(request, context).ConfigureAwait(false);
-            while (UnaryResponses.HoldOrDrop(request, ref response, context) is { } room)
+            while (UnaryResponses.HoldOrDrop(ref response, context) is { } room)
             {
                 await room.ConfigureAwait(false);
                 response = await continuation(request, context).ConfigureAwait(false);

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
-using Replication.Grpc.Calls;
+using Replication.Grpc.Remote;
 using Replication.Grpc.Tests.Peers;
 
 namespace Replication.Grpc.Tests.Api;

@@ -4,6 +4,7 @@ using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
+using Replication.Grpc.Remote;
 using Replication.Grpc.Tests.Peers;
 using Replication.Kv;
 using Replication.Raft.Primitives;
@@ -282,11 +283,15 @@ public class KeyValueApiTests
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
     private static Task<TResponse> CallAsync<TRequest, TResponse>(
-        ServedNode node, UnaryMethod<TRequest, TResponse> method, TRequest request) =>
+        ServedNode node, RemoteMethod<TRequest, TResponse> method, TRequest request)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new() =>
         node.Channel.UnaryAsync(method, request, new CallLimits(TimeSpan.FromSeconds(30)));
 
     private static async Task<(StatusCode Code, ReplicationError Error, string Message)> FailAsync<TRequest, TResponse>(
-        ServedNode node, UnaryMethod<TRequest, TResponse> method, TRequest request)
+        ServedNode node, RemoteMethod<TRequest, TResponse> method, TRequest request)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new()
     {
         CallException e = await Assert.ThrowsAsync<CallException>(() => CallAsync(node, method, request));
         return (e.StatusCode, Assert.IsType<ReplicationError>(ErrorDetails.Find(e)), e.Status.Detail);

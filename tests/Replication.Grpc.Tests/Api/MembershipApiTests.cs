@@ -1,8 +1,10 @@
+using Google.Protobuf;
 using Grpc.Core;
 using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
+using Replication.Grpc.Remote;
 using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
 using Replication.Raft.Members;
@@ -163,7 +165,9 @@ public sealed class MembershipApiTests
     }
 
     private static Task<TResponse> CallAsync<TRequest, TResponse>(
-        ServedNode node, UnaryMethod<TRequest, TResponse> method, TRequest request) =>
+        ServedNode node, RemoteMethod<TRequest, TResponse> method, TRequest request)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new() =>
         node.Channel.UnaryAsync(method, request, new CallLimits(TimeSpan.FromSeconds(30)));
 
     private ReplicationClient ClientOf(int member) => new(new ReplicationClientOptions

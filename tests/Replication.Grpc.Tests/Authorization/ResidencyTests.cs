@@ -79,7 +79,7 @@ public sealed class ResidencyTests : GuardedNodeTest
         await Assert.ThrowsAsync<Errors.ClusterException>(
             () => As("root").Recovery.RecoverAsync(new() { Fill = { "a", "b" }, Empty = { "c" } }, default));
 
-        await AuditedAsync(audited => audited.Operation == "ClusterRecovery/Recover fill a,b empty c plan");
+        await AuditedAsync(audited => audited.Operation == "ClusterRecovery/Recover fill=a fill=b empty=c plan");
     }
 
     [Fact]

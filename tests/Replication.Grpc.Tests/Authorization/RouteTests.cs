@@ -21,7 +21,8 @@ public sealed class RouteTests : GuardedNodeTest
     private static readonly ByteString Secret = ByteString.CopyFromUtf8("secret");
 
     private static readonly Dictionary<string, MethodDescriptor> Declared = typeof(GetRequest).Assembly.GetTypes()
-        .Select(type => type.GetProperty("Descriptor")?.GetValue(null)).OfType<ServiceDescriptor>()
+        .Select(type => type.GetProperty("Descriptor", typeof(ServiceDescriptor))?.GetValue(null))
+        .OfType<ServiceDescriptor>()
         .SelectMany(service => service.Methods).ToDictionary(method => $"/{method.Service.FullName}/{method.Name}");
 
     [Fact]
@@ -70,7 +71,7 @@ public sealed class RouteTests : GuardedNodeTest
             + "KeyValue/GetOutcome "
             + "KeyValue/OpenSession KeyValue/Pipeline KeyValue/PipelineMany KeyValue/Status Leases/Get Leases/Grant "
             + "Leases/KeepAlive Leases/Revoke LinkAdmin/GetStatus Log/GetInfo Membership/GetMembers "
-            + "NodeDiagnostics/GetReport Routing/Locate",
+            + "NodeDiagnostics/GetReport Routing/Locate StampedWrites/GetBasis StampedWrites/RevokeLease",
             string.Join(' ', open.Order(StringComparer.Ordinal)));
         Assert.Equal(revision, (await Local.GetAsync("secret")).ModRevision);
     }

@@ -43,7 +43,7 @@ public class CallTests
         CallException e = await FailureOfAsync(node.Channel.UnaryAsync(KeyValueMethods.Batch, batch, default));
 
         Assert.Equal((StatusCode.ResourceExhausted, 1), (e.StatusCode, node.Host.Executed));
-        Assert.True(FailureVerdict.Of(e, null, CallKind.Write).MayHaveEntered);
+        Assert.Equal(AttemptFailure.Unknown, FailureVerdict.Of(e, null).Failure);
     }
 
     [Fact]
@@ -108,7 +108,7 @@ public class CallTests
 
         Assert.All(
             await Task.WhenAll(calls.Select(FailureOfAsync)),
-            e => Assert.True(FailureVerdict.Of(e, null, CallKind.Write).MayHaveEntered));
+            e => Assert.Equal(AttemptFailure.Unknown, FailureVerdict.Of(e, null).Failure));
         Assert.Empty(node.Log.Lines(HandlerFailed));
     }
 

@@ -7,6 +7,7 @@ using Microsoft.Extensions.Time.Testing;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
+using Replication.Grpc.Remote;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Tests.Api;
 using Replication.Grpc.Tests.Peers;

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Google.Protobuf;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
+using Replication.Grpc.Remote;
 using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Remote;
 using Replication.Kv;

@@ -69,7 +69,6 @@ public sealed class GeoClientTests : TwoSiteTest
         var sent = store.WithDurability(WriteDurability.GeoAcked("dr")).AppendAsync(Key, new byte[100]).AsTask();
         await East.ReachAsync(before + 1);
         await East.Nodes.DisposeAsync();
-        Assert.Equal(WriteOutcome.Indeterminate, (await sent).Outcome);
         await Assert.ThrowsAsync<ReplicationException>(() => client.Clusters[0].GetStatusAsync(options.Endpoints[0]));
 
         byte[] buffer = [7];
@@ -77,6 +76,7 @@ public sealed class GeoClientTests : TwoSiteTest
         buffer[0] = 8;
         await FailOverAsync(client, "kv");
 
+        Assert.Equal(WriteOutcome.Indeterminate, (await sent).Outcome);
         Assert.Equal(WriteOutcome.Committed, (await unsent).Outcome);
         Assert.Equal([0, 7], (await store.GetAsync(Key)).Value.ToArray());
     }

@@ -8,6 +8,7 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Forwarding;
+using Replication.Grpc.Remote;
 using Replication.Hosting.Routing;
 using Replication.Kv;
 using Replication.Storage.Inspection;
@@ -24,12 +25,15 @@ public sealed class ForwardingTests
         [
             KeyValue.Descriptor, History.Descriptor, Leases.Descriptor, Grpc.Api.V1.Log.Descriptor, Imports.Descriptor,
             Membership.Descriptor, LinkAdmin.Descriptor, GeoLinks.Descriptor, Backups.Descriptor,
+            StampedWrites.Descriptor,
         ];
 
         Assert.Equal(
             ["Status"],
             services.SelectMany(service => service.Methods).Where(method => !method.IsClientStreaming)
-                .Where(method => !method.InputType.ClrType.IsAssignableTo(typeof(IGroupRequest))).Select(m => m.Name));
+                .Where(method => RemoteMethods.RoutedGroupOf(
+                    $"/{method.Service.FullName}/{method.Name}", method.InputType.Parser.ParseJson("{}")) is null)
+                .Select(method => method.Name));
     }
 
     [Fact]
@@ -149,15 +153,17 @@ public sealed class ForwardingTests
         await cluster.CreateAsync("a", replicas: 1);
         var peers = (PeerGroups)((IRoutingTransport)cluster.Nodes.Transports[cluster.NodeWithout("a")]).Peers!;
         CallRouter router = new(peers, new(peers.Self, new()), TimeProvider.System);
+        GroupRequest put = new(KeyValueMethods.Put, new PutRequest { Group = "a" });
+        GroupRequest get = new(KeyValueMethods.Get, new GetRequest { Group = "a" });
 
-        Assert.Equal((2, null), await RunAsync(new PutRequest { Group = "a" }, wasSent: false));
-        Assert.Equal((2, null), await RunAsync(new GetRequest { Group = "a" }, wasSent: true));
-        Assert.Equal((1, WriteOutcome.Indeterminate), await RunAsync(new PutRequest { Group = "a" }, wasSent: true));
+        Assert.Equal((2, null), await RunAsync(put, wasSent: false));
+        Assert.Equal((2, null), await RunAsync(get, wasSent: true));
+        Assert.Equal((1, WriteOutcome.Indeterminate), await RunAsync(put, wasSent: true));
 
         // The response never comes, and only the node's health check shows why.
         using CancellationTokenSource patience = new(LoopbackCluster.Patience);
         RpcException silent = await Assert.ThrowsAnyAsync<RpcException>(() => router.RunAsync(new(
-            new(new DefaultHttpContext(), null), new PutRequest { Group = "a" }, new(null, patience.Token),
+            new(new DefaultHttpContext(), null), put, new(null, patience.Token),
             () => throw new InvalidOperationException(),
             async (_, limits) =>
             {
@@ -166,7 +172,7 @@ public sealed class ForwardingTests
             })));
         Assert.Equal(WriteOutcome.Indeterminate, ErrorDetails.Find(silent)!.Outcome);
 
-        async Task<(int, WriteOutcome?)> RunAsync(IGroupRequest request, bool wasSent)
+        async Task<(int, WriteOutcome?)> RunAsync(GroupRequest request, bool wasSent)
         {
             int attempts = 0;
             CallException broken = new(StatusCode.Unavailable, "The connection broke.") { WasNeverSent = !wasSent };

@@ -3,7 +3,6 @@ using System.Net;
 using Grpc.Core;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
-using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
@@ -27,7 +26,7 @@ public sealed class PlacedRouteTests
         Assert.DoesNotContain(endpoints.All, node => node.IsInUse);
         Assert.Empty(_dialed);
 
-        await caller.CallAsync(new Refusals(0, new(), _clock), new() { Group = "s#20/64" }, CallKind.Read, default);
+        await caller.CallAsync(new Refusals(0, new(), _clock), new() { Group = "s#20/64" }, default);
 
         await LoopbackCluster.UntilAsync(() => Task.FromResult(_dialed.Count >= 4));
         Assert.Equal(["node1", "node21", "node22", "node23"], _dialed.Keys.Order(StringComparer.Ordinal));
@@ -46,7 +45,7 @@ public sealed class PlacedRouteTests
                 : new() { Reason = RejectReason.NotLeader };
             Refusals method = new(count, error, _clock);
 
-            var result = await caller.CallAsync(method, new() { Group = "s#20/64" }, CallKind.Read, default);
+            var result = await caller.CallAsync(method, new() { Group = "s#20/64" }, default);
 
             Assert.NotNull(result.Response);
             double[] pauses = [.. method.Attempts.Zip(method.Attempts.Skip(1), (a, b) => (b - a).TotalMilliseconds)];
@@ -63,7 +62,7 @@ public sealed class PlacedRouteTests
             Array.ForEach(serves ? endpoints.All : [], node => node.Served.Record());
             TwoTimeouts method = new();
 
-            await caller.CallAsync(method, new() { Group = name }, CallKind.Read, default);
+            await caller.CallAsync(method, new() { Group = name }, default);
 
             Assert.Equal(serves ? "1 2 4" : "1 1 1", string.Join(' ', method.Seconds));
             Assert.Equal(!serves, endpoints.All.Any(node => node.IsAvoided));
@@ -74,8 +73,8 @@ public sealed class PlacedRouteTests
     {
         using SemaphoreSlim permits = new(0);
         Refusals method = new(0, new(), _clock);
-        Task call = caller.CallInTurnAsync(permits, method, new() { Group = "a" }, CallKind.Read, default);
-        await caller.CallAsync(method, new() { Group = "a" }, CallKind.Read, default);
+        Task call = caller.CallInTurnAsync(permits, method, new() { Group = "a" }, default);
+        await caller.CallAsync(method, new() { Group = "a" }, default);
         Assert.Single(method.Attempts);
 
         permits.Release();
@@ -122,6 +121,8 @@ public sealed class PlacedRouteTests
 
     private sealed class TwoTimeouts : IRemoteMethod<GetRequest, GetResponse>
     {
+        public RemoteMethod Descriptor => KeyValueMethods.Get;
+
         public List<int> Seconds { get; } = [];
 
         public ValueTask<GetResponse> CallAsync(
@@ -137,6 +138,8 @@ public sealed class PlacedRouteTests
     private sealed class Refusals(int count, ReplicationError error, TimeProvider time)
         : IRemoteMethod<GetRequest, GetResponse>
     {
+        public RemoteMethod Descriptor => KeyValueMethods.Get;
+
         public List<DateTimeOffset> Attempts { get; } = [];
 
         public ValueTask<GetResponse> CallAsync(

@@ -82,5 +82,23 @@ public sealed class RoutedHandleTests
         Assert.Equal((WriteOutcome.Indeterminate, attempts), (outcome, made));
     }
 
+    [Fact]
+    public async Task A_later_attempt_ends_at_the_deadline_of_the_call()
+    {
+        await using HostCluster cluster =
+            await PlacedCluster.StartAsync(1, options => options.WriteTimeout = TimeSpan.FromSeconds(1));
+        int made = 0;
+
+        ValueTask<WriteOutcome> write = CallsOf(cluster).WriteAsync<WriteOutcome>(
+            async (_, _, end) =>
+            {
+                await Task.Delay(++made == 1 ? 0 : Timeout.Infinite, end);
+                return WriteOutcome.Rejected;
+            },
+            default, new(result => (result, RejectReason.NotLeader), (failed, _) => failed), default);
+
+        Assert.Equal(WriteOutcome.Rejected, await write.AsTask().WaitAsync(HostCluster.Patience));
+    }
+
     private static RoutedCalls<int> CallsOf(HostCluster cluster) => new(cluster.Node(1).Router, "a", (_, _) => 0);
 }

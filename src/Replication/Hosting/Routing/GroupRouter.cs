@@ -154,8 +154,9 @@ internal sealed class GroupRouter : IGroupAccess
 
     public GroupLinks Links(string group) => !IsPlaced(group)
         ? ((IGroupAccess)this).Links(group)
-        : new((message, token) => new RoutedCalls<GroupLinks>(this, group, (at, name) => at.Links(name))
-            .CallAsync((links, end) => links.SendAsync(message, end), token));
+        : new((message, token) =>
+            new RoutedCalls<GroupLinks>(this, group, (at, name) => at.Links(name)) { HasLongCalls = true }
+                .CallAsync((links, end) => links.SendAsync(message, end), token));
 
     public IBackupSource BackupSourceOf(string group) =>
         (Find(group, attempt: 0) ?? throw Unreachable(group)).Backups;

@@ -1,8 +1,12 @@
 using System.Runtime.CompilerServices;
+using System.Security.Cryptography;
 using Replication.Errors;
 using Replication.Invoking;
+using Replication.Kv;
+using Replication.Log;
 using Replication.Primitives;
 using Replication.Sessions;
+using static Replication.Errors.RetryState;
 
 namespace Replication.Hosting.Routing;
 
@@ -17,6 +21,15 @@ internal sealed class RoutedCalls<THandle>(
 {
     private static readonly RetrySchedule Retries = new(TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(50));
 
+    // Longer than a replica waits for a leader before it refuses a stamped write.
+    private static readonly TimeSpan MaxRefusalTime = TimeSpan.FromSeconds(2);
+
+    private readonly long _writer = BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) | 1;
+    private long _sequence;
+
+    /// <summary>Gets whether a call that has found its replica may outlast the timeout.</summary>
+    public bool HasLongCalls { get; init; }
+
     private OwnGroup? Unplaced => own is { IsPlaced: false } ? own : null;
 
     /// <summary>Runs a call that throws if it fails. It is repeated only if it had no effect.</summary>
@@ -24,61 +37,89 @@ internal sealed class RoutedCalls<THandle>(
         Func<THandle, CancellationToken, ValueTask<T>> call, CancellationToken token)
     {
         long start = router.Time.GetTimestamp();
-        await router.RefreshIfUnknownAsync(group, token).ConfigureAwait(false);
+        RetryState retry = new(router.CallTimeout);
+        bool hasWaited = await RefreshAsync(token).ConfigureAwait(false);
         for (int attempt = 0; ; attempt++)
         {
             if (router.Find(group, attempt) is { } replica)
             {
+                using AttemptDeadline? deadline = DeadlineOf(hasWaited || attempt > 0, retry, start, token);
                 try
                 {
-                    return await call(handleOf(replica, group), token).ConfigureAwait(false);
+                    return await call(handleOf(replica, group), deadline?.Token ?? token).ConfigureAwait(false);
                 }
-                catch (Exception e) when (HasLeft(replica, e))
+                catch (Exception e) when (HasLeft(replica, e) || IsCutOff(deadline, e))
                 {
-                    // Another replica is next.
+                    token.ThrowIfCancellationRequested();
                 }
             }
 
-            await PauseAsync(IsLate(start) ? throw router.Unreachable(group) : attempt, token).ConfigureAwait(false);
+            await PauseAsync(attempt, token).ConfigureAwait(false);
+            if (retry.After(CallKind.Write, AttemptFailure.Transient, Since(start)) != RetryStep.Retry)
+            {
+                throw router.Unreachable(group);
+            }
         }
     }
 
-    /// <summary>Runs a write that returns its outcome. An unknown one is retried only with a request id.</summary>
+    /// <summary>Runs a write that returns its outcome. It is resent if its replica leaves.</summary>
     public override async ValueTask<T> WriteAsync<T>(
         Func<THandle, RequestId, CancellationToken, ValueTask<T>> write, RequestId request, OutcomeShape<T> shape,
         CancellationToken token)
     {
         long start = router.Time.GetTimestamp();
-        (T last, bool isUnknown) = (shape.Rejected(RejectReason.NoQuorum), false);
-        for (int attempt = 0; attempt == 0 || !IsLate(start); attempt++)
+        RetryState retry = new(router.CallTimeout);
+        T reported = shape.Rejected(RejectReason.NoQuorum);
+        for (int attempt = 0; ; attempt++)
         {
-            T result;
+            long begun = attempt == 0 ? start : router.Time.GetTimestamp();
+            (AttemptFailure failure, RejectReason reason) = (AttemptFailure.Transient, RejectReason.None);
+            (IGroupAccess? replica, AttemptDeadline? deadline) = (null, null);
             try
             {
                 await PauseAsync(attempt, token).ConfigureAwait(false);
-                result = await CallAsync((at, end) => write(at, request, end), token).ConfigureAwait(false);
+                bool hasWaited = await RefreshAsync(token).ConfigureAwait(false);
+                replica = router.Find(group, attempt);
+                if (replica is not null)
+                {
+                    THandle handle = handleOf(replica, group);
+                    request = Stamped(request, handle, retry.MayHaveExecuted);
+                    deadline = DeadlineOf(hasWaited || attempt > 0, retry, start, token);
+                    T result = await write(handle, request, deadline?.Token ?? token).ConfigureAwait(false);
+                    (WriteOutcome outcome, RejectReason why) = shape.OutcomeOf(result);
+                    if (outcome is WriteOutcome.Committed or WriteOutcome.ConditionFailed)
+                    {
+                        return result;
+                    }
+
+                    (failure, reason) = (FailureOf(outcome, why), why);
+                    reported = retry.MayHaveExecuted ? reported : Public(result, shape);
+                }
             }
-            catch (Exception e) when (isUnknown || e is QuorumUnavailableException)
+            catch (Exception e) when ((replica is not null && HasLeft(replica, e))
+                || (IsCutOff(deadline, e) && !token.IsCancellationRequested))
             {
-                break;
+                // This attempt had no effect.
+            }
+            catch (Exception e) when (retry.MayHaveExecuted || e is QuorumUnavailableException)
+            {
+                failure = AttemptFailure.Permanent;
+            }
+            finally
+            {
+                deadline?.Dispose();
             }
 
-            (WriteOutcome outcome, RejectReason reason) = shape.OutcomeOf(result);
-            if (outcome is WriteOutcome.Committed or WriteOutcome.ConditionFailed)
+            // Another refusal may take as long as this one, and must arrive before the deadline.
+            TimeSpan needed = failure == AttemptFailure.Transient && !retry.MayHaveExecuted ? Since(begun) : default;
+            TimeSpan elapsed = Since(start) + (needed < MaxRefusalTime ? needed : MaxRefusalTime);
+            bool isRepeatable = !request.IsNone || (request.Stamp is not null && reason != WriteStamp.Refused);
+            if (retry.After(isRepeatable ? CallKind.RepeatableWrite : CallKind.Write, failure, elapsed)
+                is RetryStep.Reject or RetryStep.Indeterminate)
             {
-                return result;
-            }
-
-            // A later rejection says nothing about an attempt whose outcome is unknown.
-            last = isUnknown ? last : result;
-            isUnknown |= outcome == WriteOutcome.Indeterminate;
-            if (outcome == WriteOutcome.Indeterminate ? request.IsNone : !IsHandover(reason))
-            {
-                break;
+                return reported;
             }
         }
-
-        return last;
     }
 
     public override async IAsyncEnumerable<T> StreamAsync<T>(
@@ -126,13 +167,58 @@ internal sealed class RoutedCalls<THandle>(
                 hasBegun |= wasOpen;
             }
 
-            bool isOver = IsLate(start) && !(waits && hasBegun);
+            bool isOver = Since(start) >= router.CallTimeout && !(waits && hasBegun);
             await PauseAsync(isOver ? throw router.Unreachable(group) : attempt, token).ConfigureAwait(false);
         }
     }
 
-    private static bool IsHandover(RejectReason reason) =>
-        reason is RejectReason.NotLeader or RejectReason.TransferInProgress or RejectReason.Stopping;
+    private static AttemptFailure FailureOf(WriteOutcome outcome, RejectReason reason) =>
+        outcome == WriteOutcome.Indeterminate ? AttemptFailure.Unknown
+        : reason == WriteStamp.Refused ? AttemptFailure.StampRefused
+        : IsHandover(reason) ? AttemptFailure.Transient
+        : AttemptFailure.Permanent;
+
+    // Callers know nothing of stamps.
+    private static T Public<T>(T result, OutcomeShape<T> shape) => shape.OutcomeOf(result) switch
+    {
+        (WriteOutcome.Rejected, WriteStamp.Refused) => shape.Rejected(RejectReason.NoQuorum),
+        (var outcome, WriteStamp.Refused) => shape.Failed(outcome, RejectReason.None),
+        _ => result,
+    };
+
+    // A write that is canceled after it was sent ends as Indeterminate instead.
+    private static bool IsCutOff(AttemptDeadline? deadline, Exception error) =>
+        error is OperationCanceledException && deadline is { Token.IsCancellationRequested: true };
+
+    // A handle for other nodes has no basis here. It stamps and resends the write itself.
+    private RequestId Stamped(RequestId request, THandle handle, bool mayHaveExecuted)
+    {
+        if (!request.IsNone)
+        {
+            return request;
+        }
+
+        if (mayHaveExecuted)
+        {
+            return request with { Stamp = request.Stamp! with { IsResent = true } };
+        }
+
+        WriteBasis basis = (handle as KeyValueStore)?.WriteBasis ?? (handle as ReplicatedLog)?.WriteBasis ?? default;
+        return request with { Stamp = basis.IsNone ? null : new(_writer, Interlocked.Increment(ref _sequence), basis) };
+    }
+
+    // Each handle has the same timeout, so only an attempt that starts late needs a timer.
+    private AttemptDeadline? DeadlineOf(bool isLate, RetryState retry, long start, CancellationToken token) =>
+        isLate && !HasLongCalls ? new(retry.Remaining(Since(start)), router.Time, token) : null;
+
+    // Returns whether the catalog had to be read.
+    private async ValueTask<bool> RefreshAsync(CancellationToken token)
+    {
+        Task refresh = router.RefreshIfUnknownAsync(group, token);
+        bool waits = !refresh.IsCompleted;
+        await refresh.ConfigureAwait(false);
+        return waits;
+    }
 
     private bool HasLeft(IGroupAccess replica, Exception error) => error switch
     {
@@ -144,7 +230,7 @@ internal sealed class RoutedCalls<THandle>(
         _ => false,
     };
 
-    private bool IsLate(long start) => router.Time.GetElapsedTime(start) >= router.CallTimeout;
+    private TimeSpan Since(long start) => router.Time.GetElapsedTime(start);
 
     private Task PauseAsync(int attempt, CancellationToken token) =>
         attempt == 0 ? Task.CompletedTask : Task.Delay(Retries.DelayOf(attempt), router.Time, token);

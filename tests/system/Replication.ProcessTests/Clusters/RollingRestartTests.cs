@@ -38,7 +38,7 @@ public sealed class RollingRestartTests : IDisposable
 
     [Fact]
     [Trait("Size", "Full")]
-    public async Task At_default_timeouts_writes_fail_in_a_stall_but_not_in_a_restart()
+    public async Task At_default_timeouts_no_write_fails_in_a_restart_or_a_stall()
     {
         await using TestCluster cluster = await TestCluster.StartAsync();
         await using RollingRestart load = StartWriters(cluster);
@@ -51,11 +51,8 @@ public sealed class RollingRestartTests : IDisposable
         cluster.Nodes[leader].Pause();
         try
         {
-            using CancellationTokenSource patience = new(TestCluster.Patience);
-            while (load.Failures.Count == before)
-            {
-                await Task.Delay(20, patience.Token);
-            }
+            await load.TakeSlowestAsync();
+            await load.TakeSlowestAsync();
         }
         finally
         {
@@ -63,7 +60,7 @@ public sealed class RollingRestartTests : IDisposable
         }
 
         await load.TakeSlowestAsync();
-        Assert.All(load.Failures, failure => Assert.Contains("Indeterminate", failure, StringComparison.Ordinal));
+        Require(load.Failures.Count == before, cluster, load);
     }
 
     // A restart is repeated only if the cluster stalled during it. A defect in stopping would fail every attempt.

@@ -1,0 +1,83 @@
+using Replication.Errors;
+using Replication.Grpc.Api.V1;
+
+namespace Replication.Grpc.Remote;
+
+/// <summary>The stamp of one call, from attempt to attempt. This is a mutable value: keep it in one variable.</summary>
+/// <param name="source">The client's stamps; null if the call takes none.</param>
+/// <param name="name">The call's group.</param>
+internal struct WriteStamping(StampSource? source, string? name)
+{
+    private StampSource.Group? _group;
+    private bool _isBasisChecked;
+    private bool _wasRefused;
+    private bool _isUnsupported;
+
+    public RequestId? Stamp { readonly get; private set; }
+
+    /// <summary>Gets the group if its basis should be fetched first. That happens once, and after a refusal.</summary>
+    public StampSource.Group? TakeStale()
+    {
+        if (source is null || _isBasisChecked)
+        {
+            return null;
+        }
+
+        (_isBasisChecked, _group) = (true, source.Of(name!));
+        return _group is not null && source.IsStale(_group) ? _group : null;
+    }
+
+    /// <summary>Chooses the stamp of the next attempt, and tells whether it has changed.</summary>
+    public bool Advance(bool mayHaveExecuted)
+    {
+        if (source is null || Stamp is { Resent: true })
+        {
+            return false;
+        }
+
+        // Until an attempt may have executed, each one is a new write with the latest basis.
+        _group ??= source.Of(name!);
+        Stamp = mayHaveExecuted ? new(Stamp!) { Resent = true } : _isUnsupported ? null : _group?.Next();
+        return true;
+    }
+
+    /// <summary>Gets the time for an attempt. One that a resend can replace leaves time for that, but a slow write is
+    /// not multiplied.</summary>
+    public readonly TimeSpan LimitOf(TimeSpan left, TimeSpan patience) =>
+        Stamp is not { BasisHistory: not 0 } || left < patience ? left : left / 2 > patience ? left / 2 : patience;
+
+    public readonly void Succeeded(ResponseHeader? header)
+    {
+        if (header is null || _group is null)
+        {
+            return;
+        }
+
+        if (header.Group == name)
+        {
+            _group.Learn(header.BasisHistory, header.BasisPosition);
+        }
+        else
+        {
+            // The node chose a partition for the name of a whole store, so there is no single basis to ask for.
+            _group.Learned.Record();
+        }
+    }
+
+    /// <summary>Classifies a failure, and gets the kind of call that its attempt turned out to be.</summary>
+    public (FailureVerdict, CallKind) Failed(CallException failure, ReplicationError? error, CallKind kind)
+    {
+        FailureVerdict verdict =
+            Stamp is null ? FailureVerdict.Of(failure, error) : FailureVerdict.OfStamped(failure, error);
+        if (error?.Reason == RejectReason.StampRefused)
+        {
+            // A node that also refuses a new basis, such as a witness, gets the write without a stamp.
+            _group?.Forget();
+            (_isUnsupported, _isBasisChecked, _wasRefused) = (_wasRefused, _wasRefused, true);
+            return (verdict, CallKind.Write);
+        }
+
+        _isUnsupported |= verdict.Failure == AttemptFailure.StampRefused;
+        return (verdict, Stamp is null ? kind : CallKind.RepeatableWrite);
+    }
+}

@@ -1,0 +1,44 @@
+using Grpc.Core;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
+using WriteStamp = Replication.Sessions.WriteStamp;
+
+namespace Replication.Grpc.Api;
+
+/// <summary>Serves <c>replication.v1.StampedWrites</c> with the handlers of the methods that it mirrors.</summary>
+internal sealed class StampedWriteService(
+    GroupCalls calls, LeaseService leases, HistoryService history, LogService logs) : StampedWrites.StampedWritesBase
+{
+    public override Task<StampBasis> GetBasis(GetBasisRequest request, ServerCallContext context) => Task.FromResult(
+        calls.Find(request.Group, "replica of", WriteOutcome.Unspecified, at => at.BasisOf(request.Group)?.ToApi()));
+
+    public override Task<LeaseResponse> RevokeLease(LeaseRequest request, ServerCallContext context) =>
+        RunAsync(request.Group, request.Request, context, () => leases.Revoke(request, context));
+
+    public override Task<CompactResponse> Compact(CompactRequest request, ServerCallContext context) =>
+        RunAsync(request.Group, request.Request, context, () => history.Compact(request, context));
+
+    public override Task<LogSetRetentionResponse> SetRetention(
+        LogSetRetentionRequest request, ServerCallContext context) =>
+        RunAsync(request.Group, request.Request, context, () => logs.SetRetention(request, context));
+
+    public override Task<LogConsumerResponse> ResetConsumer(
+        LogResetConsumerRequest request, ServerCallContext context) =>
+        RunAsync(request.Group, request.Request, context, () => logs.ResetConsumer(request, context));
+
+    public override Task<LogConsumerResponse> DeleteConsumer(
+        LogDeleteConsumerRequest request, ServerCallContext context) =>
+        RunAsync(request.Group, request.Request, context, () => logs.DeleteConsumer(request, context));
+
+    private async Task<T> RunAsync<T>(string group, RequestId? id, ServerCallContext context, Func<Task<T>> write)
+    {
+        WriteStamp? stamp = context.RequestOf(id).Stamp;
+        if (id is not null && stamp is not { IsValid: true })
+        {
+            calls.Refuse(group, "This method takes a stamp, with session_id -1 and a writer other than 0.");
+        }
+
+        WriteStamp.Ambient = stamp;
+        return await write().ConfigureAwait(false);
+    }
+}

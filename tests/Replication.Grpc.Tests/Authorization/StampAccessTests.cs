@@ -1,0 +1,47 @@
+using Google.Protobuf;
+using Grpc.Core;
+using Replication.Grpc.Api.V1;
+using Replication.Kv;
+
+namespace Replication.Grpc.Tests.Authorization;
+
+public sealed class StampAccessTests : GuardedNodeTest
+{
+    [Fact]
+    public async Task A_result_is_replayed_only_to_its_principal_and_for_its_command()
+    {
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(!Local.WriteBasis.IsNone));
+        await Local.PutAsync("app/a", Card);
+        KeyValue.KeyValueClient raw = new(RawChannel());
+        RequestId stamp = new() { SessionId = RequestId.StampSession, Writer = 7, Sequence = 1 };
+        (stamp.BasisHistory, stamp.BasisPosition) = Local.WriteBasis;
+
+        TxnResponse first = await TakeAsync("root", "app/a");
+        await Local.PutAsync("app/a", "later");
+        stamp.Resent = true;
+
+        Assert.Equal(first.Results, (await TakeAsync("root", "app/a")).Results);
+        await Assert.ThrowsAsync<RpcException>(() => TakeAsync("app", "app/a"));
+        await Assert.ThrowsAsync<RpcException>(() => TakeAsync("root", "app/b"));
+        Assert.Equal("later", await Local.GetStringAsync("app/a"));
+
+        Task<TxnResponse> TakeAsync(string subject, string name)
+        {
+            ByteString key = ByteString.CopyFromUtf8(name);
+            TxnOp[] steps = [new() { Get = key }, new() { Put = new() { Key = key } }];
+            return raw.TxnAsync(new() { Group = "kv", Request = stamp, Then = { steps } }, Bearer(subject))
+                .ResponseAsync;
+        }
+    }
+
+    [Fact]
+    public async Task A_stamp_needs_no_write_right()
+    {
+        await Local.PutAsync("app/a", Card);
+
+        TransactionResult result = await As("support").KeyValueStore("kv")
+            .CommitAsync(new KeyValueTransaction().Then(TxnOperation.Get("app/a")));
+
+        Assert.True(result.Succeeded);
+    }
+}
