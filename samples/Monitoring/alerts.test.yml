@@ -290,6 +290,29 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'replication_startup_file_unusable{instance="bad", replication_file_kind="policy"}', values: 1x20}
+      - {series: 'replication_startup_file_unusable{instance="renewed", replication_file_kind="certificate"}', values: 0x14 1 0x5}
+      - {series: 'replication_etcd_request_duration_seconds_count{instance="bad", replication_outcome="Unavailable"}', values: 0+10x20}
+      - {series: 'replication_etcd_request_duration_seconds_count{instance="bad", replication_outcome="OK"}', values: 0+90x20}
+      - {series: 'replication_etcd_request_duration_seconds_count{instance="good", replication_outcome="NotFound"}', values: 0+10x20}
+    alert_rule_test:
+      - alertname: ReplicationStartupFileUnusable
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad, replication_file_kind: policy}
+            exp_annotations:
+              summary: "bad could not start again: its policy file is unusable."
+              runbook_url: docs/operate/troubleshooting.md#a-file-would-stop-the-next-start
+      - alertname: ReplicationEtcdRequestsFailing
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad}
+            exp_annotations:
+              summary: More than 5% of the etcd calls fail on bad.
+              runbook_url: docs/operate/troubleshooting.md#requests-fail
+
+  - interval: 1m
+    input_series:
       - {series: 'replication_certificate_remaining_seconds{instance="bad"}', values: 864000x20}
       - {series: 'replication_certificate_lifetime_seconds{instance="bad"}', values: 31536000x20}
       - {series: 'replication_certificate_remaining_seconds{instance="good"}', values: 3456000x20}

@@ -88,6 +88,17 @@ groups:
           summary: "More than 5% of the requests to {{ $labels.replication_group_name }} fail on {{ $labels.instance }}."
           runbook_url: docs/operate/troubleshooting.md#requests-fail
 
+      - alert: ReplicationEtcdRequestsFailing
+        expr: |
+          sum by (job, instance) (
+            rate(replication_etcd_request_duration_seconds_count{replication_outcome=~"Unavailable|ResourceExhausted|Internal|Unknown"}[2m]))
+          / sum by (job, instance) (rate(replication_etcd_request_duration_seconds_count[2m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "More than 5% of the etcd calls fail on {{ $labels.instance }}."
+          runbook_url: docs/operate/troubleshooting.md#requests-fail
+
       - alert: ReplicationSlowCommits
         expr: |
           histogram_quantile(0.99, sum by (job, instance, replication_group_name, le) (
@@ -157,6 +168,14 @@ groups:
         annotations:
           summary: "Source {{ $labels.replication_source_name }} fails on {{ $labels.instance }}."
           runbook_url: docs/operate/troubleshooting.md#a-federation-source-fails
+
+      - alert: ReplicationStartupFileUnusable
+        expr: replication_startup_file_unusable == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} could not start again: its {{ $labels.replication_file_kind }} file is unusable."
+          runbook_url: docs/operate/troubleshooting.md#a-file-would-stop-the-next-start
 
       - alert: ReplicationCertificateExpiring
         expr: |

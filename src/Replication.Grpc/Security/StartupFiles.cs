@@ -26,7 +26,7 @@ internal sealed class StartupFiles : IDisposable
         _meter = new(meter);
         _meter.CreateObservableGauge(
             MetricNames.StartupFileUnusable,
-            () => _files.Select(file => new Measurement<int>(
+            () => _files.Select(file => new Measurement<long>(
                 file.Problem() is null ? 0 : 1, KeyValuePair.Create(MetricNames.FileKind, (object?)file.Kind))),
             description: "1 while a file would stop the next start.");
     }

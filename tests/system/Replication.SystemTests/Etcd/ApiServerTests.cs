@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text.Json.Nodes;
 
 namespace Replication.SystemTests.Etcd;
@@ -20,19 +21,35 @@ public sealed class ApiServerTests
         { "apiVersion": "example.com/v1", "kind": "Widget", "metadata": { "name": "a", "labels": { "v": "1" } } }
         """;
 
+    // Compaction needs the admin right.
+    private const string Policy = """
+        version: 1
+        principals: {apiserver: [{certificate: client}]}
+        rules: [{principals: [apiserver], stores: [kv], allow: [read, write, admin]}]
+        """;
+
     [Fact]
-    public async Task Custom_resources_conflicts_watches_and_pages_work()
+    public async Task Custom_resources_conflicts_watches_and_pages_work_under_mutual_TLS_and_a_policy()
     {
-        await using EtcdCluster cluster = new();
+        await using EtcdCluster cluster = new() { Policy = Policy };
         await cluster.InitializeAsync();
         using ApiServer api = new();
-        await api.StartAsync(cluster.Endpoints);
+        await api.StartAsync(
+            cluster.Endpoints, $"--etcd-cafile={cluster.PathOf("ca.pem")}",
+            $"--etcd-certfile={cluster.PathOf("client.pem")}", $"--etcd-keyfile={cluster.PathOf("client.key")}");
 
         await WithWatchedWidgetAsync(api, async () =>
         {
             await api.CreateAsync("secrets", Names(30));
             await AssertPagesAsync(api, Names(30), pageSize: 8, () => Task.CompletedTask);
         });
+
+        Uri metrics = new($"{cluster.Urls[0]}/metrics");
+        using HttpClient allowed = cluster.CreateClient(), unlisted = cluster.CreateClient("operator");
+        using HttpResponseMessage denied = await unlisted.GetAsync(metrics);
+        Assert.Equal(HttpStatusCode.Forbidden, denied.StatusCode);
+        allowed.DefaultRequestVersion = HttpVersion.Version20;
+        Assert.Contains("replication_raft_has_leader", await allowed.GetStringAsync(metrics), StringComparison.Ordinal);
     }
 
     [Fact]

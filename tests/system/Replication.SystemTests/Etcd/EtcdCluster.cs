@@ -1,3 +1,5 @@
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
 
@@ -11,19 +13,42 @@ public sealed class EtcdCluster : IAsyncLifetime, IAsyncDisposable
 
     public NodeCluster Nodes { get; private set; } = null!;
 
+    /// <summary>Gets the access policy. With one, the nodes also require client certificates.</summary>
+    public string? Policy { get; init; }
+
     public IReadOnlyList<int> Ports { get; } = FreePorts.Take(3);
 
-    public string[] Urls => [.. Ports.Select(port => $"http://127.0.0.1:{port}")];
+    public string[] Urls => [.. Ports.Select(port => $"{Scheme}://127.0.0.1:{port}")];
 
     public string Endpoints => string.Join(',', Urls);
 
     /// <summary>Gets the addresses of the nodes' own API.</summary>
     public string NodeEndpoints => string.Join(',', Nodes.Addresses.Values.Select(address => address.Authority));
 
+    private string Scheme => Policy is null ? "http" : "https";
+
     public static async Task HealthyAsync(params string[] urls)
     {
         using HttpClient http = new(new SocketsHttpHandler { UseProxy = false });
-        await Eventually.PassesAsync(() => Task.WhenAll(urls.Select(url => http.GetStringAsync($"{url}/health"))));
+        await HealthyAsync(http, urls);
+    }
+
+    public string PathOf(string name) => Path.Combine(_directory.Path, name);
+
+    /// <summary>Creates a client. Under a policy it has a certificate: <c>client</c> or <c>operator</c>.</summary>
+    public HttpClient CreateClient(string name = "client")
+    {
+        SslClientAuthenticationOptions tls = new();
+        if (Policy is not null)
+        {
+            tls.ClientCertificateContext = SslStreamCertificateContext.Create(
+                X509Certificate2.CreateFromPemFile(PathOf($"{name}.pem"), PathOf($"{name}.key")), null, offline: true);
+            tls.CertificateChainPolicy =
+                new() { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck };
+            tls.CertificateChainPolicy.CustomTrustStore.ImportFromPemFile(PathOf("ca.pem"));
+        }
+
+        return new(new SocketsHttpHandler { UseProxy = false, SslOptions = tls });
     }
 
     public async Task InitializeAsync()
@@ -32,6 +57,7 @@ public sealed class EtcdCluster : IAsyncLifetime, IAsyncDisposable
         {
             Directory = _directory.Path,
             Assembly = ToolProgram.Location,
+            Scheme = Scheme,
 
             // etcd clients do not retry writes, so a busy machine must not cause an election or a timeout.
             Options =
@@ -39,8 +65,14 @@ public sealed class EtcdCluster : IAsyncLifetime, IAsyncDisposable
                 "--election-timeout-min", "2s", "--election-timeout-max", "4s",
                 "--write-timeout", "1min", "--read-timeout", "1min",
             ],
-            OptionsOf = node => ["--etcd", $"127.0.0.1:{Ports[node - 1]}"],
+            OptionsOf = node => ["--etcd", $"127.0.0.1:{Ports[node - 1]}", .. SecurityOf(node)],
         });
+        if (Policy is not null)
+        {
+            await File.WriteAllTextAsync(PathOf("policy.yaml"), Policy);
+            await RunAsync(["certs", "--output", _directory.Path, "--cluster-id", $"{Nodes.ClusterId}"]);
+        }
+
         await StartAsync();
     }
 
@@ -48,7 +80,8 @@ public sealed class EtcdCluster : IAsyncLifetime, IAsyncDisposable
     public async Task StartAsync()
     {
         await Nodes.StartAllAsync();
-        await HealthyAsync(Urls);
+        using HttpClient http = CreateClient();
+        await HealthyAsync(http, Urls);
     }
 
     public async Task KillLeaderAsync()
@@ -58,13 +91,8 @@ public sealed class EtcdCluster : IAsyncLifetime, IAsyncDisposable
     }
 
     /// <summary>Runs a command of the tool against this cluster. Spaces separate the arguments.</summary>
-    public async Task ReplicationAsync(string arguments)
-    {
-        ProgramResult result = await KvNodeProgram.RunAsync(
-            $"{arguments} --endpoints {NodeEndpoints} --timeout 1min".Split(' '), Eventually.Patience,
-            ToolProgram.Location);
-        Assert.True(result.ExitCode == 0, $"{arguments}: {result}");
-    }
+    public Task ReplicationAsync(string arguments) =>
+        RunAsync($"{arguments} --endpoints {NodeEndpoints} --timeout 1min".Split(' '));
 
     Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
@@ -73,4 +101,19 @@ public sealed class EtcdCluster : IAsyncLifetime, IAsyncDisposable
         await (Nodes?.DisposeAsync() ?? default);
         _directory.Dispose();
     }
+
+    private static Task HealthyAsync(HttpClient http, string[] urls) =>
+        Eventually.PassesAsync(() => Task.WhenAll(urls.Select(url => http.GetStringAsync($"{url}/health"))));
+
+    private static async Task RunAsync(string[] arguments)
+    {
+        ProgramResult result = await KvNodeProgram.RunAsync(arguments, Eventually.Patience, ToolProgram.Location);
+        Assert.True(result.ExitCode == 0, $"{string.Join(' ', arguments)}: {result}");
+    }
+
+    private string[] SecurityOf(int node) => Policy is null ? [] :
+    [
+        "--authority", PathOf("ca.pem"), "--require-client-certificate", "true", "--policy", PathOf("policy.yaml"),
+        "--certificate", PathOf($"node{node}.pem"), "--certificate-key", PathOf($"node{node}.key"),
+    ];
 }

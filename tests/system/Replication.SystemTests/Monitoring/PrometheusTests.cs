@@ -9,7 +9,7 @@ namespace Replication.SystemTests.Monitoring;
 public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
 {
     private readonly ToolProcesses _tool = new();
-    private readonly IReadOnlyList<int> _ports = FreePorts.Take(9);
+    private readonly IReadOnlyList<int> _ports = FreePorts.Take(10);
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
 
     private static string Rules => File.ReadAllText(Sample("alerts.yml"));
@@ -110,7 +110,7 @@ public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
         await assertion();
     }
 
-    // Ports 0 to 3 serve gRPC, 4 to 7 are scraped, and Prometheus has the last.
+    // Ports 0 to 3 serve gRPC, 4 to 7 are scraped, Prometheus has 8, and 9 serves etcd clients.
     private string Address(int index) => $"127.0.0.1:{_ports[index]}";
 
     /// <summary>Starts and uses two nodes, a standby cluster and a gateway with a certificate.</summary>
@@ -124,7 +124,8 @@ public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
         const string Tls = "--authority certs/ca.pem --certificate certs/node1.pem --certificate-key certs/node1.key";
         Guid cluster = Guid.NewGuid();
         Process[] servers = await Task.WhenAll(
-            _tool.ServeAsync($"dev --json --port {_ports[2]} --nodes 1 --data-directory standby --http {Address(6)}"),
+            _tool.ServeAsync($"dev --json --port {_ports[2]} --nodes 1 --data-directory standby --http {Address(6)} "
+                + $"--stores kv,etcd --etcd-store etcd --etcd {Address(9)}"),
             _tool.ServeAsync($"gateway --config gateway.yaml --listen {Address(3)} --http {Address(7)} {Tls}"),
             StartNodeAsync(1),
             StartNodeAsync(2));
@@ -134,6 +135,8 @@ public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
             _tool.RunAsync(
                 $"link create dr --source {Address(0)},{Address(1)} --endpoints {Address(2)} --timeout 1min"),
             _tool.RunAsync($"get a --endpoints {Address(3)} --timeout 1min {Tls}"));
+        using StringContent request = new("{}");
+        (await _http.PostAsync(new Uri($"http://{Address(9)}/v3/maintenance/status"), request)).Dispose();
         return servers[0];
 
         async Task<Process> StartNodeAsync(int node)
