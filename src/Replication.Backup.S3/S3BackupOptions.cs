@@ -14,4 +14,8 @@ public sealed class S3BackupOptions
 
     /// <summary>Gets or sets the secret access key.</summary>
     public string? SecretAccessKey { get; set; }
+
+    /// <summary>Gets or sets whether to upload without <c>If-None-Match</c>, for a service that lacks conditional
+    /// writes. Only one backup may then be written to the location at a time. The default is false.</summary>
+    public bool SingleWriter { get; set; }
 }

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Runtime.InteropServices;
+using System.Security.Cryptography;
 using Amazon;
 using Amazon.Runtime;
 using Amazon.S3;
@@ -24,6 +25,8 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
     private readonly AmazonS3Client _client;
     private readonly string _bucket;
     private readonly string _prefix;
+    private readonly bool _isSingleWriter;
+    private readonly bool _sendsMd5;
 
     /// <summary>Creates the storage for a location such as <c>s3://bucket/prefix</c>.</summary>
     /// <exception cref="ArgumentException">The location or the options are invalid or incomplete.</exception>
@@ -38,6 +41,10 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
         }
 
         _bucket = bucket;
+        _isSingleWriter = options is { SingleWriter: true };
+
+        // Object Lock needs a checksum. Amazon S3 gets the SDK's, and every compatible service knows Content-MD5.
+        _sendsMd5 = options is { Endpoint: not null };
         _prefix = string.Concat(folders.Where(folder => folder.Length > 0).Select(folder => folder + "/"));
         try
         {
@@ -94,6 +101,7 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
 
         // Equal content would not prove who created an object: two backups of an idle store can have the same bytes.
         string upload = Guid.NewGuid().ToString("N");
+        await RequireUploadAsync(name, expected: null, cancellationToken).ConfigureAwait(false);
         try
         {
             await CallAsync("create", name, token => _client.PutObjectAsync(NewRequest(), token), cancellationToken)
@@ -104,16 +112,30 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
             // Only the reply may have been lost. The SDK's retry is then refused because of this call's own object.
             if (!await IsStoredAsync(name, upload).ConfigureAwait(false))
             {
+                if (!_isSingleWriter && error.InnerException is AmazonS3Exception { ErrorCode: "NotImplemented" }
+                    or AmazonS3Exception { StatusCode: HttpStatusCode.NotImplemented })
+                {
+                    throw new BackupException(
+                        BackupError.Unavailable,
+                        $"{error.Message} If the service lacks conditional writes, use --s3-single-writer, "
+                        + "--backup-s3-single-writer true or S3BackupOptions.SingleWriter.",
+                        error.InnerException);
+                }
+
                 throw;
             }
         }
+
+        // Not cancellable, because the caller must learn whether the file is its own.
+        await RequireUploadAsync(name, upload, CancellationToken.None).ConfigureAwait(false);
 
         PutObjectRequest NewRequest() => new()
         {
             BucketName = _bucket,
             Key = _prefix + name,
             InputStream = new MemoryStream(bytes.Array!, bytes.Offset, bytes.Count, writable: false),
-            IfNoneMatch = "*",
+            IfNoneMatch = _isSingleWriter ? null : "*",
+            MD5Digest = _sendsMd5 ? Md5Of(bytes) : null,
             Metadata = { [UploadIdHeader] = upload },
 
             // The signature then covers the whole body, which more compatible services accept than signed chunks.
@@ -180,16 +202,55 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
         }
     }
 
+    [SuppressMessage("Security", "CA5351", Justification = "The S3 protocol prescribes it as a transfer checksum.")]
+    private static string? Md5Of(ReadOnlySpan<byte> content)
+    {
+        try
+        {
+            return Convert.ToBase64String(MD5.HashData(content));
+        }
+        catch (CryptographicException)
+        {
+            // A system in FIPS mode may refuse MD5. Only a locked bucket needs it.
+            return null;
+        }
+    }
+
+    // Without conditional writes, a look before and after the upload notices most other writers.
+    private async Task RequireUploadAsync(string name, string? expected, CancellationToken token)
+    {
+        if (_isSingleWriter && await ReadUploadIdAsync(name, token).ConfigureAwait(false) is { } found
+            && found != expected)
+        {
+            throw new BackupException(
+                BackupError.Unavailable,
+                $"Cannot create '{this}{name}': The file already exists. In single-writer mode, take one backup at a "
+                + "time.");
+        }
+    }
+
+    private Task<string?> ReadUploadIdAsync(string name, CancellationToken cancellationToken) =>
+        CallAsync<string?>("read", name, async token =>
+        {
+            try
+            {
+                GetObjectMetadataResponse found =
+                    await _client.GetObjectMetadataAsync(_bucket, _prefix + name, token).ConfigureAwait(false);
+                return found.Metadata[UploadIdHeader] ?? "";
+            }
+            catch (AmazonS3Exception error) when (error.StatusCode == HttpStatusCode.NotFound)
+            {
+                return null;
+            }
+        }, cancellationToken);
+
     // Also runs after a cancellation, so that the caller knows which files to remove.
     private async Task<bool> IsStoredAsync(string name, string upload)
     {
         using CancellationTokenSource timeout = new(CheckTimeout);
         try
         {
-            using GetObjectResponse found = await CallAsync(
-                "read", name, token => _client.GetObjectAsync(_bucket, _prefix + name, token), timeout.Token)
-                .ConfigureAwait(false);
-            return found.Metadata[UploadIdHeader] == upload;
+            return await ReadUploadIdAsync(name, timeout.Token).ConfigureAwait(false) == upload;
         }
         catch (Exception error) when (error is BackupException or OperationCanceledException)
         {

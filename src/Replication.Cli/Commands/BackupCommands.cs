@@ -65,9 +65,15 @@ internal static class BackupCommands
     private static readonly Option<string> S3Region =
         CommandLine.Option("--s3-region", "NAME", "the bucket's region (default: AWS_REGION)", text => text);
 
+    private static readonly Option<bool> S3SingleWriter =
+        CommandLine.Flag("--s3-single-writer", "for a service without conditional writes; take one backup at a time");
+
+    private static readonly Option<bool> TakeOver =
+        CommandLine.Flag("--take-over", "make this cluster the owner of the location, with a full backup");
+
     public static Command Create()
     {
-        Command create = new("create", "Back up a running cluster.") { To, Incremental, Hold };
+        Command create = new("create", "Back up a running cluster.") { To, Incremental, Hold, TakeOver };
         Command verify = new("verify", "Check and list the backups in a location.") { Location, Number };
         Command restore = new Command("restore", "Restore a backup as a founding node of a new cluster.") { Location }
             .WithSettings("DataDirectory", "ClusterId", "NodeId", "Member").With(Number, Revision, Timestamp, Epoch);
@@ -88,9 +94,9 @@ internal static class BackupCommands
 
         return new("backup", "Create, list, prune, verify or restore backups.")
         {
-            ClientContext.Define(create.With(S3Endpoint, S3Region), CreateAsync, hasStore: false),
+            ClientContext.Define(create.With(S3Endpoint, S3Region, S3SingleWriter), CreateAsync, hasStore: false),
             BackupPruneCommands.List().With(S3Endpoint, S3Region),
-            BackupPruneCommands.Prune().With(S3Endpoint, S3Region),
+            BackupPruneCommands.Prune().With(S3Endpoint, S3Region, S3SingleWriter),
             verify.With(S3Endpoint, S3Region).Runs(VerifyAsync),
             restore.With(S3Endpoint, S3Region).WithConfig().WithHiddenSettings().Runs(RestoreAsync),
         };
@@ -106,6 +112,7 @@ internal static class BackupCommands
         BackupOptions options = new() { Groups = GroupsOf(parsed), Incremental = parsed.GetValue(Incremental) };
         options.HoldDuration = parsed.GetValue(Hold) ?? options.HoldDuration;
         (options.Compress, options.AllowPlainText) = (parsed.GetValue(Compress), parsed.GetValue(AllowPlainText));
+        options.TakeOver = parsed.GetValue(TakeOver);
         options.KeyWrapper = context.Settings.Host.Keys;
         await context.GetGroupsAsync();
         Warn(PrivateFiles.FindExposure(parsed.GetValue(To)) is { } exposure ? [exposure] : []);
@@ -278,7 +285,8 @@ internal static class BackupCommands
     public static async Task<T> RunAsync<T>(
         ParseResult parsed, string location, string activity, Func<IBackupStorage, CancellationToken, Task<T>> work)
     {
-        IBackupStorage storage = BackupLocations.Open(location, parsed.GetValue(S3Endpoint), parsed.GetValue(S3Region));
+        IBackupStorage storage = BackupLocations.Open(
+            location, parsed.GetValue(S3Endpoint), parsed.GetValue(S3Region), parsed.GetValue(S3SingleWriter));
         using var connection = storage as IDisposable;
         using StopSignals signals = new();
         try

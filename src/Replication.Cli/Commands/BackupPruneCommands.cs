@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using Replication.Backup;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
+using Replication.Parsing;
 
 namespace Replication.Cli.Commands;
 
@@ -22,12 +23,15 @@ internal static class BackupPruneCommands
     private static readonly Option<bool> DropMissing = CommandLine.Flag(
         "--drop-missing-groups", "do not keep the last copy of a group that the last good backup lacks");
 
+    private static readonly Option<int?> DropLineage = CommandLine.Option<int?>(
+        "--drop-lineage", "NUMBER", "also delete the backups of this lineage", text => Quantities.Count(text));
+
     public static Command List() =>
         new Command("list", "List the backups in a location, and the keys that they need.") { BackupCommands.Location }
             .Runs(ListAsync);
 
     public static Command Prune() =>
-        new Command("prune", "Delete old backups.") { BackupCommands.Location, Keep, DryRun, DropMissing }
+        new Command("prune", "Delete old backups.") { BackupCommands.Location, Keep, DryRun, DropMissing, DropLineage }
             .Runs(PruneAsync);
 
     private static async Task<ExitCode> ListAsync(ParseResult parsed)
@@ -58,8 +62,12 @@ internal static class BackupPruneCommands
     private static async Task<ExitCode> PruneAsync(ParseResult parsed)
     {
         BackupRetention keep = RetentionOf(parsed);
-        PruneOptions options =
-            new() { DryRun = parsed.GetValue(DryRun), DropMissingGroups = parsed.GetValue(DropMissing) };
+        PruneOptions options = new()
+        {
+            DryRun = parsed.GetValue(DryRun),
+            DropMissingGroups = parsed.GetValue(DropMissing),
+            DropLineage = parsed.GetValue(DropLineage),
+        };
         IReadOnlyList<PruneDecision> plan = await BackupCommands.RunAsync(
             parsed, parsed.GetValue(BackupCommands.Location)!, "Pruning",
             (storage, stop) => BackupArchive.PruneAsync(storage, keep, options, stop));
@@ -94,6 +102,8 @@ internal static class BackupPruneCommands
             : backup.State.ToString().ToLowerInvariant(),
         ["epoch"] = backup.Epoch == 0 ? null : backup.Epoch,
         ["bytes"] = backup.Info?.Groups.Sum(group => group.Bytes),
+        ["lineage"] = backup.Info?.Lineage,
+        ["owner"] = backup.Info is null ? null : backup.IsOwner,
     };
 
     private static JsonObject ListRow(ListedBackup backup)
@@ -102,6 +112,11 @@ internal static class BackupPruneCommands
         row.Insert(3, "base", backup.Info?.Parent);
         row["groups"] = ArrayOf(backup.Info?.Groups.Select(group => group.Name) ?? []);
         row["keys"] = ArrayOf(backup.KeyIds);
+        if (backup.Info?.MissingGroups is [_, ..] missing)
+        {
+            row["missing"] = ArrayOf(missing);
+        }
+
         return row;
 
         static JsonArray ArrayOf(IEnumerable<string> items) => new(items.Select(item => (JsonNode?)item).ToArray());
@@ -121,6 +136,11 @@ internal static class BackupPruneCommands
             if (row["groups"] is JsonArray groups && row["keys"] is JsonArray keys)
             {
                 (row["groups"], row["keys"]) = (groups.Count > 3 ? $"{groups.Count} groups" : Join(groups), Join(keys));
+            }
+
+            if (row["missing"] is JsonArray missing)
+            {
+                row["missing"] = Join(missing);
             }
         }
 

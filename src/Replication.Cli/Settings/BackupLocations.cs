@@ -14,11 +14,11 @@ internal static class BackupLocations
         : Uri.TryCreate(text, UriKind.Absolute, out Uri? uri) && uri is { IsFile: true, Host: "" } ? uri.LocalPath
         : throw new FormatException($"{Form} is expected");
 
-    public static IBackupStorage Open(string location, string? s3Endpoint, string? s3Region)
+    public static IBackupStorage Open(string location, string? s3Endpoint, string? s3Region, bool isSingleWriter)
     {
         if (!IsS3(location))
         {
-            return (s3Endpoint ?? s3Region) is null
+            return (s3Endpoint ?? s3Region) is null && !isSingleWriter
                 ? new DirectoryBackupStorage(location)
                 : throw new ArgumentException($"The S3 options need s3://BUCKET/PREFIX, not '{location}'.");
         }
@@ -29,6 +29,7 @@ internal static class BackupLocations
             Endpoint = url is null ? null : Uri.TryCreate(url, UriKind.Absolute, out Uri? endpoint) ? endpoint
                 : throw new ArgumentException($"The S3 endpoint is '{url}'; an http or https URL is expected."),
             Region = s3Region ?? Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION"),
+            SingleWriter = isSingleWriter,
         });
 
         static string? Variable(string name) => Environment.GetEnvironmentVariable(name) is [_, ..] text ? text : null;

@@ -26,12 +26,14 @@ internal static class BackupSettings
         new("BackupS3Endpoint", "URL", "an S3-compatible service (default: AWS_ENDPOINT_URL, or Amazon S3)",
             (s, t) => s.BackupS3Endpoint = t),
         new("BackupS3Region", "NAME", "the bucket's region (default: AWS_REGION)", (s, t) => s.BackupS3Region = t),
+        new("BackupS3SingleWriter", "BOOL", "for a service without conditional writes (false)",
+            (s, t) => s.BackupS3SingleWriter = Flag(t)),
     ];
 
     private static void SetLocation(NodeSettings settings, string text)
     {
         settings.Host.Backup.To = BackupLocations.Parse(text);
-        settings.Host.Backup.UseStorage(
-            to => BackupLocations.Open(to, settings.BackupS3Endpoint, settings.BackupS3Region));
+        settings.Host.Backup.UseStorage(to => BackupLocations.Open(
+            to, settings.BackupS3Endpoint, settings.BackupS3Region, settings.BackupS3SingleWriter));
     }
 }

@@ -71,6 +71,8 @@ internal sealed class NodeSettings
     /// <summary>Gets or sets the region of the schedule's bucket.</summary>
     public string? BackupS3Region { get; set; }
 
+    public bool BackupS3SingleWriter { get; set; }
+
     /// <summary>Gets what <c>members</c> is told.</summary>
     public MemberSettings Change { get; } = new();
 

@@ -15,6 +15,8 @@ internal sealed record BackupView(Condition Health, string Status, int? Number, 
         (Condition health, string status) = !latest.HasAgeMs ? (Condition.Warning, "No backup")
             : backup.IsOverdue ? (Condition.Critical, "Overdue")
             : backup.Failures.Count > 0 ? (Condition.Warning, "Failing")
+            : survey.Nodes.Any(node => node.Report?.Backup?.LostNumber > 0) ? (Condition.Warning, "Backups lost")
+            : latest.IsSeparateLineage ? (Condition.Warning, "Separate lineage")
             : (Condition.Ok, backup.IsRunning ? "Running" : "On time");
         return new(
             health, status, latest.HasAgeMs ? latest.Number : null, latest.HasAgeMs ? latest.AgeMs / 1000.0 : null,

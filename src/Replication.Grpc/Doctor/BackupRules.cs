@@ -47,8 +47,18 @@ internal static class BackupRules
                 $"Backup {survey.Nodes.Max(node => node.Report?.Backup?.LostNumber)} has vanished from the location "
                     + $"of {Amounts.Nodes(witnesses)}. Earlier backups may be gone too.",
                 "Check that the location is mounted, and run 'replication backup list'. New backups may be going to "
-                    + "a local disk.")
+                    + "a local disk. If you deleted them on purpose, run 'replication backup create --take-over'.")
             { Nodes = witnesses };
+        }
+
+        if (latest.IsSeparateLineage)
+        {
+            yield return new(
+                FindingKind.BackupLineage, Severity.Warning,
+                "Another lineage owns the backup location, as after a restore. This cluster's backups are kept "
+                    + "separately, and a default restore may not use them.",
+                "If this cluster replaces the owner, run 'replication backup create --take-over'. Otherwise give it "
+                    + "another --backup-to, or none.");
         }
 
         HashSet<int> voters = [.. survey.Groups.SelectMany(Survey.MembersOf)

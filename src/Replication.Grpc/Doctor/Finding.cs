@@ -43,6 +43,7 @@ internal enum FindingKind
     FailingBackup,
     BackupSettings,
     LostBackup,
+    BackupLineage,
     MixedEncryption,
     NoCatalogQuorum,
     UnderReplicated,

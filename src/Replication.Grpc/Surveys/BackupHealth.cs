@@ -40,6 +40,7 @@ internal sealed record BackupHealth(
             KnownForMs = (long)status.KnownFor.TotalMilliseconds,
             IsRunning = status.IsRunning,
             LostNumber = status.LostBackup,
+            IsSeparateLineage = status.IsSeparateLineage,
             Error = status.Error is null ? "" : showsError ? status.Error : "See the node's log.",
         };
         if (status.Age is { } age)

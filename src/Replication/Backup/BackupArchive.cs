@@ -25,7 +25,8 @@ public static class BackupArchive
     }
 
     /// <summary>Deletes the backups that no rule keeps. The last good backup of each group is verified first and always
-    /// stays, as do running backups and the bases of all that stay. Safe to interrupt.</summary>
+    /// stays, as do running backups and the bases of all that stay. The rules apply to each lineage separately. Safe
+    /// to interrupt.</summary>
     /// <returns>A decision for each backup, in the order of <see cref="ListAsync"/>.</returns>
     /// <exception cref="ArgumentException">There is no rule, or a negative one.</exception>
     /// <exception cref="BackupException">The location has no backup, or the storage failed.</exception>
@@ -41,10 +42,23 @@ public static class BackupArchive
 
         options ??= new();
         BackupInventory inventory = await BackupInventory.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
-        PrunePolicy policy = new(keep, TimeProvider.System.GetUtcNow()) { MayDrop = _ => options.DropMissingGroups };
+        if (options.DropLineage is { } dropped && (dropped == inventory.Location.Owner
+            || dropped == (await inventory.Location.FindDefaultAsync().ConfigureAwait(false))?.Lineage))
+        {
+            throw new BackupException(
+                BackupError.Invalid,
+                $"Lineage {dropped} owns '{storage}', or a default restore uses it, so nothing was pruned. First run "
+                + "'replication backup create --take-over' for the cluster that stays.");
+        }
+
+        PrunePolicy policy = new(keep, TimeProvider.System.GetUtcNow())
+        {
+            MayDrop = _ => options.DropMissingGroups,
+            DropLineage = options.DropLineage,
+        };
         return inventory.Location.LastNumber == 0
             ? throw new BackupException(BackupError.Invalid, $"There is no backup in '{storage}'. Check the location.")
-            : (await BackupPruner.RunAsync(inventory, policy, options.DryRun).ConfigureAwait(false)).Describe();
+            : (await new BackupPruner(inventory, policy, options.DryRun).RunAsync().ConfigureAwait(false)).Describe();
     }
 
     /// <summary>Reads every file of a location's backups and compares it with its checksum. It needs no key.</summary>
@@ -71,40 +85,7 @@ public static class BackupArchive
     {
         BackupLocation location = await BackupLocation.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
         location.Keys = keys;
-        SortedDictionary<int, BackupInfo> verified = [];
-        BackupRanking ranking = new(location, []);
-        int[] wanted = backup is { } one
-            ? [one]
-            : [await location.FindNewestAsync().ConfigureAwait(false), .. location.Complete.OrderDescending()];
-        foreach (int number in wanted.Where(number => !verified.ContainsKey(number)))
-        {
-            foreach (Manifest manifest in await location.ReadChainAsync(number).ConfigureAwait(false))
-            {
-                if (backup is null)
-                {
-                    await DowngradeCheck.RunAsync(location, manifest.Number).ConfigureAwait(false);
-                }
-
-                BackupVerification depth = await location.VerifyAsync(manifest).ConfigureAwait(false);
-                List<string> warnings = await ranking.WarningsForAsync(manifest).ConfigureAwait(false);
-                warnings.AddRange(await UnrelatedCopies.ForBackupAsync(location, manifest)
-                    .ToListAsync(cancellationToken).ConfigureAwait(false));
-                if (backup is null && manifest.Number == wanted[0] && wanted[0] < location.LastNumber)
-                {
-                    warnings.Add(
-                        $"Backup {location.LastNumber} was skipped, because it is still running or was interrupted.");
-                }
-
-                string? better = await ranking.FindBetterAsync(manifest).ConfigureAwait(false);
-                verified[manifest.Number] = manifest.ToInfo() with
-                {
-                    Warnings = better is null ? warnings : [.. warnings, better],
-                    Verification = depth,
-                };
-            }
-        }
-
-        return [.. verified.Values];
+        return await new BackupVerifier(location, backup).RunAsync().ConfigureAwait(false);
     }
 
     /// <summary>Divides a restore among <see cref="RestoreOptions.Members"/>, and writes nothing. Call it once. Each

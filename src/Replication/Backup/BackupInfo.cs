@@ -23,6 +23,16 @@ public sealed record BackupInfo(int Number, DateTimeOffset CreatedAt, IReadOnlyL
     /// <summary>Gets whether it was taken with compression.</summary>
     public bool IsCompressed { get; init; }
 
+    /// <summary>Gets its lineage: 0 for the location's first cluster and its successors by failover or recovery, and
+    /// for a restored cluster the number of its first backup.</summary>
+    public int Lineage { get; init; }
+
+    /// <summary>Gets the groups that could not be copied. If there are any, the backup is partial.</summary>
+    public IReadOnlyList<string> MissingGroups { get; init; } = [];
+
+    /// <summary>Gets why it is partial, for the call that created it.</summary>
+    internal BackupException? Failure { get; init; }
+
     /// <summary>Gets what the call that returned this object verified.</summary>
     public BackupVerification Verification { get; init; }
 }

@@ -1,3 +1,4 @@
+using Replication.Backup.Creating;
 using Replication.Encryption;
 
 namespace Replication.Backup;
@@ -30,4 +31,13 @@ public sealed class BackupOptions
     /// <summary>Gets or sets whether an encrypted node may be backed up without <see cref="KeyWrapper"/>. The default
     /// is false.</summary>
     public bool AllowPlainText { get; set; }
+
+    /// <summary>Gets or sets whether this backup makes its cluster the owner of the location, whose backups a default
+    /// restore uses. It is then a full backup. The default is false.</summary>
+    public bool TakeOver { get; set; }
+
+    /// <summary>Gets or sets whether nothing is kept unless every group is copied.</summary>
+    internal bool MustBeWhole { get; set; }
+
+    internal ScheduledAttempt? Attempt { get; init; }
 }

@@ -15,9 +15,13 @@ public sealed record BackupScheduleStatus(TimeSpan? Age, TimeSpan AgeLimit)
     /// </summary>
     public string? Error { get; init; }
 
+    /// <summary>Gets whether another lineage owns the location, as after a restore. The schedule runs all the same.
+    /// See <see cref="BackupOptions.TakeOver"/>.</summary>
+    public bool IsSeparateLineage { get; init; }
+
     /// <summary>Gets how long this node has known of the last good backup.</summary>
     internal TimeSpan KnownFor { get; init; }
 
-    /// <summary>Gets the last good backup that vanished from the location in the past day; otherwise 0.</summary>
+    /// <summary>Gets the last good backup that vanished from the location; otherwise 0.</summary>
     internal int LostBackup { get; init; }
 }

@@ -12,6 +12,9 @@ public sealed record ListedBackup(int Number, BackupState State, BackupInfo? Inf
     /// <summary>Gets whether a backup with a lower number has a later epoch, a later state or more keys.</summary>
     public bool IsSuperseded { get; init; }
 
+    /// <summary>Gets whether its lineage owns the location.</summary>
+    public bool IsOwner { get; init; }
+
     /// <summary>Gets the master keys that a restore needs, including those of the backups that it builds on.</summary>
     public IReadOnlyList<string> KeyIds { get; init; } = [];
 
@@ -39,4 +42,7 @@ public enum BackupState
 
     /// <summary>Its manifest is damaged, or has the format of a later release.</summary>
     Unreadable = 5,
+
+    /// <summary>It is intact, but lacks <see cref="BackupInfo.MissingGroups"/>.</summary>
+    Partial = 6,
 }

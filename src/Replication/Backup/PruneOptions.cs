@@ -9,6 +9,10 @@ public sealed class PruneOptions
     /// <summary>Gets or sets whether the last copy of a group may be deleted if the last good backup lacks that group.
     /// The default is false.</summary>
     public bool DropMissingGroups { get; set; }
+
+    /// <summary>Gets or sets a lineage whose backups are deleted whatever the rules, such as that of a trial restore.
+    /// It must be neither the owner nor the source of a default restore. The default is none.</summary>
+    public int? DropLineage { get; set; }
 }
 
 /// <summary>What pruning does with a backup.</summary>

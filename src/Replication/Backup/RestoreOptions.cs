@@ -59,4 +59,11 @@ public sealed class RestoreOptions
         copy.Backup = number;
         return copy;
     }
+
+    internal RestoreOptions WithGroups(IReadOnlyList<string> groups)
+    {
+        var copy = (RestoreOptions)MemberwiseClone();
+        copy.Groups = groups;
+        return copy;
+    }
 }

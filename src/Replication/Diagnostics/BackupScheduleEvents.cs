@@ -25,4 +25,7 @@ internal static partial class BackupScheduleEvents
 
     [LoggerMessage(3866, LogLevel.Warning, "Backup {Number} has vanished from '{Location}'. Check that it is mounted.")]
     public static partial void BackupsLost(this ILogger logger, int number, object location);
+
+    [LoggerMessage(3867, LogLevel.Warning, "Pruning failed after a failed backup. {Reason}")]
+    public static partial void PruningFailed(this ILogger logger, string reason);
 }

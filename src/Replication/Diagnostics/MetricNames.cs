@@ -101,6 +101,9 @@ public static class MetricNames
     /// <summary>Gauge: 1 if the node's last attempt to back up, prune or read the location failed.</summary>
     public const string BackupFailing = "replication.backup.failing";
 
+    /// <summary>Gauge: 1 if another lineage owns the backup location.</summary>
+    public const string BackupSeparateLineage = "replication.backup.separate_lineage";
+
     /// <summary>Tag: the name of a log's consumer.</summary>
     public const string ConsumerName = "replication.consumer.name";
 

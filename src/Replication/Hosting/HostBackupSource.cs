@@ -112,7 +112,7 @@ internal sealed class HostBackupSource(
             GroupState state = group.Engine is null
                 ? await ExportMachineAsync(group, request, read, output, cancellationToken).ConfigureAwait(false)
                 : await ExportEngineAsync(group, request, output, cancellationToken).ConfigureAwait(false);
-            state = state with { Layout = layout };
+            state = state with { Layout = layout, IsRecorded = placement.View.Placement.HasRecord };
             return request.IncludesFloors && ReadFloors() is { Count: > 0 } floors
                 ? state with { Floors = floors }
                 : state;

@@ -26,7 +26,10 @@ internal sealed class HostBackups : IAsyncDisposable
         BackupScheduleOptions options = definition.Options.Backup;
         ILogger logger = definition.LoggerFactory.CreateLogger("Replication");
         (_node, _storage, _time) = (node, options.OpenStorage(), definition.TimeProvider);
-        _scheduler = new(node, _storage, options, _time, logger);
+        _scheduler = new(node, _storage, options, _time, logger)
+        {
+            Losses = new(definition.Directory.View, options.To!) { Failed = definition.Directory.Failed },
+        };
 
         // By then, a leader that was cut off has stepped down and cancelled its backup.
         _takeoverDelay = definition.Options.ElectionTimeoutMax + LeaderCheckInterval;
@@ -38,8 +41,11 @@ internal sealed class HostBackups : IAsyncDisposable
             MetricNames.BackupAgeLimit, "s", "The age beyond which a backup is overdue.",
             () => [new(Status.AgeLimit.TotalSeconds)]);
         runtime.Metrics.Observe<long>(
-            MetricNames.BackupFailing, null, "1 if this node's last attempt to back up, prune or list failed.",
-            () => [new(Status.Error is null ? 0 : 1)]);
+            MetricNames.BackupFailing, null, "1 if the last attempt to back up, prune or list failed, or if backups "
+            + "have vanished.", () => [new(Status is { Error: null, LostBackup: 0 } ? 0 : 1)]);
+        runtime.Metrics.Observe<long>(
+            MetricNames.BackupSeparateLineage, null, "1 if another lineage owns the backup location.",
+            () => [new(Status.IsSeparateLineage ? 1 : 0)]);
         _stop = CancellationTokenSource.CreateLinkedTokenSource(runtime.Faulted);
         CancellationToken stop = _stop.Token;
         _running = Task.Run(() => RunAsync(stop), CancellationToken.None);

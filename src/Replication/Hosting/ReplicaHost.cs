@@ -359,7 +359,8 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <param name="options">What to back up; by default all groups, in full.</param>
     /// <param name="cancellationToken">Cancels the backup and removes its files.</param>
     /// <returns>The backup. It includes every write acknowledged before the call.</returns>
-    /// <exception cref="Errors.ReplicationException">No backup was made; see <see cref="BackupException"/>.</exception>
+    /// <exception cref="Errors.ReplicationException">No backup was made, or a partial one; see
+    /// <see cref="BackupException"/>.</exception>
     public async Task<BackupInfo> BackupAsync(
         IBackupStorage storage, BackupOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -377,7 +378,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     public BackupScheduleStatus? BackupStatus => _backups?.Status;
 
     internal ScheduledNode NodeFor(BackupScheduleOptions schedule) =>
-        new(_definition, _groups, Placement, AllGroups, schedule.GroupNames);
+        new(_definition, _groups, Placement, AllGroups, schedule.GroupNames) { Keys = _runtime.Encryption?.Keys };
 
     private ClusterBackupSource AllGroups => new(BackupSource, Router, Placement, _definition.Options);
 

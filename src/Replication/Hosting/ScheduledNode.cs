@@ -3,6 +3,7 @@ using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Backup.Scheduling;
 using Replication.Encryption;
+using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting.Placing;
 using Replication.Placement;
@@ -20,10 +21,11 @@ internal sealed class ScheduledNode(
 
     private readonly string[] _named = [.. named.Order(StringComparer.Ordinal)];
     private readonly ConcurrentDictionary<GroupId, GroupState> _surveyed = [];
+    private readonly ConcurrentDictionary<string, Exception> _unavailable = [];
 
     public IBackupSource Source => source;
 
-    public IKeyWrapper? Keys => definition.Options.Keys;
+    public NodeKeys? Keys { get; init; }
 
     public bool IsLeader => FindDecidingGroup()?.Client.Status.Raft.Role == RaftRole.Leader;
 
@@ -40,7 +42,10 @@ internal sealed class ScheduledNode(
 
             bool follows = states.Values.Any(state => state.Origin is { Role: not GeoRole.Primary });
             bool leads = states.Values.Any(state => state is { Origin.Role: GeoRole.Primary, IsLinked: true });
-            return new(definition.Options.ClusterId, states, IsStandby: follows && !leads);
+            return new(definition.Options.ClusterId, states, IsStandby: follows && !leads)
+            {
+                Unavailable = _unavailable.ToArray().ToDictionary(),
+            };
         }
     }
 
@@ -54,21 +59,54 @@ internal sealed class ScheduledNode(
             _surveyed.TryRemove(stale, out _);
         }
 
-        ParallelOptions limits =
-            new() { MaxDegreeOfParallelism = MaxParallelSurveys, CancellationToken = cancellationToken };
-        await Parallel.ForEachAsync(placed, limits, async (group, token) =>
+        _unavailable.Clear();
+        await AskEachAsync(placed, group => PartitionName.StoreOf(group.Name), ReadAsync, cancellationToken)
+            .ConfigureAwait(false);
+        return placed.Length > 0;
+
+        async Task ReadAsync(GroupView group, CancellationToken token) =>
             _surveyed[group.Id] = await source.ExportWithRetriesAsync(
                 new(group.Name, 0, default, 0, 0) { IsStateOnly = true }, _ => Task.CompletedTask,
-                () => Task.CompletedTask, definition.TimeProvider, token).ConfigureAwait(false)).ConfigureAwait(false);
-        return placed.Length > 0;
+                () => Task.CompletedTask, definition.TimeProvider, token).ConfigureAwait(false);
     }
 
-    public async Task CatchUpAsync(CancellationToken cancellationToken)
+    public Task CatchUpAsync(CancellationToken cancellationToken) => AskEachAsync(
+        Unplaced, group => group.Name,
+        async (group, token) =>
+            await group.Client.ReadIndexForManyAsync(mayUseLease: false, token).ConfigureAwait(false),
+        cancellationToken);
+
+    // A store that fails is noted, and its other partitions are not waited for.
+    private Task AskEachAsync<T>(
+        IEnumerable<T> asked, Func<T, string> storeOf, Func<T, CancellationToken, Task> ask, CancellationToken token)
     {
-        foreach (HostedGroup group in Unplaced)
+        ParallelOptions limits = new() { MaxDegreeOfParallelism = MaxParallelSurveys, CancellationToken = token };
+        IEnumerable<T> open = asked.Where(group => !_unavailable.ContainsKey(storeOf(group)));
+        return Parallel.ForEachAsync(open, limits, async (group, end) =>
         {
-            await group.Client.ReadIndexForManyAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
+            try
+            {
+                await ask(group, end).ConfigureAwait(false);
+            }
+            catch (ReplicationException error)
+            {
+                _unavailable[storeOf(group)] = error;
+            }
+        });
+    }
+
+    // A pinned group without a majority has no leader, so another group must run the schedule for the rest.
+    private bool IsStranded(HostedGroup group)
+    {
+        if (placement.View.Placement.Roster.Find(group.Id) is not { IsPinned: true, IsKnown: true } pinned)
+        {
+            return false;
         }
+
+        PlacementView health = placement.Status;
+        NodeId[] voters = [.. pinned.Members.Members.VoterIds()];
+        return 2 * health.Nodes.Count(node => node.IsReachable) > health.Nodes.Count
+            && 2 * voters.Count(node => health.HealthOf(node).IsReachable) <= voters.Length;
     }
 
     // All nodes choose the same group, and its leader runs the schedule. Null if it is not on this node.
@@ -84,7 +122,8 @@ internal sealed class ScheduledNode(
         ];
 
         // Only its members can read a pinned group.
-        if (Unplaced.Select(group => view.Placement.Roster.Find(group.Id)).OfType<UnplacedGroup>()
+        if (Unplaced.Where(group => !IsStranded(group))
+            .Select(group => view.Placement.Roster.Find(group.Id)).OfType<UnplacedGroup>()
             .Where(group => group is { IsPinned: true, IsKnown: true } && !group.Members.Ids().Any(barred.Contains))
             .MinBy(group => group.Members.Members.Count) is { } pinned)
         {
@@ -94,7 +133,7 @@ internal sealed class ScheduledNode(
         if (stores.Length == 0)
         {
             // If no named group exists, some node must still try, and report that.
-            return FindUnplaced(_named.Concat(groups.Names)).FirstOrDefault()
+            return FindUnplaced(_named.Concat(groups.Names)).FirstOrDefault(group => !IsStranded(group))
                 ?? (_named.Length > 0 ? groups.Catalog : null);
         }
 

@@ -19,7 +19,8 @@ public sealed class BackupFindingTests
         Expect("On time", "^$", Old, New, Never);
         Expect("No backup", "^OverdueBackup .*no node knows", Never, Never);
         Expect("Overdue", "^OverdueBackup .*number 4, is 3 h old", Never, Old);
-        Expect("On time", "^LostBackup Backup 11 .*node 2", New, New with { LostBackup = 11 });
+        Expect("Separate lineage", "^BackupLineage Another", New with { IsSeparateLineage = true });
+        Expect("Backups lost", "^LostBackup Backup 11 .*node 2", New, New with { LostBackup = 11 });
         Expect("Failing", "^FailingBackup .*node 2: Denied$", New, New with { Error = "Denied" });
         Expect("On time", "^BackupSettings .*no backup schedule on node 2", New, null);
         Expect("On time", "^BackupSettings Node 2 has.* of node 1", Old, New with { KnownFor = TimeSpan.FromHours(1) });

@@ -92,5 +92,6 @@ public sealed class AmbiguousBackupTests : BackupTestBase
         async () => await Record.ExceptionAsync(() => host.Links(log).RaiseEpochAsync(1)) is null);
 
     private async Task<string> WarningsAsync(RestoreOptions options) =>
-        string.Join(' ', (await RestoreToAsync(new InMemoryFileSystem(), options))[0].Warnings);
+        string.Join(' ', (await RestoreToAsync(new InMemoryFileSystem(), options))[0].Warnings
+            .Where(warning => !warning.Contains("also has lineage", StringComparison.Ordinal)));
 }

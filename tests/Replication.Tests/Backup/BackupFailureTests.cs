@@ -66,6 +66,21 @@ public sealed class BackupFailureTests : BackupTestBase
     }
 
     [Fact]
+    public async Task Verifying_goes_on_after_a_damaged_backup()
+    {
+        for (int number = 1; number <= 3; number++)
+        {
+            await BackUpAsync();
+        }
+
+        File.Delete(Path.Combine(Folder, "backup-000001.000001.data"));
+        await File.WriteAllTextAsync(Path.Combine(Folder, "backup-000003.000001.data"), "");
+
+        Exception error = await Assert.ThrowsAsync<BackupException>(() => BackupArchive.VerifyAsync(Location));
+        Assert.Matches(@"backup-000003.*backup-000001.*intact: 2\.", error.Message);
+    }
+
+    [Fact]
     public async Task A_location_refuses_a_backup_of_an_unrelated_cluster()
     {
         await WriteTwoBackupsAsync();
@@ -116,8 +131,8 @@ public sealed class BackupFailureTests : BackupTestBase
         await Assert.ThrowsAsync<DataDirectoryException>(() => RestoreToAsync(disk, new() { Backup = 1 }));
         Assert.Equal("b", await (await StartAsync(disk)).KeyValueStore("kv").GetStringAsync("k"));
 
-        await File.WriteAllTextAsync(manifest, """{"format":3}""");
-        await FailsAsync(BackupError.Invalid, "has format 3", BackupArchive.VerifyAsync(Location));
+        await File.WriteAllTextAsync(manifest, """{"format":4}""");
+        await FailsAsync(BackupError.Invalid, "has format 4", BackupArchive.VerifyAsync(Location));
     }
 
     [Fact]

@@ -120,7 +120,7 @@ public sealed class BackupSourceTests : BackupTestBase
         await edge.Host.BackupAsync(Location, store);
         await edge.Links.DeleteAsync(Site.Link);
         ReplicaHost former = isRestored ? await RestoreAsync() : edge.Host;
-        Assert.Empty((await former.BackupAsync(Location, store)).Warnings);
+        Warns(isRestored ? "^This backup is in lineage 2" : "^$", await former.BackupAsync(Location, store));
         await primary.Store.PutAsync("k", "whole");
 
         Assert.Empty((await primary.Host.BackupAsync(Location, store)).Warnings);
@@ -175,10 +175,10 @@ public sealed class BackupSourceTests : BackupTestBase
         await Source.RemoveGroupAsync("elsewhere");
         AlteredSource noCatalog = new(Source.BackupSource) { HasCatalogQuorum = false };
 
-        await FailsAsync(BackupError.Unavailable, "'elsewhere' is in", CreateAsync(new(Source.BackupSource)));
         await FailsAsync(BackupError.Unavailable, "catalog cannot be read", CreateAsync(noCatalog));
 
         Assert.Empty(Directory.GetFiles(Folder));
+        await FailsAsync(BackupError.Unavailable, "'elsewhere' is in", CreateAsync(new(Source.BackupSource)));
         await BackupWriter.CreateAsync(noCatalog, Location, new() { Groups = ["kv"] }, TimeProvider.System, default);
     }
 

@@ -260,6 +260,7 @@ public sealed class PlacedBackupTests
     {
         try
         {
+            (options ??= new()).MustBeWhole = true;
             return await host.BackupAsync(_storage, options);
         }
         catch (BackupException error) when (error.InnerException is QuorumUnavailableException election)

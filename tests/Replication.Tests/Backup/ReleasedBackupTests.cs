@@ -12,7 +12,8 @@ public sealed class ReleasedBackupTests : BackupTestBase
 {
     private static readonly string Fixtures = Path.Combine(AppContext.BaseDirectory, "Backup");
 
-    public static TheoryData<string> Chains => [.. new DirectoryInfo(Fixtures).GetFiles("*.zip").Select(at => at.Name)];
+    public static TheoryData<string> Chains =>
+        [.. new DirectoryInfo(Fixtures).GetFiles("*.zip").Select(at => at.Name).Except(["format3-lineages.zip"])];
 
     [Theory]
     [MemberData(nameof(Chains))]

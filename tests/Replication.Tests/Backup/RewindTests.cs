@@ -92,6 +92,29 @@ public sealed class RewindTests : BackupTestBase
     }
 
     [Fact]
+    public async Task Groups_that_were_created_after_the_time_are_left_out_and_named()
+    {
+        await BackUpAsync();
+        await Task.Delay(5);
+        HybridTimestamp time = (await Store.PutAsync("k", "good")).Position.Timestamp;
+        await Task.Delay(50);
+        await Store.DeleteAsync("k");
+        await Source.CreateStoreAsync("tenant");
+        await Source.CreateStoreAsync("events", GroupKind.ReplicatedLog);
+        await Source.KeyValueStore("tenant").PutAsync("a", "b");
+        await Source.ReplicatedLog("events").AppendStringAsync("late");
+        await BackUpAsync(incremental: true);
+        InMemoryFileSystem disk = new();
+
+        RestoreOptions named = new() { Timestamp = time, Groups = ["tenant"] };
+        await FailsAsync(BackupError.Invalid, "'tenant' cannot", RestoreToAsync(disk, named));
+        IReadOnlyList<RestoredGroup> groups = await RestoreToAsync(disk, new() { Timestamp = time });
+
+        Assert.Matches("left out: events, tenant", groups[0].Warnings[0]);
+        Assert.Equal("good", await (await StartAsync(disk)).KeyValueStore("kv").GetStringAsync("k"));
+    }
+
+    [Fact]
     public async Task A_second_restore_finds_the_writes_that_the_first_one_dropped()
     {
         TransactionResult early = await Store.PutAsync("k", "early");
@@ -102,7 +125,7 @@ public sealed class RewindTests : BackupTestBase
         KeyValueStoreException error = await Assert.ThrowsAsync<KeyValueStoreException>(
             () => Store.GetStringAsync("k", ReadConsistency.Session(wanted.SessionToken)));
         Assert.Equal(StoreError.SessionLost, error.Error);
-        Assert.Empty((await BackUpAsync()).Warnings);
+        Assert.Empty((await Source.BackupAsync(Location, new() { TakeOver = true })).Warnings);
 
         ReplicaHost host = await RestoreAsync(new() { Timestamp = wanted.Position.Timestamp, Groups = ["kv"] });
 

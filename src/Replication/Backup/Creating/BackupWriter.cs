@@ -1,4 +1,6 @@
 using System.Buffers;
+using System.Runtime.ExceptionServices;
+using Replication.Access;
 using Replication.Backup.Format;
 using Replication.Errors;
 using Replication.Kv.History;
@@ -20,7 +22,9 @@ internal sealed class BackupWriter(
     private readonly ArrayBufferWriter<byte> _buffer = new(codec.ContentBytes);
     private readonly List<DataFile> _files = [];
     private readonly BackupRanking _ranking = new(location, []);
+    private readonly SortedDictionary<string, Exception> _missing = new(StringComparer.Ordinal);
     private int _lastPart;
+    private bool _isWriting;
 
     public static async Task<BackupInfo> CreateAsync(
         IBackupSource source, IBackupStorage storage, BackupOptions options, TimeProvider time, CancellationToken token)
@@ -30,12 +34,33 @@ internal sealed class BackupWriter(
             throw new ArgumentException($"The hold is {options.HoldDuration}; it must be from 0 to 30 days.");
         }
 
-        BackupLocation location = await BackupLocation.OpenAsync(storage, token).ConfigureAwait(false);
-        location.Keys = options.KeyWrapper;
-        BackupCipher? cipher =
-            location.Keys is { } keys ? await BackupCipher.CreateAsync(keys, token).ConfigureAwait(false) : null;
-        BackupWriter writer = new(source, storage, location, new(options.Compress, cipher), time);
-        return await writer.RunAsync(options, token).ConfigureAwait(false);
+        // The cluster's lineage shows only in its exports, so an increment tries the chain of each in turn.
+        HashSet<int?> tried = [];
+        while (true)
+        {
+            BackupLocation location = await BackupLocation.OpenAsync(storage, token).ConfigureAwait(false);
+            location.Keys = options.KeyWrapper;
+            BackupCipher? cipher =
+                location.Keys is { } keys ? await BackupCipher.CreateAsync(keys, token).ConfigureAwait(false) : null;
+            BackupWriter writer = new(source, storage, location, new(options.Compress, cipher), time);
+            IAsyncEnumerable<int?> untried = location.ReadBeforeAsync(int.MaxValue).Select(backup => backup.Lineage)
+                .Where(lineage => !tried.Contains(lineage));
+            int? chain = options.Attempt?.Lineage ?? await untried.FirstOrDefaultAsync(token).ConfigureAwait(false);
+            try
+            {
+                // A schedule verifies a partial backup before it reports the failure.
+                BackupInfo backup = await writer.RunAsync(options, chain, token).ConfigureAwait(false);
+                return backup.Failure is null || options.Attempt is not null ? backup : throw backup.Failure;
+            }
+            catch (BackupException error) when (error.Error is BackupError.FullBackupRequired or BackupError.Damaged)
+            {
+                tried.Add(chain);
+                if (options.Attempt is not null || !await untried.AnyAsync(token).ConfigureAwait(false))
+                {
+                    throw;
+                }
+            }
+        }
     }
 
     // A hold expires, and files without a manifest are never restored, so the outcome does not depend on this.
@@ -70,21 +95,16 @@ internal sealed class BackupWriter(
         }
     }
 
-    private async Task<BackupInfo> RunAsync(BackupOptions options, CancellationToken token)
+    private async Task<BackupInfo> RunAsync(BackupOptions options, int? chain, CancellationToken token)
     {
-        Manifest? newest = options.Incremental && location.Complete.Any()
-            ? await location.ReadManifestAsync(location.Complete.Max()).ConfigureAwait(false)
-            : await location.ReadBeforeAsync(_number).FirstOrDefaultAsync(token).ConfigureAwait(false);
-        Manifest? previous =
-            newest is null ? null : await _ranking.ListPreferredAsync(newest).FirstAsync(token).ConfigureAwait(false);
-
         // Only an increment needs an intact chain, because a full backup is the remedy for a damaged one.
-        Manifest? basis = options.Incremental && previous is not null
-            ? await ReadBasisAsync(previous).ConfigureAwait(false)
+        Manifest? basis = options is { Incremental: true, TakeOver: false } && location.Complete.Any()
+            ? await ReadBasisAsync(chain).ConfigureAwait(false)
             : null;
         GroupSelection selection = await GroupSelection.ReadAsync(source, options.Groups, token).ConfigureAwait(false);
         List<string> started = [];
         Manifest manifest;
+        Manifest? newest, previous;
         string? better;
         bool isPreferred;
         List<string> warnings;
@@ -92,27 +112,18 @@ internal sealed class BackupWriter(
         {
             List<GroupCopy> groups =
                 await CopyAllAsync(selection, basis, options, started, token).ConfigureAwait(false);
-            selection = selection with { Names = [.. groups.Select(group => group.State.Name)] };
-            if (GroupLayout.FindGap(groups.Select(group => group.State)) is { } gap)
-            {
-                throw new BackupException(BackupError.Unavailable, $"The backup {gap}. Back it up again as a whole.");
-            }
-
-            RequireSameSource(IsPlaceholder(previous) ? null : previous, groups);
-            ParentBackup? parent = groups.Exists(group => group.IsIncremental) ? new(basis!.Number, basis.Id) : null;
-            manifest = new(_number, _id, time.GetUtcNow(), parent, [.. groups])
-            {
-                Omissions = [.. selection.FindOmissions(previous)],
-                ScheduledBy = options.ScheduledBy,
-                Encryption = codec.Cipher?.Header,
-                IsCompressed = options.Compress,
-            };
+            manifest = await DescribeAsync(groups, basis, options).ConfigureAwait(false);
+            (newest, previous) = await FindPreviousAsync(manifest.Lineage).ConfigureAwait(false);
+            Manifest? known = previous ?? await location.FindDefaultAsync().ConfigureAwait(false);
+            RequireSameSource(IsPlaceholder(known) ? null : known, manifest);
+            selection = selection with { Names = [.. started] };
+            manifest = manifest with { Omissions = [.. selection.FindOmissions(known)] };
             better = await _ranking.FindBetterAsync(manifest).ConfigureAwait(false);
             warnings = await _ranking.WarningsForAsync(manifest).ConfigureAwait(false);
             warnings.AddRange(
                 await UnrelatedCopies.ForBackupAsync(location, manifest).ToListAsync(token).ConfigureAwait(false));
             isPreferred = better is null && !await location.HasUnrankedAsync(manifest.CreatedAt).ConfigureAwait(false);
-            await RequireFilesAsync(parent, token).ConfigureAwait(false);
+            await RequireFilesAsync(manifest.Parent, token).ConfigureAwait(false);
             token.ThrowIfCancellationRequested();
         }
         catch
@@ -125,21 +136,93 @@ internal sealed class BackupWriter(
         // If this write fails, it may still have taken effect, so the files and both backups' holds stay.
         await location.WriteAsync(manifest with { IsPreferred = isPreferred && location.ReadWarning is null })
             .ConfigureAwait(false);
+        await (options.TakeOver ? location.TakeOverAsync(manifest) : Task.CompletedTask).ConfigureAwait(false);
         await ReleaseAsync(better is null ? previous : null).ConfigureAwait(false);
         await ReleaseAsync(newest?.Number != previous?.Number ? newest : null).ConfigureAwait(false);
         warnings.AddRange(better is null ? HoldWarnings(manifest, options.HoldDuration) : [better]);
-        if (newest?.Encryption is not null && codec.Cipher is null)
+        if (await CompareKeysAsync(newest).ConfigureAwait(false) is { } changed)
         {
-            warnings.Add($"This backup is not encrypted, although backup {newest.Number} is. With a key, verify and "
-                + "restore refuse it and later plain backups, unless you select one by its number (--backup).");
+            warnings.Add(changed);
         }
 
-        return manifest.ToInfo() with { Warnings = warnings };
+        if (manifest.IsSeparate)
+        {
+            warnings.Add($"This backup is in lineage {manifest.Lineage}, but lineage {location.Owner} owns the "
+                + "location. If this cluster replaces the owner, run 'replication backup create --take-over'.");
+        }
+
+        return manifest.ToInfo() with { Warnings = warnings, Failure = DescribeMissing() };
+    }
+
+    private BackupException? DescribeMissing() => _missing.Values.FirstOrDefault() is not { } cause ? null : new(
+        BackupError.Unavailable,
+        $"Backup {_number} is partial: it lacks {string.Join(", ", _missing.Keys)}. {cause.Message}",
+        cause);
+
+    private async Task<Manifest> DescribeAsync(List<GroupCopy> groups, Manifest? basis, BackupOptions options)
+    {
+        IEnumerable<GroupState> states = groups.Select(group => group.State);
+        if (GroupLayout.FindGap(states) is { } gap)
+        {
+            throw new BackupException(BackupError.Unavailable, $"The backup {gap}. Back it up again as a whole.");
+        }
+
+        int lineage = options.Attempt?.Lineage ?? await location.FindLineageAsync(states).ConfigureAwait(false);
+        ParentBackup? parent = groups.Exists(group => group.IsIncremental) ? new(basis!.Number, basis.Id) : null;
+        GroupCopy[] ordered = [.. groups.OrderBy(group => group.State.Name, StringComparer.Ordinal)];
+        Manifest manifest = new(_number, _id, time.GetUtcNow(), parent, ordered)
+        {
+            Lineage = lineage == BackupLineages.New ? _number : lineage,
+            IsSeparate = lineage != location.Owner && !options.TakeOver,
+            Missing = _missing.Count > 0 ? [.. _missing.Keys] : null,
+            ScheduledBy = options.ScheduledBy,
+            Encryption = codec.Cipher?.Header,
+            IsCompressed = options.Compress,
+        };
+
+        // Under release 0.3, a trial restore left backups of a later epoch in the lineage of the real cluster.
+        return options.TakeOver && await _ranking.FindBetterAsync(manifest).ConfigureAwait(false) is not null
+            ? manifest with { Lineage = _number }
+            : manifest;
+    }
+
+    private async Task<(Manifest? Newest, Manifest? Preferred)> FindPreviousAsync(int? lineage) =>
+        await location.ReadLineageAsync(lineage).FirstOrDefaultAsync().ConfigureAwait(false) is { } newest
+            ? (newest, await _ranking.ListPreferredAsync(newest).FirstOrDefaultAsync().ConfigureAwait(false))
+            : default;
+
+    private async Task<string?> CompareKeysAsync(Manifest? newest)
+    {
+        if (newest?.Encryption is not { KeyId: var before } || before == codec.Cipher?.Header.KeyId)
+        {
+            return null;
+        }
+
+        try
+        {
+            await location.UnlockAsync(newest.Number).ConfigureAwait(false);
+            return null;
+        }
+        catch (ReplicationException)
+        {
+            return codec.Cipher is null
+                ? $"This backup is not encrypted, although backup {newest.Number} is. With a key, verify and restore "
+                    + "refuse it and later plain backups, unless you select one by its number (--backup)."
+                : $"The keys of this backup do not open backup {newest.Number}, which needs the master key "
+                    + $"'{before}'. Check that the key file is the right one before you prune.";
+        }
     }
 
     // The keys that write an increment must be able to restore it, and must protect all of its chain.
-    private async Task<Manifest> ReadBasisAsync(Manifest previous)
+    private async Task<Manifest?> ReadBasisAsync(int? lineage)
     {
+        // If the newest manifest is unreadable, it may be the one to build on.
+        await location.ReadManifestAsync(location.Complete.Max()).ConfigureAwait(false);
+        if ((await FindPreviousAsync(lineage).ConfigureAwait(false)).Preferred is not { } previous)
+        {
+            return null;
+        }
+
         if ((previous.Encryption is null) != (codec.Cipher is null))
         {
             throw new BackupException(BackupError.FullBackupRequired, previous.Encryption is { KeyId: var id }
@@ -186,11 +269,20 @@ internal sealed class BackupWriter(
         (part, end) => new(storage.DeleteAsync(BackupLocation.DataName(_number, part), end)));
 
     // A restore takes the newest backup, so one from the wrong cluster would hide the right ones.
-    private void RequireSameSource(Manifest? previous, List<GroupCopy> groups)
+    private void RequireSameSource(Manifest? previous, Manifest backup)
     {
+        // The missing stores may be the only ones that would show a wrong cluster, such as a standby without data.
+        if (backup.Missing is not null && previous is not null
+            && (backup.ScheduledBy is null || backup.ScheduledBy != previous.ScheduledBy)
+            && !Array.Exists(backup.Groups, copy => previous.Find(copy.State.Name)?.State is { } before
+                && HistoryIds.LineageOf(before.History) == HistoryIds.LineageOf(copy.State.History)))
+        {
+            ExceptionDispatchInfo.Throw(_missing.Values.First());
+        }
+
         bool[] matches =
         [
-            .. from copy in groups
+            .. from copy in backup.Groups
                let before = previous?.Find(copy.State.Name)?.State.HistoryId ?? 0
                where before != 0 && copy.State.HistoryId != 0
                select HistoryIds.LineageOf(before) == HistoryIds.LineageOf(copy.State.HistoryId),
@@ -205,8 +297,10 @@ internal sealed class BackupWriter(
         }
     }
 
+    // A missing store keeps its holds until they expire, so that its next copy can cover the gap.
     private Task ReleaseAsync(IEnumerable<string> stores, long holdId) =>
-        Task.WhenAll(stores.Index().GroupBy(each => each.Index % MaxParallelReleases, each => each.Item)
+        Task.WhenAll(stores.Where(name => !_missing.ContainsKey(PartitionName.StoreOf(name)))
+            .Index().GroupBy(each => each.Index % MaxParallelReleases, each => each.Item)
             .Select(share => CleanUpAsync(share, (store, end) => source.ReleaseAsync(store, holdId, end))));
 
     private Task ReleaseAsync(Manifest? backup) => backup is null ? Task.CompletedTask
@@ -216,23 +310,35 @@ internal sealed class BackupWriter(
         GroupSelection selection, Manifest? basis, BackupOptions options, List<string> started, CancellationToken token)
     {
         List<GroupCopy> groups = [];
-        foreach (IGrouping<string, string> store in selection.Names.GroupBy(
-            name => selection.Listed?.GetValueOrDefault(name)?.IsPlaced == true ? PartitionName.StoreOf(name) : name))
+        foreach (IGrouping<string, string> store in selection.Names
+            .GroupBy(name => selection.MayBeAbsent(name) ? PartitionName.StoreOf(name) : name)
+            .OrderBy(store => options.Attempt?.First.Contains(store.Key) != true))
         {
             (int files, int copies) = (_files.Count, groups.Count);
+            started.AddRange(store);
             try
             {
+                if (options.Attempt?.Unavailable.GetValueOrDefault(store.Key) is { } known)
+                {
+                    ExceptionDispatchInfo.Throw(known);
+                }
+
                 foreach (string name in store)
                 {
-                    started.Add(name);
                     groups.Add(await CopyOrRenewAsync(name, selection, basis, options, token).ConfigureAwait(false));
                 }
             }
-            catch (BackupException) when (selection.IsAll && store.All(selection.Listed!.ContainsKey))
+            catch (ReplicationException error) when (!_isWriting && error is not AccessDeniedException)
             {
-                // A store that was deleted meanwhile no longer belongs in a default backup.
-                var now = await GroupSelection.ReadCatalogAsync(source, isRequired: true, token).ConfigureAwait(false);
-                if (store.Any(now!.ContainsKey))
+                if (await IsDeletedAsync(selection, store, token).ConfigureAwait(false))
+                {
+                    started.RemoveAll(store.Contains);
+                }
+                else if (MayGoOn(error, options) && (copies == 0 || groups.Exists(copy => copy.State.IsRecorded)))
+                {
+                    _missing[store.Key] = error;
+                }
+                else
                 {
                     throw;
                 }
@@ -242,10 +348,33 @@ internal sealed class BackupWriter(
             }
         }
 
+        // Until the gate, release 0.3 must be able to restore the newest backup.
+        if (_missing.Values.FirstOrDefault() is { } failure && !groups.Exists(copy => copy.State.IsRecorded))
+        {
+            _missing.Clear();
+            ExceptionDispatchInfo.Throw(failure);
+        }
+
         return groups.Count > 0
             ? groups
             : throw new BackupException(BackupError.Invalid, "All groups were deleted during the backup.");
     }
+
+    // A name that a caller has just typed, and that does not exist, is a mistake rather than an outage.
+    private static bool MayGoOn(ReplicationException error, BackupOptions options) =>
+        options is { MustBeWhole: false, TakeOver: false } && (error as BackupException)?.Error switch
+        {
+            null or BackupError.Unavailable => true,
+            BackupError.Invalid => options.Groups.Count == 0 || options.Attempt is not null,
+            _ => false,
+        };
+
+    // A store that was deleted meanwhile no longer belongs in a default backup.
+    private async Task<bool> IsDeletedAsync(
+        GroupSelection selection, IGrouping<string, string> store, CancellationToken token) =>
+        selection.IsAll && store.All(selection.Listed!.ContainsKey)
+        && await GroupSelection.ReadCatalogAsync(source, isRequired: true, token).ConfigureAwait(false) is { } now
+        && !store.Any(now.ContainsKey);
 
     // One partition that has lost its history must not make a schedule copy the whole cluster.
     private async Task<GroupCopy> CopyOrRenewAsync(
@@ -318,8 +447,11 @@ internal sealed class BackupWriter(
 
     private async Task FlushAsync()
     {
+        // It stays set after a failure, which is then the storage's and not one group's.
+        _isWriting = true;
         _files.Add(
             await location.WriteAsync(_number, _lastPart + 1, _buffer.WrittenMemory, codec).ConfigureAwait(false));
+        _isWriting = false;
         _lastPart++;
         _buffer.ResetWrittenCount();
     }

@@ -41,7 +41,7 @@ internal static class ExportRetries
                     throw new BackupException(
                         BackupError.Unavailable,
                         $"'{request.Group}' is in the catalog, but no replica of it could be backed up. Check its "
-                        + $"nodes and retry, or name the other groups. {error.Message}",
+                        + $"nodes and retry. {error.Message}",
                         error);
                 }
             }

@@ -40,6 +40,19 @@ internal sealed partial class BackupLocation(
     /// because it is archived.</summary>
     public string? ReadWarning { get; private set; }
 
+    /// <summary>Gets the lineage that owns the location.</summary>
+    public int Owner => OwnerAt(int.MaxValue);
+
+    /// <summary>Gets the backup with which the owner took over; 0 if none did.</summary>
+    public int LastTakeover => Takeovers.FirstOrDefault().Backup;
+
+    private (int Backup, int Lineage)[] Takeovers => field ??=
+    [
+        .. names.Select(name => TakeoverName().Match(name)).Where(match => match.Success).Select(match => (
+            int.Parse(match.Groups[1].ValueSpan, CultureInfo.InvariantCulture),
+            int.Parse(match.Groups[2].ValueSpan, CultureInfo.InvariantCulture))).OrderDescending(),
+    ];
+
     private int[] Numbers => field ??=
     [
         .. names.Select(name => NumberedName().Match(name)).Where(match => match.Success)
@@ -54,6 +67,12 @@ internal sealed partial class BackupLocation(
     }
 
     public static string DataName(int backup, int part) => $"backup-{backup:D6}.{part:D6}.data";
+
+    public int OwnerAt(int backup) => Array.Find(Takeovers, takeover => takeover.Backup <= backup).Lineage;
+
+    /// <summary>Makes a backup's lineage the owner. The file is empty, and is never pruned.</summary>
+    public Task TakeOverAsync(Manifest backup) => storage.CreateAsync(
+        $"takeover-{backup.Number:D6}.lineage-{backup.Lineage}", Array.Empty<byte>(), cancellationToken);
 
     public async Task<DataFile> WriteAsync(int backup, int part, ReadOnlyMemory<byte> content, DataFileCodec codec)
     {
@@ -304,6 +323,9 @@ internal sealed partial class BackupLocation(
     [GeneratedRegex(@"^backup-([0-9]{6,9})\.(manifest\.json|[0-9]{6,}\.data)(\.tmp)?$")]
     private static partial Regex NumberedName();
 
+    [GeneratedRegex(@"^takeover-([0-9]{6,9})\.lineage-([0-9]{1,9})\z")]
+    private static partial Regex TakeoverName();
+
     private Manifest Accept(int number, JsonElement root)
     {
         JsonElement body = root.GetProperty("backup");
@@ -330,6 +352,6 @@ internal sealed partial class BackupLocation(
         }
 
         _signatures[number] = (SHA256.HashData(text), hmac);
-        return _manifests[number] = manifest;
+        return _manifests[number] = manifest with { Lineage = manifest.Lineage ?? OwnerAt(number) };
     }
 }

@@ -11,7 +11,7 @@ internal sealed class BackupRanking(BackupLocation location, IReadOnlyList<strin
     /// oldest always remains.</summary>
     public async IAsyncEnumerable<Manifest> ListPreferredAsync(Manifest newest)
     {
-        await foreach (Manifest backup in location.ReadBeforeAsync(newest.Number).Prepend(newest).ConfigureAwait(false))
+        await foreach (Manifest backup in location.ReadPastAsync(newest).ConfigureAwait(false))
         {
             if (await FindBetterAsync(backup).ConfigureAwait(false) is null)
             {
@@ -29,7 +29,11 @@ internal sealed class BackupRanking(BackupLocation location, IReadOnlyList<strin
             return null;
         }
 
-        await foreach (Manifest older in location.ReadBeforeAsync(backup.Number).ConfigureAwait(false))
+        // Lineages do not compete, but a restored edge must not hide the backups of its primary.
+        bool isFormerEdge = open.Exists(copy => copy.State.Origin is { IsFormerEdge: true });
+        await foreach (Manifest older in (isFormerEdge
+            ? location.ReadBeforeAsync(backup.Number)
+            : location.ReadLineageAsync(backup.Lineage, backup.Number)).ConfigureAwait(false))
         {
             foreach (GroupState state in open.Select(copy => copy.State))
             {
@@ -98,6 +102,6 @@ internal sealed class BackupRanking(BackupLocation location, IReadOnlyList<strin
 
         return before.Prefix.Length < prefix.Length || (isFormerEdge && before is { IsFormerEdge: false, Prefix: [] })
             ? "more keys"
-            : lead;
+            : older.Lineage == newer.Lineage ? lead : null;
     }
 }

@@ -3,6 +3,7 @@ using System.Text.Json.Serialization;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Kv.History;
+using Replication.Primitives;
 
 namespace Replication.Backup.Format;
 
@@ -16,6 +17,9 @@ namespace Replication.Backup.Format;
 internal sealed record CopyOrigin(
     long HistoryId, long Revision, GeoRole Role, byte[] Prefix, long OldestRevision, long OldestTimestamp)
 {
+    private const long AfterRestore = long.MaxValue - 2;
+    private const long AfterRestoredPrefix = long.MaxValue - 3;
+
     /// <summary>Gets whether the source confirmed with its linked clusters that it was current.</summary>
     public bool IsCurrent { get; init; }
 
@@ -31,6 +35,20 @@ internal sealed record CopyOrigin(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsPrefixHidden { get; init; }
 
+    /// <summary>Gets the history that the last restore into a new cluster began; 0 if there was none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long RestoredAs { get; init; }
+
+    /// <summary>Gets the branch time of a restored history. It follows every real timestamp, and marks the history of
+    /// a new cluster. As part of the history, the mark survives recoveries and reaches all standbys.</summary>
+    public static HybridTimestamp BranchTime(bool isNewCluster, bool isEdge) => (isNewCluster, isEdge) switch
+    {
+        (true, true) => new(AfterRestoredPrefix),
+        (true, false) => new(AfterRestore),
+        (false, true) => HistoryEpoch.AfterPrefix,
+        _ => new(long.MaxValue),
+    };
+
     /// <summary>Describes a state without asking other clusters, so only a primary counts as current.</summary>
     public static CopyOrigin Of(GroupHead head)
     {
@@ -42,7 +60,10 @@ internal sealed record CopyOrigin(
             store?.OldestRevision ?? 0, store?.Start.Timestamp.Value ?? 0)
         {
             IsCurrent = head.IsPrimary,
-            IsFormerEdge = Array.Exists(head.Epochs, epoch => epoch.AfterTimestamp == HistoryEpoch.AfterPrefix),
+            IsFormerEdge = Array.Exists(head.Epochs, epoch =>
+                epoch.AfterTimestamp == HistoryEpoch.AfterPrefix || epoch.AfterTimestamp.Value == AfterRestoredPrefix),
+            RestoredAs = Array.FindLast(
+                head.Epochs, epoch => epoch.AfterTimestamp.Value is AfterRestore or AfterRestoredPrefix).HistoryId,
             HighestEpoch = (int)Math.Clamp(head.Geo.Epoch, head.HighestEpoch, HistoryIds.LastEpoch),
         };
     }

@@ -12,7 +12,22 @@ namespace Replication.Backup.Format;
 /// <param name="Groups">The groups, ordered by name.</param>
 internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, ParentBackup? Parent, GroupCopy[] Groups)
 {
-    public const int NewestFormat = 2;
+    public const int NewestFormat = 3;
+
+    private static readonly TimeSpan MaxSkew = TimeSpan.FromHours(1);
+
+    /// <summary>Gets its lineage; see <see cref="BackupLineages"/>. Earlier releases record none, and their backups
+    /// are read as those of the location's owner at the time.</summary>
+    public int? Lineage { get; init; }
+
+    /// <summary>Gets whether another lineage owned the location when it was taken.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsSeparate { get; init; }
+
+    /// <summary>Gets the groups that could not be copied, by the names that users select; null if it is whole.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string[]? Missing { get; init; }
 
     /// <summary>Gets whether no older backup superseded this one when it was taken. Release 0.2 did not check.
     /// </summary>
@@ -32,13 +47,26 @@ internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, P
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsCompressed { get; init; }
 
-    /// <summary>Gets the lowest format that fits. Release 0.2 reads format 1, and ignores unknown properties.</summary>
+    /// <summary>Gets the lowest format that fits. Release 0.2 reads format 1, and 0.3 also format 2. Both ignore
+    /// unknown properties, so they would take a partial backup for a whole one, and any lineage for theirs.</summary>
     [JsonIgnore]
-    public int Format =>
-        Encryption is not null || IsCompressed
-        || Array.Exists(Groups, group => group.State is { IsUpgraded: true } or { Layout: not null })
-            ? NewestFormat
-            : 1;
+    public int Format => Missing is not null || IsSeparate ? 3
+        : Encryption is not null || IsCompressed
+            || Array.Exists(Groups, group => group.State is { IsUpgraded: true } or { Layout: not null }) ? 2
+        : 1;
+
+    /// <summary>Gets its time for retention: the cluster's, if the clock of the tool's machine was far from that.
+    /// </summary>
+    internal DateTimeOffset TakenAt =>
+        ScheduledBy is null && ClusterTime is { } time && (CreatedAt - time).Duration() > MaxSkew ? time : CreatedAt;
+
+    // A hold is a log entry, so even an idle store that granted one has the current time.
+    private DateTimeOffset? ClusterTime =>
+        Array.FindLast(Groups, copy => copy.State is { IsHeld: true, Origin.IsCurrent: true }) is { } held
+            ? DateTimeOffset.FromUnixTimeMilliseconds(new HybridTimestamp(held.State.Timestamp).UnixMilliseconds)
+            : null;
+
+    public bool Lacks(string store) => Missing is not null && Missing.Contains(store);
 
     public GroupCopy? Find(string name) => Array.Find(Groups, group => group.State.Name == name);
 
@@ -48,6 +76,8 @@ internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, P
         Parent = Parent?.Number,
         KeyId = Encryption?.KeyId,
         IsCompressed = IsCompressed,
+        Lineage = Lineage ?? 0,
+        MissingGroups = Missing ?? [],
     };
 
     private static GroupBackupInfo InfoOf(GroupCopy group) => new(
@@ -99,6 +129,10 @@ internal sealed record GroupState(
 
     public bool IsInCatalog { get; init; }
 
+    /// <summary>Gets whether its cluster had passed the gate of release 0.4.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsRecorded { get; init; }
+
     /// <summary>Gets the source of a group that has a history; null otherwise, and from release 0.2.</summary>
     public CopyOrigin? Origin { get; init; }
 
@@ -122,6 +156,9 @@ internal sealed record GroupState(
     /// <summary>Gets which partition this is; null if it is none, whatever its name.</summary>
     internal PartitionName? Partition =>
         Layout is not null && PartitionName.TryParse(Name, out PartitionName name) ? name : null;
+
+    /// <summary>Gets the history id of a store or log; 0 if it has none.</summary>
+    internal long History => Origin?.HistoryId ?? HistoryId;
 
     /// <summary>Gets the name that users select it by, which all partitions share.</summary>
     internal string Store => Partition?.Store ?? Name;

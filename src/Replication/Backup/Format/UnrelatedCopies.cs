@@ -7,22 +7,22 @@ internal static class UnrelatedCopies
 {
     /// <summary>Warns only in the first backup after the change, which may be intended.</summary>
     public static IAsyncEnumerable<string> ForBackupAsync(BackupLocation location, Manifest backup) =>
-        FindAsync(location, backup.Number, backup.Groups.Select(copy => copy.State), searchesAll: false).Distinct();
+        FindAsync(location, backup, backup.Groups.Select(copy => copy.State), searchesAll: false).Distinct();
 
     /// <summary>Warns for as long as the location has the unrelated copy.</summary>
     public static IAsyncEnumerable<string> ForRestoreAsync(
-        BackupLocation location, int backup, IEnumerable<GroupState> restored) =>
+        BackupLocation location, Manifest backup, IEnumerable<GroupState> restored) =>
         FindAsync(location, backup, restored, searchesAll: true).Distinct();
 
     private static long? LineageOf(GroupState state) =>
         (state.Origin?.HistoryId ?? state.HistoryId) is not 0 and long id ? HistoryIds.LineageOf(id) : null;
 
     private static async IAsyncEnumerable<string> FindAsync(
-        BackupLocation location, int backup, IEnumerable<GroupState> states, bool searchesAll)
+        BackupLocation location, Manifest backup, IEnumerable<GroupState> states, bool searchesAll)
     {
         foreach (GroupState state in states.Where(state => LineageOf(state) is not null))
         {
-            await foreach (Manifest older in location.ReadBeforeAsync(backup).ConfigureAwait(false))
+            await foreach (Manifest older in location.ReadPastAsync(backup).Skip(1).ConfigureAwait(false))
             {
                 if (older.Find(state.Name)?.State is not { } before)
                 {

@@ -8,6 +8,8 @@ internal sealed record BackupEntry(int Number, BackupState State, Manifest? Mani
 {
     public bool IsSuperseded { get; init; }
 
+    public bool IsOwner { get; init; }
+
     public string? Problem { get; init; }
 
     /// <summary>Gets the entry that it builds on, if the location has it.</summary>
@@ -29,12 +31,9 @@ internal sealed record BackupEntry(int Number, BackupState State, Manifest? Mani
         }
     }
 
-    /// <summary>Gets the history id of a store or log; 0 if it has none.</summary>
-    public static long HistoryOf(GroupState state) => state.Origin?.HistoryId ?? state.HistoryId;
+    public static long LineageOf(GroupState state) => HistoryIds.LineageOf(state.History);
 
-    public static long LineageOf(GroupState state) => HistoryIds.LineageOf(HistoryOf(state));
-
-    public static int EpochOf(GroupState state) => HistoryIds.EpochOf(HistoryOf(state));
+    public static int EpochOf(GroupState state) => HistoryIds.EpochOf(state.History);
 
     /// <summary>Orders backups from the latest. One of an earlier epoch is superseded, whatever its number.</summary>
     public static IEnumerable<BackupEntry> Rank(IEnumerable<BackupEntry> entries) =>
@@ -42,6 +41,8 @@ internal sealed record BackupEntry(int Number, BackupState State, Manifest? Mani
 
     public ListedBackup ToListed() => new(Number, State, Manifest?.ToInfo())
     {
+        State = IsGood && Manifest!.Missing is not null ? BackupState.Partial : State,
+        IsOwner = IsOwner,
         Epoch = Groups.Select(EpochOf).DefaultIfEmpty().Max(),
         IsSuperseded = IsSuperseded,
         KeyIds = [.. Chain.Reverse().Select(link => link.Manifest?.Encryption?.KeyId).OfType<string>().Distinct()],

@@ -29,7 +29,7 @@ internal sealed partial class BackupInventory
     /// <summary>Gets a hash of the complete backups' file names. Files never change, so it tells whether they did.
     /// </summary>
     public int Fingerprint => Location.Complete.SelectMany(number => _files[number])
-        .Aggregate(0, (hash, name) => hash ^ name.GetHashCode(StringComparison.Ordinal));
+        .Aggregate(Location.LastTakeover, (hash, name) => hash ^ name.GetHashCode(StringComparison.Ordinal));
 
     /// <summary>Gets the problems that <see cref="CheckAsync"/> has found.</summary>
     public IEnumerable<string> Damage => _checked.Values.OfType<string>();
@@ -94,8 +94,9 @@ internal sealed partial class BackupInventory
 
     public Task MarkAsync(Manifest backup) => _storage.CreateAsync(MarkName(backup), Array.Empty<byte>(), _token);
 
-    public Task UnmarkAsync(Manifest backup) =>
-        _names.Contains(MarkName(backup)) ? _storage.DeleteAsync(MarkName(backup), _token) : Task.CompletedTask;
+    /// <summary>Asks the storage to delete a backup's mark, even if it has none.</summary>
+    public Task UnmarkAsync(BackupEntry backup) =>
+        _storage.DeleteAsync(MarkName(backup.Number, backup.Manifest?.Id ?? 0), _token);
 
     /// <summary>Deletes a backup. The manifest goes first, so that an interruption leaves nothing that looks complete.
     /// The first data file goes last, because it keeps writers from using the number.</summary>
@@ -110,7 +111,9 @@ internal sealed partial class BackupInventory
     }
 
     // With the id, a mark that was left behind cannot vouch for a later backup of the same number.
-    private static string MarkName(Manifest backup) => $"backup-{backup.Number:D6}.{backup.Id:x16}.verified";
+    private static string MarkName(Manifest backup) => MarkName(backup.Number, backup.Id);
+
+    private static string MarkName(int number, long id) => $"backup-{number:D6}.{id:x16}.verified";
 
     private static BackupEntry Link(BackupEntry entry, BackupEntry? parent)
     {
@@ -159,7 +162,12 @@ internal sealed partial class BackupInventory
             : _names.Contains(MarkName(manifest)) ? BackupState.Verified
             : BackupState.Unverified;
         string? better = await new BackupRanking(Location, []).FindBetterAsync(manifest).ConfigureAwait(false);
-        return new(number, state, manifest) { Problem = problem, IsSuperseded = better is not null };
+        return new(number, state, manifest)
+        {
+            Problem = problem,
+            IsSuperseded = better is not null,
+            IsOwner = manifest.Lineage == Location.Owner,
+        };
     }
 
     // Only names that this library writes: everything else in the location is the user's.

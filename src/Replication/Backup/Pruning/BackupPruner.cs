@@ -3,46 +3,110 @@ using Replication.Backup.Format;
 namespace Replication.Backup.Pruning;
 
 /// <summary>Carries out a <see cref="PrunePlan"/>, after reading the backups that it relies on.</summary>
-internal static class BackupPruner
+internal sealed class BackupPruner(BackupInventory inventory, PrunePolicy policy, bool isDryRun)
 {
-    public static async Task<PrunePlan> RunAsync(BackupInventory inventory, PrunePolicy policy, bool isDryRun)
+    // More refusals in a row point to the storage or the credentials, and not to single backups.
+    private const int MaxRefusals = 5;
+
+    // The backups that could not be deleted, and their bases.
+    private readonly HashSet<int> _stuck = [];
+    private BackupException? _refusal;
+
+    public async Task<PrunePlan> RunAsync()
     {
-        while (true)
+        PrunePlan plan = await PlanAsync().ConfigureAwait(false);
+
+        // Verifying downloads whole chains, so a harmless deletion first shows that the storage allows any.
+        if (!isDryRun && await DeleteAsync(plan, inventory.UnmarkAsync).FirstOrDefaultAsync().ConfigureAwait(false)
+            is { } probe)
         {
-            PrunePlan plan = new(await inventory.ReadAsync().ToListAsync().ConfigureAwait(false), policy);
-            if (inventory.Location.ReadWarning is { } unread)
+            bool isDeleted = false;
+            try
             {
-                throw new BackupException(BackupError.Unavailable, $"Nothing was pruned. {unread}");
+                plan = await VerifyAsync(plan).ConfigureAwait(false);
+                isDeleted = plan.Deletions.Contains(probe.Number);
+            }
+            finally
+            {
+                await (isDeleted ? Task.CompletedTask : RestoreMarkAsync(probe.Number)).ConfigureAwait(false);
             }
 
-            if (!plan.Deletions.Any() || await FindDamagedAsync(inventory, plan).ConfigureAwait(false) is not { } bad)
-            {
-                foreach (int number in isDryRun ? [] : plan.Deletions)
-                {
-                    await inventory.DeleteAsync(number).ConfigureAwait(false);
-                }
+            await DeleteAsync(plan, entry => inventory.DeleteAsync(entry.Number)).CountAsync().ConfigureAwait(false);
+        }
+        else if (isDryRun)
+        {
+            plan = await VerifyAsync(plan).ConfigureAwait(false);
+        }
 
-                return plan;
-            }
+        return _refusal is null ? plan : throw _refusal;
+    }
 
-            // A schedule then stops building on it. The next plan relies on another backup.
-            if (!isDryRun)
-            {
-                await inventory.UnmarkAsync(bad).ConfigureAwait(false);
-            }
+    private async Task<PrunePlan> PlanAsync()
+    {
+        PrunePlan plan = new(await inventory.ReadAsync().ToListAsync().ConfigureAwait(false), policy);
+        return inventory.Location.ReadWarning is { } unread
+            ? throw new BackupException(BackupError.Unavailable, $"Nothing was pruned. {unread}")
+            : plan;
+    }
+
+    private async Task RestoreMarkAsync(int number)
+    {
+        if (await inventory.ReadAsync(number).ConfigureAwait(false) is { State: BackupState.Verified } entry)
+        {
+            await inventory.MarkAsync(entry.Manifest!).ConfigureAwait(false);
         }
     }
 
-    private static async Task<Manifest?> FindDamagedAsync(BackupInventory inventory, PrunePlan plan)
+    private async Task<PrunePlan> VerifyAsync(PrunePlan plan)
+    {
+        while (plan.Deletions.Any() && await FindDamagedAsync(plan).ConfigureAwait(false) is { } damaged)
+        {
+            // A schedule then stops building on it. The next plan relies on another backup.
+            if (!isDryRun)
+            {
+                await inventory.UnmarkAsync(damaged).ConfigureAwait(false);
+            }
+
+            plan = await PlanAsync().ConfigureAwait(false);
+        }
+
+        return plan;
+    }
+
+    private async Task<BackupEntry?> FindDamagedAsync(PrunePlan plan)
     {
         foreach (BackupEntry link in plan.LastCopies.DistinctBy(entry => entry.Number).SelectMany(entry => entry.Chain))
         {
             if (await inventory.CheckAsync(link.Manifest!).ConfigureAwait(false) is not null)
             {
-                return link.Manifest;
+                return link;
             }
         }
 
         return null;
+    }
+
+    // Yields the backups for which it succeeded. Old chains go first, because their retention locks end first.
+    private async IAsyncEnumerable<BackupEntry> DeleteAsync(PrunePlan plan, Func<BackupEntry, Task> delete)
+    {
+        int refusals = 0;
+        foreach (BackupEntry entry in plan.Deleted.OrderBy(entry => entry.Chain.Last().Number)
+            .Where(entry => refusals < MaxRefusals && !_stuck.Contains(entry.Number)))
+        {
+            try
+            {
+                await delete(entry).ConfigureAwait(false);
+                refusals = 0;
+            }
+            catch (BackupException error)
+            {
+                _refusal ??= error;
+                _stuck.UnionWith(entry.Chain.Select(link => link.Number));
+                refusals++;
+                continue;
+            }
+
+            yield return entry;
+        }
     }
 }

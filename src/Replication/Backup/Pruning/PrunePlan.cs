@@ -5,6 +5,9 @@ namespace Replication.Backup.Pruning;
 /// <summary>Decides which backups of a location stay. Pure.</summary>
 internal sealed class PrunePlan
 {
+    // Shorter pauses, such as weekends, always count in full.
+    private static readonly TimeSpan MinJump = TimeSpan.FromDays(4);
+
     private readonly BackupEntry[] _newestFirst;
     private readonly PrunePolicy _policy;
     private readonly Dictionary<int, string> _kept = [];
@@ -14,26 +17,21 @@ internal sealed class PrunePlan
     public PrunePlan(IEnumerable<BackupEntry> entries, PrunePolicy policy)
     {
         (_newestFirst, _policy) = ([.. entries.OrderByDescending(entry => entry.Number)], policy);
-        BackupEntry[] own =
-            [.. BackupEntry.Rank(_newestFirst.Where(entry => entry.Manifest is { } backup && policy.IsOwn(backup)))];
-        BackupEntry[] good = Array.FindAll(own, entry => entry.IsGood);
-        if (good is not [BackupEntry last, ..])
+        BackupEntry[] own = [.. BackupEntry.Rank(_newestFirst.Where(entry => entry.Manifest is { } backup
+            && policy.IsOwn(backup) && (backup.Lineage ?? 0) != policy.DropLineage))];
+        if (Array.Find(own, entry => entry.IsGood) is not { } last)
         {
             Keep(_newestFirst, "there is no good backup");
             return;
         }
 
-        DateTimeOffset origin = last.Manifest!.CreatedAt < policy.Now ? last.Manifest.CreatedAt : policy.Now;
-        MeasureAges(last, origin);
-        KeepLastCopies(own, last);
-        Keep(good.Take(policy.Keep.Last), $"last {policy.Keep.Last}");
-        Keep(own.Where(entry => _ages[entry.Number] < policy.Keep.Within), "recent");
-        KeepPeriods(good, policy.Keep.Daily, "daily", day => day.DayNumber);
-        KeepPeriods(good, policy.Keep.Weekly, "weekly", day => day.DayNumber / 7);
-        KeepPeriods(good, policy.Keep.Monthly, "monthly", day => (day.Year * 12) + day.Month);
-        Keep(own.Where(entry => !entry.IsGood && entry.Number > last.Number), "newer than the last good backup");
+        foreach (IEnumerable<BackupEntry> lineage in own.GroupBy(entry => entry.Manifest!.Lineage))
+        {
+            ApplyRules([.. lineage]);
+        }
+
         Keep(_newestFirst.Where(entry => entry.Manifest is { } backup && !policy.IsOwn(backup)), "another owner");
-        KeepUnknown(origin);
+        KeepUnknown(OriginOf(last));
 
         // Writers count on from the highest number, and a number must not come back as another backup.
         Keep([_newestFirst[0]], "highest number");
@@ -43,6 +41,14 @@ internal sealed class PrunePlan
             {
                 Keep([parent], $"backup {entry.Number} builds on it");
             }
+
+            foreach (string store in _kept.ContainsKey(entry.Number) ? entry.Manifest?.Missing ?? [] : [])
+            {
+                IEnumerable<BackupEntry> copies = own.Where(older => older.Number < entry.Number && older.IsGood
+                    && older.Manifest!.Lineage == entry.Manifest!.Lineage && !older.Manifest.Lacks(store)
+                    && older.Groups.Any(group => group.Store == store));
+                Keep(copies.Take(1), $"backup {entry.Number} lacks '{store}'");
+            }
         }
     }
 
@@ -51,8 +57,9 @@ internal sealed class PrunePlan
 
     /// <summary>Gets the numbers to delete, in order. An increment goes before its base, so that stopping at any
     /// point leaves whole chains.</summary>
-    public IEnumerable<int> Deletions =>
-        _newestFirst.Select(entry => entry.Number).Where(number => !_kept.ContainsKey(number));
+    public IEnumerable<int> Deletions => Deleted.Select(entry => entry.Number);
+
+    public IEnumerable<BackupEntry> Deleted => _newestFirst.Where(entry => !_kept.ContainsKey(entry.Number));
 
     public IReadOnlyList<PruneDecision> Describe() =>
     [
@@ -62,6 +69,39 @@ internal sealed class PrunePlan
     ];
 
     private static TimeSpan Min(TimeSpan left, TimeSpan right) => left < right ? left : right;
+
+    private static TimeSpan UsualGap(BackupEntry[] newestFirst) => newestFirst
+        .Zip(newestFirst.Skip(1), (later, earlier) => (later.Manifest!.TakenAt - earlier.Manifest!.TakenAt).Duration())
+        .Order().ElementAtOrDefault((newestFirst.Length - 2) / 2);
+
+    private DateTimeOffset OriginOf(BackupEntry last) =>
+        last.Manifest!.TakenAt < _policy.Now ? last.Manifest.TakenAt : _policy.Now;
+
+    private void ApplyRules(BackupEntry[] ranked)
+    {
+        BackupEntry[] good = Array.FindAll(ranked, entry => entry.IsGood);
+        if (good is not [BackupEntry last, ..])
+        {
+            Keep(ranked, "its lineage has no good backup");
+            return;
+        }
+
+        BackupRetention keep = _policy.Keep;
+        MeasureAges(last, OriginOf(last));
+        KeepLastCopies(ranked, last);
+        Keep(ranked.Where(entry => _ages[entry.Number] < keep.Within), "recent");
+
+        // A partial backup takes the place of no whole one.
+        foreach (BackupEntry[] counted in new[] { good, Array.FindAll(good, entry => entry.Manifest!.Missing is null) })
+        {
+            Keep(counted.Take(keep.Last), $"last {keep.Last}");
+            KeepPeriods(counted, keep.Daily, "daily", day => day.DayNumber);
+            KeepPeriods(counted, keep.Weekly, "weekly", day => day.DayNumber / 7);
+            KeepPeriods(counted, keep.Monthly, "monthly", day => (day.Year * 12) + day.Month);
+        }
+
+        Keep(ranked.Where(entry => !entry.IsGood && entry.Number > last.Number), "newer than the last good backup");
+    }
 
     private void Keep(IEnumerable<BackupEntry> entries, string reason)
     {
@@ -76,12 +116,16 @@ internal sealed class PrunePlan
     private void MeasureAges(BackupEntry last, DateTimeOffset origin)
     {
         (DateTimeOffset later, TimeSpan gaps) = (origin, TimeSpan.Zero);
-        foreach (BackupEntry entry in _newestFirst.Where(entry => entry.Manifest is not null))
+        BackupEntry[] lineage = Array.FindAll(
+            _newestFirst, entry => entry.Manifest is { } backup && backup.Lineage == last.Manifest!.Lineage);
+        TimeSpan usual = UsualGap(lineage);
+        foreach (BackupEntry entry in lineage)
         {
-            DateTimeOffset time = entry.Number < last.Number ? entry.Manifest!.CreatedAt : origin;
+            DateTimeOffset time = entry.Number < last.Number ? entry.Manifest!.TakenAt : origin;
             if (time <= origin)
             {
-                gaps += time < later ? Min(later - time, _policy.MaxGap) : TimeSpan.Zero;
+                TimeSpan gap = time < later ? later - time : TimeSpan.Zero;
+                gaps += Min(gap, _policy.MaxGap ?? (gap > MinJump && gap / 4 > usual ? usual : gap));
                 later = time;
             }
 
@@ -102,8 +146,8 @@ internal sealed class PrunePlan
             bool isMissing = current is null || BackupEntry.LineageOf(current) != copies.Key.Lineage;
 
             // A copy from before the group had a history id belongs to the group of that name.
-            bool isReplaced = current is not null && BackupEntry.HistoryOf(group) == 0;
-            if (isMissing && (isReplaced || _policy.MayDrop(group)))
+            bool isReplaced = current is not null && group.History == 0;
+            if (isMissing && !last.Manifest.Lacks(group.Store) && (isReplaced || _policy.MayDrop(group)))
             {
                 continue;
             }
@@ -126,7 +170,7 @@ internal sealed class PrunePlan
     // The first backup of a period is the most likely to be a full one, which keeps no others.
     private void KeepPeriods(BackupEntry[] ranked, int count, string reason, Func<DateOnly, int> periodOf) => Keep(
         ranked.Where(entry => !entry.IsSuperseded)
-            .GroupBy(entry => periodOf(DateOnly.FromDateTime(entry.Manifest!.CreatedAt.UtcDateTime)))
+            .GroupBy(entry => periodOf(DateOnly.FromDateTime(entry.Manifest!.TakenAt.UtcDateTime)))
             .Take(count).Select(period => period.Last()),
         reason);
 

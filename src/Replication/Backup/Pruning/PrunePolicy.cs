@@ -12,6 +12,10 @@ internal sealed record PrunePolicy(BackupRetention Keep, DateTimeOffset Now)
     public Func<GroupState, bool> MayDrop { get; init; } = _ => false;
 
     /// <summary>Gets how much one backup can add to the age of those before it. A longer gap is an outage or a clock
-    /// jump, and must not expire everything at once.</summary>
-    public TimeSpan MaxGap { get; init; } = TimeSpan.MaxValue;
+    /// jump, and must not expire everything at once. If it is null, the usual gap between the backups decides.
+    /// </summary>
+    public TimeSpan? MaxGap { get; init; }
+
+    /// <summary>Gets a lineage to which no rule applies.</summary>
+    public int? DropLineage { get; init; }
 }

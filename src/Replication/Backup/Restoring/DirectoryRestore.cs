@@ -56,7 +56,10 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
 
             // A placed group has one restored replica. If that is restored again, it must start another history.
             long entropy = state.Layout is null ? Cluster.EntropyOf(state.Name) : Random.Shared.NextInt64();
-            GroupRestore restore = new(location, files, options, members, Cluster.Floors, Cluster.Incarnation, entropy);
+            GroupRestore restore = new(location, files, options, members, Cluster.Floors, Cluster.Incarnation, entropy)
+            {
+                IsNewCluster = true,
+            };
             StorePosition position = restore.Run(plan, DirectoryLayout.StateOf(id), out LogId last, out bool isEtcd);
             restored.Add(new(state.Name, state.Kind, position)
             {

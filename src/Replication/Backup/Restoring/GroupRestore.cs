@@ -31,6 +31,9 @@ internal sealed class GroupRestore(
     // Versions and session ids are log indexes. Those that the old cluster issued after the backup must not come back.
     private const long IndexGap = 1L << 40;
 
+    /// <summary>Gets whether the group founds a cluster, whose backups are then a lineage of their own.</summary>
+    public bool IsNewCluster { get; init; }
+
     public static ReadOnlyMemory<byte> AttachmentOf(Membership members, HybridTimestamp timestamp) =>
         SessionedStateMachine.WithSessions(
             GroupApplier.Attachment(members, timestamp), new ClientSessionTable(SessionLimits.Default));
@@ -81,8 +84,9 @@ internal sealed class GroupRestore(
         // A standby sees no keep-alives. They take no revision, so the next backup may have some before the target.
         bool mayLackRenewals =
             lastRead.Origin?.Role != GeoRole.Primary || (lastRead != plan.Last && !replay.IsPastTarget);
+        HybridTimestamp branchTime = CopyOrigin.BranchTime(IsNewCluster, isEdge);
         StorePosition position =
-            replay.Finish(mayLackRenewals, isEdge, entropy) with { StoreId = state.Position.StoreId };
+            replay.Finish(mayLackRenewals, branchTime, entropy) with { StoreId = state.Position.StoreId };
         last = engine.CheckpointId;
         isEtcd = replay.IsEtcd;
         return position with { Timestamp = rewoundTo ?? position.Timestamp };
@@ -125,7 +129,7 @@ internal sealed class GroupRestore(
         {
             log.IsLog = true;
             log.Metadata = RestoreEpochs.BranchLog(
-                chain?.EncodeHead() ?? reader.Metadata, copy.State.Store, reached, floors, entropy);
+                chain?.EncodeHead() ?? reader.Metadata, copy.State.Store, reached, floors, entropy, IsNewCluster);
             keepsNumbers = log.Metadata is not null;
         }
         else if (!isStore && reader.Metadata is { } metadata && LogHead.Decode(metadata).Settings.Encode() is not [])

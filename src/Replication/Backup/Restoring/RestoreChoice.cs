@@ -8,18 +8,30 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
 {
     public IReadOnlyList<string> Warnings { get; private init; } = [];
 
+    /// <summary>Gets whether groups were left out because they are newer than the wanted time.</summary>
+    private bool OmitsLaterGroups { get; init; }
+
     public static async Task<RestoreChoice> MakeAsync(BackupLocation location, RestoreOptions options)
     {
         BackupRanking ranking = new(location, options.Groups);
         int number = options.Backup ?? await location.FindNewestAsync().ConfigureAwait(false);
-        Manifest newest = (await location.ReadChainAsync(number).ConfigureAwait(false))[^1];
+        int start = number;
+        if (options.Backup is null && location.Complete.Contains(number))
+        {
+            // An unreadable manifest could belong to any lineage, so it is an error.
+            await location.ReadManifestAsync(number).ConfigureAwait(false);
+            start = (await location.FindDefaultAsync().ConfigureAwait(false))!.Number;
+        }
+
+        Manifest newest = (await location.ReadChainAsync(start).ConfigureAwait(false))[^1];
         RestoreChoice choice = options.Backup is null
             ? await SearchAsync(location, ranking, newest, options).ConfigureAwait(false)
             : await PlanAsync(location, ranking, newest, options).ConfigureAwait(false);
         string? better = await ranking.FindBetterAsync(newest).ConfigureAwait(false);
         List<string> warnings = await ranking.WarningsForAsync(choice.Backup).ConfigureAwait(false);
+        warnings.AddRange(choice.Warnings);
         warnings.AddRange(await UnrelatedCopies
-            .ForRestoreAsync(location, choice.Backup.Number, choice.Plans.Select(plan => plan.Last))
+            .ForRestoreAsync(location, choice.Backup, choice.Plans.Select(plan => plan.Last))
             .ToListAsync().ConfigureAwait(false));
         warnings.AddRange(await choice.AuthenticateAsync(location, options).ConfigureAwait(false));
         if (options is { Timestamp: { } time, Groups.Count: 0 }
@@ -33,24 +45,33 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
             warnings.Add($"Backup {location.LastNumber} was skipped, because it is still running or was interrupted.");
         }
 
+        if (options.Backup is null
+            && await location.DescribeOthersAsync(choice.Backup).ConfigureAwait(false) is { } others)
+        {
+            warnings.Add(others);
+        }
+
         return choice with { Warnings = better is null ? warnings : [better, .. warnings] };
     }
 
     // Going back in time does not bring back a group that was deleted as a whole.
     private static async Task<string?> FindDeletedAsync(BackupLocation location, Manifest chosen, HybridTimestamp time)
     {
-        Manifest? before = await location.ReadBeforeAsync(chosen.Number)
-            .FirstOrDefaultAsync(backup => backup.CreatedAt.ToUnixTimeMilliseconds() <= time.UnixMilliseconds)
-            .ConfigureAwait(false);
+        Manifest? before = await FindBeforeAsync(location, chosen, time).ConfigureAwait(false);
         string[] names =
         [
             .. (before?.Groups ?? []).Where(copy => chosen.Find(copy.State.Name) is null)
+                .Where(copy => !chosen.Lacks(copy.State.Store))
                 .Select(copy => copy.State.Store).Distinct(),
         ];
         return names.Length == 0 ? null
             : $"Backup {before!.Number}, the last before that time, has groups that were not restored: "
                 + $"{string.Join(", ", names)}. To restore them, select that backup by its number.";
     }
+
+    private static ValueTask<Manifest?> FindBeforeAsync(BackupLocation location, Manifest last, HybridTimestamp time) =>
+        location.ReadPastAsync(last).Skip(1)
+            .FirstOrDefaultAsync(backup => backup.TakenAt.ToUnixTimeMilliseconds() <= time.UnixMilliseconds);
 
     // Takes the newest backup that fits the options. If none does, the error is that of the newest.
     private static async Task<RestoreChoice> SearchAsync(
@@ -65,9 +86,16 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
                 {
                     found = await PlanAsync(location, ranking, backup, options).ConfigureAwait(false);
                 }
+                else if (found.OmitsLaterGroups && backup.Lineage == found.Backup.Lineage
+                    && Array.TrueForAll(found.Plans, plan => backup.Find(plan.Last.Name) is not null))
+                {
+                    // A store that was created again since that time may still be in an older backup.
+                    RestoreChoice older = await PlanAsync(location, ranking, backup, options).ConfigureAwait(false);
+                    found = older.Plans.Length > found.Plans.Length ? older : found;
+                }
             }
             catch (BackupException error) when (error.IsOutOfRange
-                || (error.Error != BackupError.Unavailable && refusal is not null && found is null))
+                || (error.Error != BackupError.Unavailable && (found?.OmitsLaterGroups ?? refusal is not null)))
             {
                 refusal ??= error;
             }
@@ -82,6 +110,48 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
     }
 
     private static async Task<RestoreChoice> PlanAsync(
+        BackupLocation location, BackupRanking ranking, Manifest backup, RestoreOptions options)
+    {
+        List<Manifest> chain = await ReadChainAsync(location, ranking, backup, options).ConfigureAwait(false);
+        string[] present = [.. backup.Groups.Select(copy => copy.State.Store).Distinct()];
+        string[] later = options is { Timestamp: { } time, Groups.Count: 0 }
+            ? LaterGroups.Find(chain, await FindBeforeAsync(location, backup, time).ConfigureAwait(false), time)
+            : [];
+        later = later.Length < present.Length ? later : [];
+        ILookup<bool, string> wanted =
+            (options.Groups.Count > 0 ? options.Groups : present.Concat(backup.Missing ?? [])).Except(later)
+            .ToLookup(backup.Lacks);
+        List<RestorePlan> plans =
+            [.. wanted.Contains(false) ? RestorePlan.Create(chain, options.WithGroups([.. wanted[false]])) : []];
+        List<string> warnings = later.Length == 0 ? []
+            : [$"These groups are new, and have no copy from that time, so they were left out: {Join(later)}."];
+        foreach (string store in wanted[true])
+        {
+            RestoreOptions one = options.WithGroups([store]);
+            Manifest? last = await ranking.ListPreferredAsync(backup)
+                .FirstOrDefaultAsync(older => Array.Exists(older.Groups, copy => copy.State.Store == store))
+                .ConfigureAwait(false);
+            warnings.Add($"Backup {backup.Number} is partial, and lacks '{store}'. " + (last is null
+                ? "No earlier backup has it, so it was left out."
+                : $"Its last copy was used, from backup {last.Number} of {last.TakenAt:u}."));
+            if (last is not null || options.Groups.Count > 0)
+            {
+                // A named group must exist, and must reach the wanted time.
+                chain = await ReadChainAsync(location, ranking, last ?? backup, one).ConfigureAwait(false);
+                plans.AddRange(
+                    RestorePlan.Create(chain, one).Select(each => each with { IsLastCopy = options.Groups is [] }));
+            }
+        }
+
+        RestorePlan[] ordered = [.. plans.OrderBy(plan => plan.Last.Name, StringComparer.Ordinal)];
+        RestorePlan.Check(ordered, options);
+        return new(backup, ordered) { Warnings = warnings, OmitsLaterGroups = later.Length > 0 };
+
+        static string Join(string[] names) => string.Join(", ", names);
+    }
+
+    // Reads the backups that the restore of one may need, oldest first.
+    private static async Task<List<Manifest>> ReadChainAsync(
         BackupLocation location, BackupRanking ranking, Manifest backup, RestoreOptions options)
     {
         List<Manifest> chain = [];
@@ -124,7 +194,7 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
             }
         }
 
-        return new(backup, RestorePlan.Create(chain, options));
+        return chain;
 
         bool NeedsOlderCopy(GroupCopy copy) => copy.State.HistoryId == 0 && options.Timestamp is { Value: long time }
             && !chain.Exists(link => link.Find(copy.State.Name)?.State.Timestamp <= time);

@@ -4,7 +4,6 @@ using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Log.Links;
 using Replication.Log.Machine;
-using Replication.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.Backup.Restoring;
@@ -55,7 +54,8 @@ internal static class RestoreEpochs
 
     /// <summary>Branches the history of a log, so that the cursors of restored records stay valid. Returns null before
     /// format 4, where only a linked log has a head.</summary>
-    public static LogHead? BranchLog(byte[]? metadata, string name, int incarnation, EpochFloors floors, long entropy)
+    public static LogHead? BranchLog(
+        byte[]? metadata, string name, int incarnation, EpochFloors floors, long entropy, bool isNewCluster)
     {
         if (metadata is null || LogHead.Decode(metadata) is not { IsUpgraded: true } head)
         {
@@ -66,7 +66,7 @@ internal static class RestoreEpochs
         head.RestartRetention();
         head.Settings = head.Settings with { Clock = RetentionClock.Unset };
         Prepare(head, name, floors);
-        head.BeginEpoch(entropy, new HybridTimestamp(long.MaxValue));
+        head.BeginEpoch(entropy, CopyOrigin.BranchTime(isNewCluster, isEdge: false));
         return head;
     }
 

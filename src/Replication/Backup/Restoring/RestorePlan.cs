@@ -10,9 +10,13 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
 {
     public GroupState Last => Increments.LastOrDefault(Full).State;
 
+    /// <summary>Gets whether it fills a gap in a partial backup, and may therefore end before the wanted time.
+    /// </summary>
+    public bool IsLastCopy { get; init; }
+
     public IEnumerable<GroupCopy> Copies => Increments.Prepend(Full);
 
-    /// <summary>Checks the options against a chain of backups, before anything is written.</summary>
+    /// <summary>Selects the copies of the wanted groups from a chain of backups.</summary>
     public static RestorePlan[] Create(List<Manifest> chain, RestoreOptions options)
     {
         string[] all = [.. chain[^1].Groups.Select(group => group.State.Store).Distinct()];
@@ -38,6 +42,12 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
             throw OutOfRange($"A restore to that time {gap}. Select a backup by its number, without a time.");
         }
 
+        return plans;
+    }
+
+    /// <summary>Checks that stores can be restored to the wanted point and epoch.</summary>
+    public static void Check(RestorePlan[] plans, RestoreOptions options)
+    {
         RestorePlan[] stores = Array.FindAll(plans, plan => plan.Last.HistoryId != 0);
         if (options.Revision is not null && Array.Find(stores, plan => plan.Last.Partition?.Count > 1) is { } split)
         {
@@ -53,7 +63,6 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
         }
 
         Array.ForEach(stores, store => store.Check(options));
-        return plans;
     }
 
     /// <summary>Tells whether a copy is from after the wanted revision or time.</summary>
@@ -105,7 +114,7 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
         }
 
         if (options.Revision < first.Revision || options.Revision > Last.Revision || time?.Value < first.Timestamp
-            || time?.UnixMilliseconds > Last.Position.Timestamp.UnixMilliseconds)
+            || (time?.UnixMilliseconds > Last.Position.Timestamp.UnixMilliseconds && !IsLastCopy))
         {
             string wanted = time is { } given ? Format(given.Value) : $"revision {options.Revision}";
             throw OutOfRange(

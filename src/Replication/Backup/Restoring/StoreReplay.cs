@@ -111,15 +111,15 @@ internal sealed class StoreReplay
 
     /// <summary>Branches the history, restarts renewable leases and writes the last checkpoint.</summary>
     /// <param name="mayLackRenewals">Whether the backups that were read may not show every keep-alive.</param>
-    /// <param name="isEdge">Whether they hold only a prefix.</param>
+    /// <param name="branchTime">See <see cref="CopyOrigin.BranchTime"/>.</param>
     /// <param name="entropy">The random part of the new history id.</param>
-    public StorePosition Finish(bool mayLackRenewals, bool isEdge, long entropy)
+    public StorePosition Finish(bool mayLackRenewals, HybridTimestamp branchTime, long entropy)
     {
         ApplyContext context = BeginEntry(default);
         long restored = _head.Revision;
 
         // A backup has only committed changes, so revisions alone tell which old positions it includes.
-        _head.BeginEpoch(entropy, isEdge ? HistoryEpoch.AfterPrefix : new(long.MaxValue));
+        _head.BeginEpoch(entropy, branchTime);
         _leases.BeginEpoch();
         RevisionJump.AfterLoss(context, _head, _history);
         foreach (LeaseRow lease in _leases.Scan())

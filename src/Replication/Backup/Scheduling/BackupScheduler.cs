@@ -3,6 +3,7 @@ using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Backup.Pruning;
 using Replication.Diagnostics;
+using Replication.Storage.Files;
 
 namespace Replication.Backup.Scheduling;
 
@@ -16,17 +17,17 @@ internal sealed class BackupScheduler(
     // How many of the newest backups a standby searches for one of another cluster.
     private const int RecentBackups = 10;
 
-    private static readonly TimeSpan LossReportTime = TimeSpan.FromDays(1);
-
     private readonly BackupTimetable _timetable = new(options.Interval, options.FullInterval, options.Offset);
     private readonly BackupRetention _keep = BackupRetention.Parse(options.Keep);
     private volatile Sighting? _lastGood;
-    private volatile Sighting? _lost;
     private volatile string? _error;
     private volatile bool _isRunning;
-    private View? _view;
+    private volatile View? _view;
     private long? _prunedAfter;
     private int _failures;
+
+    /// <summary>Gets the node's memory of the location. By default it does not outlive this object.</summary>
+    public LossWatch Losses { get; init; } = new(new InMemoryFileSystem(), "");
 
     public BackupScheduleStatus Status
     {
@@ -40,9 +41,8 @@ internal sealed class BackupScheduler(
                 KnownFor = last is null ? default : time.GetElapsedTime(last.Timestamp),
                 IsRunning = _isRunning,
                 Error = _error,
-                LostBackup = _lost is { } lost && time.GetElapsedTime(lost.Timestamp) < LossReportTime
-                    ? lost.Number
-                    : 0,
+                LostBackup = Losses.LostNumber,
+                IsSeparateLineage = _view is { IsSeparate: true },
             };
         }
     }
@@ -55,17 +55,8 @@ internal sealed class BackupScheduler(
         try
         {
             View view = await LookAsync(token).ConfigureAwait(false);
-            try
-            {
-                bool hasSurveyed = await node.SurveyAsync(isLeader, token).ConfigureAwait(false);
-                view = hasSurveyed ? await LookAsync(token).ConfigureAwait(false) : view;
-            }
-            catch (BackupException) when (view.BelongsToPrimary || !IsDue(view))
-            {
-                // No backup is missed. Pruning waits, because it needs every history.
-                return _timetable.PollInterval;
-            }
-
+            bool hasSurveyed = await node.SurveyAsync(isLeader, token).ConfigureAwait(false);
+            view = hasSurveyed ? await LookAsync(token).ConfigureAwait(false) : view;
             if (isLeader && !view.BelongsToPrimary && (IsDue(view) || NeedsPruning(view)))
             {
                 _isRunning = true;
@@ -83,6 +74,10 @@ internal sealed class BackupScheduler(
         {
             // The storage and the key service may be the application's code. No backup failure stops the node.
             TimeSpan delay = _timetable.RetryDelay(++_failures);
+
+            // A missing store or a refused deletion must not delay the next backup.
+            TimeSpan untilNext = _timetable.UntilNextInterval(time.GetUtcNow());
+            delay = _view is { } view && !IsIntervalOpen(view) && untilNext < delay ? untilNext : delay;
             logger.ScheduleFailed(delay, _error = error.Message);
             return delay;
         }
@@ -92,12 +87,17 @@ internal sealed class BackupScheduler(
         }
     }
 
-    private bool IsDue(View view) => _timetable.IsDue(view.LastOwn?.CreatedAt, time.GetUtcNow());
+    private bool IsDue(View view) => view.Missing.Length > 0 || IsIntervalOpen(view);
+
+    private bool IsIntervalOpen(View view) => _timetable.IsDue(view.LastOwn?.CreatedAt, time.GetUtcNow());
 
     private bool NeedsPruning(View view) => !_keep.KeepsAll && view.LastOwn is { } last && last.Id != _prunedAfter;
 
+    private Task CheckKeysAsync(CancellationToken token) => node.Keys?.CheckAsync(token) ?? Task.CompletedTask;
+
     private async Task RunAsync(CancellationToken token)
     {
+        await CheckKeysAsync(token).ConfigureAwait(false);
         await node.CatchUpAsync(token).ConfigureAwait(false);
         await ResumeAsync(token).ConfigureAwait(false);
         View view = await LookAsync(token).ConfigureAwait(false);
@@ -110,12 +110,12 @@ internal sealed class BackupScheduler(
         {
             try
             {
-                await BackUpAsync(token).ConfigureAwait(false);
+                await BackUpAsync(view, token).ConfigureAwait(false);
             }
-            catch (BackupException error) when (error.Error == BackupError.Unavailable && NeedsPruning(view))
+            catch (BackupException error) when (error.Error == BackupError.Unavailable)
             {
-                // The location may be full, and the rules may keep less since the restart.
-                await PruneAsync(view, token).ConfigureAwait(false);
+                // Partial backups need pruning too. Or the location is full, and the rules keep less since the restart.
+                await TryPruneAsync(token).ConfigureAwait(false);
                 throw;
             }
 
@@ -128,6 +128,20 @@ internal sealed class BackupScheduler(
         }
     }
 
+    private async Task TryPruneAsync(CancellationToken token)
+    {
+        try
+        {
+            View view = await LookAsync(token).ConfigureAwait(false);
+            await (NeedsPruning(view) ? PruneAsync(view, token) : Task.CompletedTask).ConfigureAwait(false);
+        }
+        catch (BackupException error)
+        {
+            // The status shows why the backup failed, which matters more.
+            logger.PruningFailed(error.Message);
+        }
+    }
+
     // Manifests are read only if the location or the cluster has changed.
     private async Task<View> LookAsync(CancellationToken token)
     {
@@ -137,7 +151,7 @@ internal sealed class BackupScheduler(
         inputs.Add((inventory.Fingerprint, history.IsStandby));
         foreach (GroupState group in history.Groups.Values)
         {
-            inputs.Add((group.Name, group.Incarnation, BackupEntry.HistoryOf(group)));
+            inputs.Add((group.Name, group.Incarnation, group.History));
         }
 
         if (_view is { } known && known.Inputs == inputs.ToHashCode())
@@ -145,11 +159,20 @@ internal sealed class BackupScheduler(
             return known;
         }
 
+        BackupLocation location = inventory.Location;
+        int lineage = await location.FindLineageAsync(history.Groups.Values).ConfigureAwait(false);
         IAsyncEnumerable<Manifest> good = inventory.ReadAsync()
             .Where(entry => entry is { State: BackupState.Verified, IsSuperseded: false })
-            .Select(entry => entry.Manifest!).Where(history.IsRelated);
-        Manifest? last = await good.FirstOrDefaultAsync(token).ConfigureAwait(false);
-        bool isLost = await CheckLossAsync(inventory, last).ConfigureAwait(false);
+            .Select(entry => entry.Manifest!).Where(backup => backup.Lineage == lineage && history.IsRelated(backup));
+        Manifest? last = await good.FirstOrDefaultAsync(backup => backup.Missing is null, token).ConfigureAwait(false);
+        bool wasLost = Losses.LostNumber > 0;
+        await Losses.ObserveAsync(inventory, await good.FirstOrDefaultAsync(token).ConfigureAwait(false), token)
+            .ConfigureAwait(false);
+        bool isLost = Losses.LostNumber > 0;
+        if (isLost && !wasLost)
+        {
+            logger.BackupsLost(Losses.LostNumber, storage);
+        }
 
         // An outage can look like an empty location, so the age keeps counting, as in any other outage.
         if (last?.Id != _lastGood?.Id && !(isLost && last is null))
@@ -162,41 +185,21 @@ internal sealed class BackupScheduler(
         Manifest? own = belongsToPrimary
             ? null
             : await good.Where(history.IsCoveredBy).FirstOrDefaultAsync(history.IsOwn, token).ConfigureAwait(false);
-        return _view = new(inputs.ToHashCode(), Sight(own), belongsToPrimary);
+
+        // What follows from a failed read, or from a loss that may already be settled, is looked at again.
+        int? hash = location.ReadWarning is null && isLost == wasLost ? inputs.ToHashCode() : null;
+        return _view = new(hash, Sight(own), belongsToPrimary, lineage, lineage != location.Owner, own?.Missing ?? []);
 
         Sighting? Sight(Manifest? backup) =>
             backup is null ? null : new(backup.Number, backup.Id, backup.CreatedAt, time.GetTimestamp());
-    }
-
-    // Pruning keeps the highest number, so numbers fall or repeat only if something else removed the backups.
-    private async Task<bool> CheckLossAsync(BackupInventory inventory, Manifest? last)
-    {
-        if (last?.Id == _lost?.Id)
-        {
-            _lost = null;
-        }
-
-        if (_lastGood is not { } known)
-        {
-            return false;
-        }
-
-        BackupEntry entry = await inventory.ReadAsync(known.Number).ConfigureAwait(false);
-        bool isLost = entry.Manifest is { } found ? found.Id != known.Id : inventory.Location.LastNumber < known.Number;
-        if (isLost && _lost?.Id != known.Id)
-        {
-            _lost = known with { Timestamp = time.GetTimestamp() };
-            logger.BackupsLost(known.Number, storage);
-        }
-
-        return isLost;
     }
 
     // Verifies a backup whose node stopped, or lost the storage, after writing it.
     private async Task ResumeAsync(CancellationToken token)
     {
         BackupInventory inventory = await BackupInventory.OpenAsync(storage, token).ConfigureAwait(false);
-        if (await ReadNewestAsync(inventory).ConfigureAwait(false) is
+        int lineage = await inventory.Location.FindLineageAsync(node.History.Groups.Values).ConfigureAwait(false);
+        if (await ReadNewestAsync(inventory, lineage).ConfigureAwait(false) is
             { State: BackupState.Unverified, Parent: null or { IsGood: true }, Manifest: { } backup }
             && node.History.IsOwn(backup) && inventory.CanMark(backup)
 
@@ -207,12 +210,14 @@ internal sealed class BackupScheduler(
         }
     }
 
-    private static ValueTask<BackupEntry?> ReadNewestAsync(BackupInventory inventory) =>
-        inventory.ReadAsync().FirstOrDefaultAsync(entry => entry.State != BackupState.Incomplete);
+    // An unreadable backup may be of this lineage. A new lineage follows whichever backup is the newest.
+    private static ValueTask<BackupEntry?> ReadNewestAsync(BackupInventory inventory, int lineage) =>
+        inventory.ReadAsync().FirstOrDefaultAsync(entry => entry.State != BackupState.Incomplete
+            && (lineage == BackupLineages.New || (entry.Manifest?.Lineage ?? lineage) == lineage));
 
-    private async Task BackUpAsync(CancellationToken token)
+    private async Task BackUpAsync(View view, CancellationToken token)
     {
-        BackupInfo info = await CreateAsync(token).ConfigureAwait(false);
+        BackupInfo info = await CreateAsync(view, token).ConfigureAwait(false);
         foreach (string warning in info.Warnings)
         {
             logger.BackupWarning(info.Number, warning);
@@ -241,25 +246,32 @@ internal sealed class BackupScheduler(
         }
 
         await inventory.MarkAsync(entry.Manifest!).ConfigureAwait(false);
+        if (info.Failure is not null)
+        {
+            throw info.Failure;
+        }
+
         (string kind, long bytes) = (entry.Parent is null ? "full" : "incremental", info.Groups.Sum(g => g.Bytes));
         logger.ScheduledBackupTaken(kind, info.Number, bytes);
     }
 
-    private async Task<BackupInfo> CreateAsync(CancellationToken token)
+    private async Task<BackupInfo> CreateAsync(View view, CancellationToken token)
     {
         BackupInventory inventory = await BackupInventory.OpenAsync(storage, token).ConfigureAwait(false);
         ClusterHistory history = node.History;
         inventory.Location.Keys = node.Keys;
         BackupRanking ranking = new(inventory.Location, []);
-        if (await ranking.FindBetterAsync(history.Furthest).ConfigureAwait(false) is not null)
+        Manifest furthest = history.Furthest with { Lineage = view.Lineage };
+        if (await ranking.FindBetterAsync(furthest).ConfigureAwait(false) is not null)
         {
             throw new BackupException(
                 BackupError.Invalid,
                 $"'{storage}' has backups with a later epoch or more keys than this cluster. If another cluster has "
-                + "replaced this one, fail back. Otherwise give this cluster a location of its own.");
+                + "replaced this one, fail back. If they are from a trial restore, run 'replication backup create "
+                + "--take-over'. Otherwise give this cluster a location of its own.");
         }
 
-        BackupEntry? newest = await ReadNewestAsync(inventory).ConfigureAwait(false);
+        BackupEntry? newest = await ReadNewestAsync(inventory, view.Lineage).ConfigureAwait(false);
         if (node.Keys is null && newest?.Manifest?.Encryption is not null)
         {
             throw new BackupException(
@@ -277,6 +289,10 @@ internal sealed class BackupScheduler(
             Compress = options.Compress,
             KeyWrapper = node.Keys,
             ScheduledBy = history.ClusterId,
+            Attempt = new(view.Lineage, history.Unavailable, view.Missing),
+
+            // An interval gets one partial backup. Its retries stop at the first group that is still missing.
+            MustBeWhole = !IsIntervalOpen(view),
         };
         try
         {
@@ -299,11 +315,12 @@ internal sealed class BackupScheduler(
         ClusterHistory history = node.History;
         PrunePolicy policy = new(_keep, time.GetUtcNow())
         {
-            IsOwn = history.IsOwn,
+            IsOwn = backup => backup.Lineage == view.Lineage && history.IsOwn(backup),
             MayDrop = group => catalog is not null && history.IsDeleted(group, catalog.Keys),
             MaxGap = _timetable.AgeLimit,
         };
-        PrunePlan plan = await BackupPruner.RunAsync(inventory, policy, isDryRun: false).ConfigureAwait(false);
+        await CheckKeysAsync(token).ConfigureAwait(false);
+        PrunePlan plan = await new BackupPruner(inventory, policy, isDryRun: false).RunAsync().ConfigureAwait(false);
         _prunedAfter = view.LastOwn!.Id;
         foreach (string problem in inventory.Damage)
         {
@@ -320,5 +337,6 @@ internal sealed class BackupScheduler(
     private sealed record Sighting(int Number, long Id, DateTimeOffset CreatedAt, long Timestamp);
 
     /// <summary>What the location means for the schedule, with a hash of the inputs that it follows from.</summary>
-    private sealed record View(int Inputs, Sighting? LastOwn, bool BelongsToPrimary);
+    private sealed record View(
+        int? Inputs, Sighting? LastOwn, bool BelongsToPrimary, int Lineage, bool IsSeparate, string[] Missing);
 }

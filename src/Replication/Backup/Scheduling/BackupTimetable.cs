@@ -34,6 +34,9 @@ internal sealed record BackupTimetable(TimeSpan Interval, TimeSpan FullInterval,
         PollInterval * Math.Pow(2, Math.Min(failures - 1, 6)), TimeSpan.Zero,
         Clamp(Interval / 2, TimeSpan.FromSeconds(2), TimeSpan.FromHours(1)));
 
+    public TimeSpan UntilNextInterval(DateTimeOffset now) =>
+        new(Interval.Ticks - ((now.UtcTicks - Offset.Ticks) % Interval.Ticks));
+
     private static TimeSpan Clamp(TimeSpan value, TimeSpan min, TimeSpan max) =>
         new(Math.Clamp(value.Ticks, min.Ticks, max.Ticks));
 

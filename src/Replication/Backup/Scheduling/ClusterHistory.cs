@@ -9,6 +9,9 @@ namespace Replication.Backup.Scheduling;
 /// <param name="IsStandby">Whether some are linked, and another cluster is the primary of all those.</param>
 internal sealed record ClusterHistory(Guid ClusterId, IReadOnlyDictionary<string, GroupState> Groups, bool IsStandby)
 {
+    /// <summary>Gets the stores and logs that failed the last survey or catch-up, each with its error.</summary>
+    public IReadOnlyDictionary<string, Exception> Unavailable { get; init; } = new Dictionary<string, Exception>();
+
     /// <summary>Gets a backup that is as far ahead as one of these histories can be, for ranking.</summary>
     public Manifest Furthest => new(int.MaxValue, 0, default, null,
     [
@@ -21,8 +24,8 @@ internal sealed record ClusterHistory(Guid ClusterId, IReadOnlyDictionary<string
     public bool IsOwn(Manifest backup) =>
         backup.ScheduledBy == ClusterId && IsRelated(backup) && PairsOf(backup).All(pair =>
             pair.Then.Incarnation == pair.Now.Incarnation
-            && (BackupEntry.HistoryOf(pair.Then) == 0
-                || BackupEntry.HistoryOf(pair.Then) == BackupEntry.HistoryOf(pair.Now)
+            && (pair.Then.History == 0
+                || pair.Then.History == pair.Now.History
 
                 // The group was deleted and created again, while others went on.
                 || (pair.Then.IsInCatalog && BackupEntry.LineageOf(pair.Then) != BackupEntry.LineageOf(pair.Now))));
@@ -30,11 +33,12 @@ internal sealed record ClusterHistory(Guid ClusterId, IReadOnlyDictionary<string
     /// <summary>Tells whether a backup has this node's groups, which the node that took it may not host. All nodes
     /// reach those of the catalog, so a new one of those waits for the next interval.</summary>
     public bool IsCoveredBy(Manifest backup) =>
-        Groups.Values.All(group => group.IsInCatalog || backup.Find(group.Name) is not null);
+        Groups.Values.All(group => group.IsInCatalog || backup.Find(group.Name) is not null
+            || backup.Lacks(group.Store));
 
     /// <summary>Tells whether a backup holds this cluster's data, from any epoch or linked cluster.</summary>
     public bool IsRelated(Manifest backup) =>
-        PairsOf(backup).Where(pair => BackupEntry.HistoryOf(pair.Then) != 0).ToList() is [_, ..] comparable
+        PairsOf(backup).Where(pair => pair.Then.History != 0).ToList() is [_, ..] comparable
             ? comparable.Exists(pair => BackupEntry.LineageOf(pair.Then) == BackupEntry.LineageOf(pair.Now))
 
                 // A node without placed replicas cannot tell. It only reports the age; the leader knows them all.

@@ -8,7 +8,7 @@ internal interface IScheduledNode
 {
     IBackupSource Source { get; }
 
-    IKeyWrapper? Keys { get; }
+    NodeKeys? Keys { get; }
 
     /// <summary>Gets whether this is the one node of its cluster that runs the schedule.</summary>
     bool IsLeader { get; }

@@ -47,6 +47,55 @@ public sealed class BackupSchedulerTests : ScheduleTestBase
         Assert.Equal((1, 3), (node.Status.LastBackup, node.Status.LostBackup));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_share_that_is_missing_at_a_start_is_reported_until_it_returns_or_is_given_up(bool returns)
+    {
+        (InMemoryFileSystem disk, MemoryStorage mountPoint) = (new(), new());
+        await KeepOneAsync();
+        Assert.Equal(0, await RestartAsync(Storage));
+        for (int day = 0; day < 4; day++)
+        {
+            Assert.Equal(2, await RestartAsync(mountPoint));
+        }
+
+        Assert.Equal(0, new LossWatch(disk, "another location").LostNumber);
+        await Source.BackupAsync(mountPoint, new() { TakeOver = !returns });
+        Assert.Equal(0, await RestartAsync(returns ? Storage : mountPoint));
+
+        async Task<int> RestartAsync(MemoryStorage storage)
+        {
+            Now += TimeSpan.FromDays(1);
+            BackupScheduler node = Schedule(storage: storage, disk: disk = disk.CrashClone());
+            await node.StepAsync(isLeader: true, default);
+            return node.Status.LostBackup;
+        }
+    }
+
+    [Fact]
+    public void Version_1_of_the_last_backup_file_is_read()
+    {
+        InMemoryFileSystem disk = new();
+        AtomicFile.Write(disk, "last-backup", 1, [1, (byte)'x', 2, .. new byte[19], 7, .. new byte[19]]);
+
+        Assert.Equal(7, new LossWatch(disk, "x").LostNumber);
+    }
+
+    [Fact]
+    public async Task A_key_file_that_is_replaced_during_a_backup_stops_pruning()
+    {
+        Action<bool> replaceKey = await EncryptAsync();
+        await KeepOneAsync();
+        bool isStray = false;
+        Storage.After = call => replaceKey(isStray |= call.EndsWith("verified", StringComparison.Ordinal));
+
+        Assert.Matches("key file", await TickAsync());
+        Assert.Matches("key file", await TickAsync());
+
+        Assert.Equal("1 2", await Storage.DescribeAsync());
+    }
+
     [Fact]
     public void A_chain_is_bounded()
     {

@@ -26,6 +26,27 @@ public sealed class PrunePlanTests
     }
 
     [Fact]
+    public void A_clock_that_is_ahead_expires_nothing()
+    {
+        DateTimeOffset ahead = Monday.AddYears(1);
+        PrunePolicy policy = new(BackupRetention.Parse("30d"), ahead);
+        BackupEntry[] nightly = [.. Enumerable.Range(1, 7).Select(number => Entry(number, Monday.AddDays(number - 8)))];
+        BackupEntry last = Entry(8, ahead);
+        Assert.Empty(new PrunePlan([.. nightly, last], policy).Deletions);
+
+        // Two backups have no usual gap, but the cluster's clock may be right.
+        GroupState state = last.Groups.Single();
+        last.Manifest!.Groups[0] = new(state with
+        {
+            IsHeld = true,
+            Timestamp = Monday.ToUnixTimeMilliseconds() << 16,
+            Origin = new(state.HistoryId, state.Revision, default, [], 1, 0) { IsCurrent = true },
+        }, false, []);
+        Assert.Equal(Monday, last.Manifest.TakenAt);
+        Assert.Empty(new PrunePlan([nightly[0], last], policy).Deletions);
+    }
+
+    [Fact]
     public void Ten_years_of_hourly_backups_keep_whole_chains()
     {
         List<BackupEntry> all = [];

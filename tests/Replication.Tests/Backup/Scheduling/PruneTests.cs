@@ -87,9 +87,10 @@ public sealed class PruneTests : ScheduleTestBase
     [Fact]
     public async Task A_later_epoch_outranks_higher_numbers()
     {
+        await StartRecoverableAsync();
         await WriteAsync("f");
         ReplicaHost stale = Source;
-        Source = await StartAsync(await RestoreDiskAsync());
+        Source = await RecoverCopyAsync();
         await WriteAsync("ff");
         Source = stale;
         await WriteAsync("fff");
@@ -133,9 +134,10 @@ public sealed class PruneTests : ScheduleTestBase
     [Fact]
     public async Task A_later_epoch_outranks_backups_that_overtook_it()
     {
+        await StartRecoverableAsync();
         await WriteAsync("ff");
         ReplicaHost stale = Source;
-        Source = await StartAsync(await RestoreDiskAsync());
+        Source = await RecoverCopyAsync();
 
         await WriteAsync("f", Interrupt(async () =>
         {
@@ -144,6 +146,39 @@ public sealed class PruneTests : ScheduleTestBase
         }));
 
         Assert.Equal("4 5 1 2 3", await Storage.DescribeAsync());
+    }
+
+    [Fact]
+    public async Task A_backup_that_cannot_be_deleted_keeps_only_itself_and_its_base()
+    {
+        await WriteAsync("fiifif");
+        Storage.FailOn(call => call == $"delete {BackupLocation.ManifestName(2)}");
+
+        await FailsAsync(BackupError.Unavailable, "down", BackupArchive.PruneAsync(Storage, One));
+
+        Assert.Equal("1 2+ 6", await Storage.DescribeAsync());
+    }
+
+    [Fact]
+    public async Task No_data_is_read_while_deletions_are_refused()
+    {
+        await WriteAsync("fff");
+        Storage.FailOn(call => call is ['d', ..]);
+        Storage.After = call => Assert.DoesNotMatch("data$", call);
+
+        await FailsAsync(BackupError.Unavailable, "down", BackupArchive.PruneAsync(Storage, One));
+    }
+
+    [Fact]
+    public async Task The_backup_that_replaces_a_damaged_one_stays_verified()
+    {
+        Options.FullInterval = TimeSpan.Zero;
+        await RunAsync(2);
+        Storage.Files[BackupLocation.DataName(2, 1)][^1] ^= 1;
+
+        await BackupArchive.PruneAsync(Storage, One);
+
+        Assert.Equal("1 2:Unverified", await Storage.DescribeAsync());
     }
 
     // Runs an action in the middle of backup 3.

@@ -41,6 +41,8 @@ internal sealed class MockAws : IAsyncDisposable
     /// <summary>Gets the authorization of the last listing. A key's id names the call that issued it.</summary>
     public string Authorization { get; private set; } = "";
 
+    public bool HasConditionalWrites { get; set; } = true;
+
     public static async Task<MockAws> StartAsync()
     {
         MockAws aws = new();
@@ -120,7 +122,21 @@ internal sealed class MockAws : IAsyncDisposable
     {
         using MemoryStream body = new();
         await call.Request.Body.CopyToAsync(body);
-        if (fault == S3Fault.Conflict)
+        bool isConditional = call.Request.Headers.IfNoneMatch.Count > 0;
+        if (call.Request.Headers.ContentMD5.Count == 0)
+        {
+            // As under Object Lock.
+            await FailAsync(call, 400, "InvalidRequest");
+        }
+        else if (isConditional && !HasConditionalWrites)
+        {
+            await FailAsync(call, 501, "NotImplemented");
+        }
+        else if (!isConditional)
+        {
+            _objects[key] = (body.ToArray(), $"{call.Request.Headers[UploadId]}");
+        }
+        else if (fault == S3Fault.Conflict)
         {
             await FailAsync(call, 409, "ConditionalRequestConflict");
         }

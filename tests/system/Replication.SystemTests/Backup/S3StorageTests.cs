@@ -34,6 +34,27 @@ public sealed class S3StorageTests : BackupToolTest
         Assert.True(stop.IsCancellationRequested);
     }
 
+    [Fact]
+    public async Task A_single_writer_needs_no_conditional_writes_and_overwrites_nothing()
+    {
+        Environment.SetEnvironmentVariable("AWS_EC2_METADATA_DISABLED", "true");
+        await using MockAws aws = await MockAws.StartAsync();
+        aws.HasConditionalWrites = false;
+        S3BackupOptions options = new() { Endpoint = new(aws.Url), AccessKeyId = "id", SecretAccessKey = "secret" };
+        using S3BackupStorage usual = new("s3://bucket", options);
+        options.SingleWriter = true;
+        using S3BackupStorage single = new("s3://bucket", options);
+        byte[] content = [1, 2, 3];
+
+        Exception refused = await Assert.ThrowsAsync<BackupException>(() => usual.CreateAsync("file", content));
+        await single.CreateAsync("file", content);
+        Exception taken = await Assert.ThrowsAsync<BackupException>(() => single.CreateAsync("file", new byte[1]));
+
+        Assert.Matches("--s3-single-writer", refused.Message);
+        Assert.Matches("already exists", taken.Message);
+        Assert.Equal(content, await single.ReadAsync("file"));
+    }
+
     [Theory]
     [InlineData(Role + "source_profile = keys", "AssumeRole")]
     [InlineData(Role + "web_identity_token_file = HOME/token", "AssumeRoleWithWebIdentity")]

@@ -1,0 +1,30 @@
+using Replication.Backup.Format;
+using Replication.Primitives;
+
+namespace Replication.Backup.Restoring;
+
+/// <summary>Finds the groups that are newer than the time of a restore. Pure.</summary>
+internal static class LaterGroups
+{
+    /// <param name="chain">The backups that the restore may read, oldest first.</param>
+    /// <param name="before">The last backup before the time; null if there is none.</param>
+    /// <param name="time">The wanted time.</param>
+    public static string[] Find(List<Manifest> chain, Manifest? before, HybridTimestamp time)
+    {
+        return [.. chain[^1].Groups.Select(copy => copy.State).Where(IsLater).Select(state => state.Store).Distinct()];
+
+        bool IsLater(GroupState group)
+        {
+            // Without a whole history, only an earlier backup shows that a group is new.
+            bool isNew = before is not null && before.Find(group.Name) is null && !before.Lacks(group.Store);
+            if (group.HistoryId == 0)
+            {
+                return isNew && RestorePlan.FindAt(chain, group, time.Value) is null;
+            }
+
+            GroupCopy? full = chain.Select(link => link.Find(group.Name)).LastOrDefault(c => c?.IsIncremental == false);
+            return full?.State.Origin is { } start && start.OldestTimestamp > time.Value
+                && (isNew || start.OldestRevision <= 1);
+        }
+    }
+}
