@@ -25,6 +25,8 @@ internal static class HarnessChecks
         checks.Add("exactly-once", (history, _) => CounterCheck.ExactlyOnce(history));
         checks.Add("federation", (history, _) => FederationCheck.Check(history));
         checks.Add("geo-forced-failover", (history, _) => GeoCheck.Check(history, isSinglePrimary: false));
+        checks.Add("known-outcomes", (history, _) => Verdict.All(
+            CounterCheck.ExactlyOnce(history), KnownOutcomes.Check(history)));
         checks.Add("leases-and-locks", (history, _) => Verdict.All(
             StoreCheck.Leases(history), StoreCheck.Locks(history), StoreCheck.Reads(history)));
         checks.Add("moves", (history, _) => MoveCheck.Check(history));

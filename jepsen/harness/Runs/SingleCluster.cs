@@ -12,8 +12,12 @@ internal sealed class SingleCluster : IDeployment
 
     public SingleCluster(TestOptions options, string directory)
     {
-        Workload = WorkloadTable.Make(
-            options.Workload, new WorkloadSettings(options.Level, options.Client == "sound", options.Driver));
+        WorkloadSettings settings = new(options.Level, options.Client != "careless", options.Driver)
+        {
+            Nemeses = options.Nemeses,
+            Floods = options.Client == "flooding",
+        };
+        Workload = WorkloadTable.Make(options.Workload, settings);
         NodeProgram program = Workload.Program with { Assembly = options.Program ?? Workload.Program.Assembly };
         if (options.BulkMebibytes is not null)
         {

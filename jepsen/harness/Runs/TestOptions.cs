@@ -89,8 +89,9 @@ internal sealed record TestOptions
         Symbols.Choice("--level", "Read level; not for counter, lease or watch. consistent-prefix must fail the check.",
             ReadLevels.Names, Defaults.Level),
         Symbols.Choice("--client", "A careless client must fail the check (counter: retries without a request id; "
-            + "bank: a transfer is two writes; log: repeats appends; federation: has no residency rules).",
-            ["sound", "careless"], Defaults.Client),
+            + "bank: a transfer is two writes; log: repeats appends; federation: has no residency rules). "
+            + "A flooding one evicts the records that deduplicate the increments of counter.",
+            ["sound", "careless", "flooding"], Defaults.Client),
         Symbols.Text("--nemesis", "names", $"Comma-separated faults, or none: {string.Join(", ", NemesisTable.Names)}. "
             + "slow and reset need the processes driver; unplug and lossy need namespaces or docker; disk-error and "
             + "slow-disk need strace; disk-full and power loss need root; clock and drift need libfaketime; snapshot "
@@ -155,6 +156,8 @@ internal sealed record TestOptions
             ? throw new FormatException($"--output is \"{Output}\": a path without blanks is expected.")
         : HasArbiter && Workload != "geo"
             ? throw new FormatException($"--arbiter needs --workload geo, not {Workload}.")
+        : Client == "flooding" && Workload != "counter"
+            ? throw new FormatException($"--client flooding needs --workload counter, not {Workload}.")
         : BulkMebibytes is not null && (Workload is "log" or "sizes" or "state-machine" || Driver is "etcd" or "redis"
             || DeploymentTable.Workloads.Contains(Workload) || HasSnapshots || Nemeses.Any(NemesisTable.NeedsDisks))
             ? throw new FormatException("--bulk needs one Replication cluster, a store workload other than sizes, "

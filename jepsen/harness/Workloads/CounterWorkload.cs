@@ -1,37 +1,76 @@
 using System.Globalization;
+using Harness.Models;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Sessions;
+using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 using static Harness.Workloads.Keys;
 
 namespace Harness.Workloads;
 
-/// <summary>Counters: one byte more for each increment, and the length is the count. A client repeats an increment
-/// until it knows the outcome, always with the same request id, so that each is counted once.</summary>
-/// <param name="isNamed">Whether repetitions carry the request id; without it the checker must object.</param>
-internal sealed class CounterWorkload(bool isNamed) : IWorkload
+/// <summary>Counters: one byte more for each increment, and the length is the count. Half of the clients make one plain
+/// call for an increment. The others repeat it with a request id, which careless clients omit.</summary>
+internal sealed class CounterWorkload(WorkloadSettings settings) : IWorkload
 {
     private const int IncrementsPerCounter = 400;
-    private const int AttemptsMax = 30;
+    private const int AttemptsMax = 50;
+
+    // A group keeps 2 MiB of recent results, each of up to 512 bytes. About eight floods replace them all.
+    private const int FloodWrites = 512;
+    private const int FloodValueBytes = 450;
+
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
+
+    // Other faults may expire records early, or make a node refuse a resend for good.
+    private static readonly string[] PassingFaults = ["flap", "kill", "partition", "pause", "reset", "rolling", "slow"];
+
     private long _increments;
+    private long _term;
+    private long _acrossElections;
 
     /// <inheritdoc/>
-    public string Model => "exactly-once";
+    public string Model => settings is { IsSound: true, Floods: false } && !settings.Nemeses.Except(PassingFaults).Any()
+        ? "known-outcomes"
+        : "exactly-once";
 
     /// <inheritdoc/>
-    public Task StepAsync(WorkloadClient client, CancellationToken cancellationToken)
+    public async Task StepAsync(WorkloadClient client, CancellationToken cancellationToken)
     {
-        if (client.Random.Next(0, 2) == 0)
+        if (settings.Floods && client.Number == 0)
         {
-            return ReadAsync(client, Interlocked.Read(ref _increments) / IncrementsPerCounter, cancellationToken);
+            await FloodAsync(client, cancellationToken);
         }
+        else if (client.Random.Next(0, 2) == 0)
+        {
+            await ReadAsync(client, Interlocked.Read(ref _increments) / IncrementsPerCounter, cancellationToken);
+        }
+        else if (!settings.IsSound)
+        {
+            await IncrementAsync(client, counter => RepeatAsync(client, session: null, counter, cancellationToken));
+        }
+        else if (client.Number % 4 < 2)
+        {
+            // Every second client is pinned to a node, so pairs get the same kind.
+            await IncrementAsync(client, counter => SendOnceAsync(client, counter, cancellationToken));
+        }
+        else if (await TryOpenAsync(client, cancellationToken) is { } session)
+        {
+            await IncrementAsync(client, counter => RepeatAsync(client, session, counter, cancellationToken));
+        }
+    }
 
-        string counter = NameOf(Interlocked.Increment(ref _increments) / IncrementsPerCounter);
-        return client.WriteAsync(
-            "increment", HistoryValue.FromText(counter), 1,
-            () => RepeatAsync(client, Bytes(counter), cancellationToken), _ => HistoryValue.Null);
+    /// <inheritdoc/>
+    public Verdict? Coverage(History history)
+    {
+        return settings.Floods ? Some(KnownOutcomes.GivenUp(history).Count(), "had a resend refused")
+            : settings.IsSound && settings.Nemeses.Contains("kill")
+                ? Some(Interlocked.Read(ref _acrossElections), "committed across a leader change")
+            : null;
+
+        static Verdict Some(long count, string what) => count > 0
+            ? Verdict.Valid($"{count} plain increments {what}.")
+            : Verdict.Unknown($"No plain increment {what}.");
     }
 
     /// <inheritdoc/>
@@ -43,29 +82,74 @@ internal sealed class CounterWorkload(bool isNamed) : IWorkload
         }
     }
 
-    private async ValueTask<KeyValueWriteResult> RepeatAsync(
-        WorkloadClient client, byte[] counter, CancellationToken cancellationToken)
+    private Task IncrementAsync(WorkloadClient client, Func<byte[], ValueTask<KeyValueWriteResult>> write)
     {
-        ClientSession? session = isNamed ? await client.SessionAsync(cancellationToken).ConfigureAwait(false) : null;
-        RequestId request = session?.Next() ?? default;
-        for (int attempt = 1; ; attempt++)
+        string counter = NameOf(Interlocked.Increment(ref _increments) / IncrementsPerCounter);
+        return client.WriteAsync(
+            "increment", HistoryValue.FromText(counter), 1, () => write(Bytes(counter)), _ => HistoryValue.Null);
+    }
+
+    private async ValueTask<KeyValueWriteResult> SendOnceAsync(
+        WorkloadClient client, byte[] counter, CancellationToken token)
+    {
+        long before = Interlocked.Read(ref _term);
+        KeyValueWriteResult result = await client.Store.AppendAsync(counter, Bytes("+"), default, token);
+        if (result.Outcome == WriteOutcome.Committed && result.Id.Term.Value > before)
         {
-            KeyValueWriteResult result = await client.Store
-                .AppendAsync(counter, Bytes("+"), request, cancellationToken).ConfigureAwait(false);
-            if (result.Outcome == WriteOutcome.Committed)
-            {
-                session?.Complete(request);
-                return result;
-            }
-
-            // Refused says nothing of the attempts before it.
-            if (attempt == AttemptsMax)
-            {
-                return result with { Outcome = WriteOutcome.Indeterminate };
-            }
-
-            await Task.Delay(Pause, cancellationToken).ConfigureAwait(false);
+            Interlocked.CompareExchange(ref _term, result.Id.Term.Value, before);
+            Interlocked.Add(ref _acrossElections, before > 0 ? 1 : 0);
         }
+
+        return result;
+    }
+
+    private static async ValueTask<KeyValueWriteResult> RepeatAsync(
+        WorkloadClient client, ClientSession? session, byte[] counter, CancellationToken token)
+    {
+        RequestId request = session?.Next() ?? default;
+        for (int attempt = 0; attempt < AttemptsMax; attempt++)
+        {
+            // The library hides most faults, so a caller that stops waiting is the usual reason for a repeat.
+            using var limit = CancellationTokenSource.CreateLinkedTokenSource(token);
+            limit.CancelAfter(attempt == 0 && client.Random.Next(0, 8) == 0 ? 1 : Timeout.Infinite);
+            try
+            {
+                KeyValueWriteResult result = await client.Store.AppendAsync(counter, Bytes("+"), request, limit.Token);
+                if (result.Outcome == WriteOutcome.Committed)
+                {
+                    session?.Complete(request);
+                    return result;
+                }
+            }
+            catch (OperationCanceledException) when (limit.IsCancellationRequested)
+            {
+                // It was not sent.
+            }
+
+            await Task.Delay(Pause, token);
+        }
+
+        // A rejection says nothing about the attempts before it.
+        return new() { Outcome = WriteOutcome.Indeterminate };
+    }
+
+    private static async Task<ClientSession?> TryOpenAsync(WorkloadClient client, CancellationToken token)
+    {
+        try
+        {
+            return await client.SessionAsync(token);
+        }
+        catch (Exception error) when (WorkloadClient.IsOfStore(error))
+        {
+            return null;
+        }
+    }
+
+    private static async Task FloodAsync(WorkloadClient client, CancellationToken token)
+    {
+        KeyValueBatch batch = new KeyValueBatch().Put(Bytes("flood"), new byte[FloodValueBytes]).Get(Bytes("flood"));
+        await Task.WhenAll(Enumerable.Range(0, FloodWrites)
+            .Select(_ => client.Store.WriteAsync(batch, default, token).AsTask()).Append(Task.Delay(Pause, token)));
     }
 
     private static Task ReadAsync(WorkloadClient client, long number, CancellationToken cancellationToken)

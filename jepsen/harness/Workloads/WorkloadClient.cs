@@ -15,7 +15,7 @@ namespace Harness.Workloads;
 /// another process, since that operation may still be under way.</summary>
 internal sealed class WorkloadClient : IDisposable
 {
-    private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(1);
     private readonly ReplicationClient _client;
     private readonly Recorder _recorder;

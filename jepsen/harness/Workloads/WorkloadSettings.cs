@@ -8,6 +8,12 @@ namespace Harness.Workloads;
 /// <param name="Driver">The driver of the system.</param>
 internal sealed record WorkloadSettings(string LevelName, bool IsSound, string Driver)
 {
+    /// <summary>Gets the faults of the run.</summary>
+    public IReadOnlyList<string> Nemeses { get; init; } = [];
+
+    /// <summary>Gets whether one client writes enough to evict the deduplication records of the others.</summary>
+    public bool Floods { get; init; }
+
     /// <summary>Gets the level of reads.</summary>
     public ReadConsistency Level => ReadLevels.Of(LevelName);
 

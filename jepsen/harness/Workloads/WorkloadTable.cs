@@ -9,7 +9,7 @@ internal static class WorkloadTable
     {
         ["bank"] = new(settings => new BankWorkload(settings.Level, settings.IsSound), HasLevels: true,
             HasCareless: true),
-        ["counter"] = new(settings => new CounterWorkload(settings.IsSound), HasLevels: false, HasCareless: true),
+        ["counter"] = new(settings => new CounterWorkload(settings), HasLevels: false, HasCareless: true),
         ["etcd-register"] = new(settings => new RegisterWorkload((settings with { Driver = "etcd" }).Registers),
             HasLevels: true, HasCareless: false),
         ["etcd-watch"] = new(_ => new EtcdWatchWorkload(), HasLevels: false, HasCareless: false),

@@ -8,6 +8,18 @@ namespace Replication.ProcessTests.Harness;
 
 public sealed class ModelTests
 {
+    [Theory]
+    [InlineData(100, 200, Validity.Invalid)]
+    [InlineData(100, 5100, Validity.Valid)]
+    [InlineData(20_000, 20_100, Validity.Valid)]
+    public void Only_a_deadline_or_an_old_position_excuses_an_unknown_outcome(long start, long end, Validity expected)
+    {
+        HistoryOf history = new HistoryOf().Invoke(1, "read", "c").Ok(1, "read", "c", 0)
+            .Invoke(1, "increment", "c", 1, at: start).Info(1, "increment", "c", at: end);
+
+        Assert.Equal(expected, KnownOutcomes.Check(history.ToHistory()).Validity);
+    }
+
     [Fact]
     public void A_stock_refuses_only_what_is_not_there()
     {
