@@ -19,7 +19,8 @@ if (builder.Configuration["ExtraStore"] is { } extra)
 
 if (builder.Configuration["OTEL_EXPORTER_OTLP_ENDPOINT"] is not null)
 {
-    builder.Services.AddOpenTelemetry().UseOtlpExporter().WithLogging()
+    builder.Logging.AddOpenTelemetry(logs => logs.IncludeFormattedMessage = true);
+    builder.Services.AddOpenTelemetry().UseOtlpExporter()
         .WithMetrics(metrics => metrics.AddMeter("Replication", "Microsoft.AspNetCore.Hosting"))
         .WithTracing(traces => traces.AddSource("Replication", "Microsoft.AspNetCore"));
 }
