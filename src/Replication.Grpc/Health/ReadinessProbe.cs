@@ -29,6 +29,9 @@ internal sealed class ReadinessProbe(
     /// <summary>How long a read barrier may take on a ready node.</summary>
     public static readonly TimeSpan BarrierTimeout = TimeSpan.FromSeconds(1);
 
+    /// <summary>How long a joining node waits for the next group to add it. Some may never do so.</summary>
+    public static readonly TimeSpan JoinPatience = TimeSpan.FromSeconds(10);
+
     private readonly Lock _gate = new();
     private Task<bool>? _round;
 
@@ -37,6 +40,8 @@ internal sealed class ReadinessProbe(
     private long _rounds;
     private long _finishedAt;
     private bool? _wasReady;
+    private bool _hasServed;
+    private (int Groups, long At) _joined;
 
     /// <summary>Gets what judges the groups in which this node follows no leader.</summary>
     public LeaderSearch Search { get; init; } = new(self);
@@ -72,6 +77,7 @@ internal sealed class ReadinessProbe(
         }
 
         (_wasReady, _finishedAt) = (problem is null, time.GetTimestamp());
+        _hasServed |= problem is null;
         return problem is null;
     }
 
@@ -88,6 +94,11 @@ internal sealed class ReadinessProbe(
         if (groups.Length > 0 && groups.All(group => group.Raft.Leader.IsNone))
         {
             return $"it knows no leader of group '{groups[0].Name}'";
+        }
+
+        if (!_hasServed && FindAwaitedCopy(hosted, groups.Length) is { } awaited)
+        {
+            return $"it waits for its first copy of group '{awaited.Name}'";
         }
 
         using CancellationTokenSource limit = new(BarrierTimeout, time);
@@ -108,6 +119,20 @@ internal sealed class ReadinessProbe(
         return _tests.FirstOrDefault(test => test.Value.HasFailed).Key is { } failed
             ? $"group '{failed}' could not serve a linearizable read within {BarrierTimeout.TotalSeconds} s"
             : problem;
+    }
+
+    // Calls to an unplaced group use this node's replica, so a new node needs all its copies. It learns that it is a
+    // member only at the end of a copy, and each leader adds it in its own time. A node in service stays there.
+    private GroupStatus? FindAwaitedCopy(GroupStatus[] hosted, int joinedGroups)
+    {
+        GroupStatus[] outside = Array.FindAll(hosted, group => group.Raft.Membership.Find(self) is null);
+        GroupStatus? copying = Array.Find(outside, group => !group.Raft.Leader.IsNone);
+        if (copying is not null || joinedGroups != _joined.Groups)
+        {
+            _joined = (joinedGroups, time.GetTimestamp());
+        }
+
+        return copying ?? (time.GetElapsedTime(_joined.At) < JoinPatience ? outside.FirstOrDefault() : null);
     }
 
     private GroupStatus[] Choose(GroupStatus[] groups)

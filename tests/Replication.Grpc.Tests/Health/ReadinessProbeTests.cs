@@ -43,6 +43,23 @@ public class ReadinessProbeTests
     }
 
     [Fact]
+    public async Task A_new_node_is_not_ready_before_it_has_a_copy_of_every_group()
+    {
+        _groups.AddRange([Group("small"), Group("large", role: null, leader: 0)]);
+        Assert.False(await NextRoundAsync());
+
+        _groups[1] = Group("large", role: null);
+        _time.Advance(ReadinessProbe.JoinPatience);
+        Assert.False(await NextRoundAsync());
+
+        _groups[1] = Group("large", MemberRole.Learner);
+        Assert.True(await NextRoundAsync());
+
+        _groups.Add(Group("later", role: null));
+        Assert.True(await NextRoundAsync());
+    }
+
+    [Fact]
     public async Task A_follower_that_is_behind_is_not_ready_until_it_catches_up()
     {
         TaskCompletionSource caughtUp = new();
@@ -113,7 +130,11 @@ public class ReadinessProbeTests
         LeaderSearch search =
             new(new(1)) { IsConnected = _ => peer != "down", Poll = (_, _, _) => Task.FromResult(replies) };
 
-        Assert.Equal(isReady, await ProbeWith(search).IsReadyAsync());
+        ReadinessProbe probe = ProbeWith(search);
+        await probe.IsReadyAsync();
+        _time.Advance(ReadinessProbe.JoinPatience);
+
+        Assert.Equal(isReady, await probe.IsReadyAsync());
     }
 
     [Theory]

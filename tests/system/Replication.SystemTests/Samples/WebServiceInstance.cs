@@ -109,7 +109,7 @@ internal sealed class WebServiceInstance(Process process, int port) : IDisposabl
                 Failures.Enqueue($"{error.StatusCode} on port {port}: {error.Message}");
             }
 
-            await Task.Delay(20);
+            await Task.Delay(60);
         }
     }
 }

@@ -109,6 +109,8 @@ public sealed class WebServiceSampleTests(ITestOutputHelper output) : IAsyncLife
         string[] arguments =
         [
             $"--urls=http://127.0.0.1:{_ports[3 + slot]}", "--Logging:LogLevel:Microsoft=Warning",
+            "--Logging:LogLevel:Microsoft.Extensions=None", "--Logging:Console:FormatterName=simple",
+            "--Logging:Console:FormatterOptions:TimestampFormat=mm:ss.fff ",
             "--Replication:ClusterName=shop", $"--Replication:Members=1={Address(0)},2={Address(1)},3={Address(2)}",
             $"--Replication:NodeId={slot + 1}", $"--Replication:DataDirectory=data{slot}", .. settings,
         ];
