@@ -15,7 +15,7 @@ internal static class KnownOutcomes
 
     /// <summary>Finds the increments that ended as unknown although they had time left.</summary>
     /// <remarks>A resend needs a recent log position, so only clients that have just had a response count.</remarks>
-    public static IEnumerable<Operation> GivenUp(History history) =>
+    private static IEnumerable<Operation> GivenUp(History history) =>
         from process in history.Operations.GroupBy(operation => operation.Process)
         from pair in process.Zip(process.Skip(1))
         where pair is ({ Outcome: HistoryEventType.Ok }, { F: "increment", Outcome: HistoryEventType.Info })

@@ -156,8 +156,8 @@ internal sealed record TestOptions
             ? throw new FormatException($"--output is \"{Output}\": a path without blanks is expected.")
         : HasArbiter && Workload != "geo"
             ? throw new FormatException($"--arbiter needs --workload geo, not {Workload}.")
-        : Client == "flooding" && Workload != "counter"
-            ? throw new FormatException($"--client flooding needs --workload counter, not {Workload}.")
+        : Client == "flooding" && (Workload != "counter" || Driver != "processes")
+            ? throw new FormatException("--client flooding needs --workload counter and --driver processes.")
         : BulkMebibytes is not null && (Workload is "log" or "sizes" or "state-machine" || Driver is "etcd" or "redis"
             || DeploymentTable.Workloads.Contains(Workload) || HasSnapshots || Nemeses.Any(NemesisTable.NeedsDisks))
             ? throw new FormatException("--bulk needs one Replication cluster, a store workload other than sizes, "

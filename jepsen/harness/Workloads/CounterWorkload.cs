@@ -1,5 +1,4 @@
 using System.Globalization;
-using Harness.Models;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Sessions;
@@ -15,17 +14,14 @@ internal sealed class CounterWorkload(WorkloadSettings settings) : IWorkload
 {
     private const int IncrementsPerCounter = 400;
     private const int AttemptsMax = 50;
-
-    // A group keeps 2 MiB of recent results, each of up to 512 bytes. About eight floods replace them all.
-    private const int FloodWrites = 512;
-    private const int FloodValueBytes = 450;
-
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
 
     // Other faults may expire records early, or make a node refuse a resend for good.
     private static readonly string[] PassingFaults = ["flap", "kill", "partition", "pause", "reset", "rolling", "slow"];
 
     private long _increments;
+    private long _floods;
+    private long _refused;
     private long _term;
     private long _acrossElections;
 
@@ -63,7 +59,7 @@ internal sealed class CounterWorkload(WorkloadSettings settings) : IWorkload
     /// <inheritdoc/>
     public Verdict? Coverage(History history)
     {
-        return settings.Floods ? Some(KnownOutcomes.GivenUp(history).Count(), "had a resend refused")
+        return settings.Floods ? Some(Interlocked.Read(ref _refused), "ended as unknown after an eviction")
             : settings.IsSound && settings.Nemeses.Contains("kill")
                 ? Some(Interlocked.Read(ref _acrossElections), "committed across a leader change")
             : null;
@@ -76,7 +72,8 @@ internal sealed class CounterWorkload(WorkloadSettings settings) : IWorkload
     /// <inheritdoc/>
     public async Task ReadAllAsync(WorkloadClient client, CancellationToken cancellationToken)
     {
-        for (long number = 0; number <= Interlocked.Read(ref _increments) / IncrementsPerCounter; number++)
+        long last = Interlocked.Read(ref _increments) / IncrementsPerCounter;
+        for (long number = -Interlocked.Read(ref _floods); number <= last; number++)
         {
             await ReadAsync(client, number, cancellationToken).ConfigureAwait(false);
         }
@@ -87,6 +84,18 @@ internal sealed class CounterWorkload(WorkloadSettings settings) : IWorkload
         string counter = NameOf(Interlocked.Increment(ref _increments) / IncrementsPerCounter);
         return client.WriteAsync(
             "increment", HistoryValue.FromText(counter), 1, () => write(Bytes(counter)), _ => HistoryValue.Null);
+    }
+
+    // Each has its own counter, with a negative number, where no other unknown outcome can hide a second execution.
+    private Task FloodAsync(WorkloadClient client, CancellationToken token)
+    {
+        string counter = NameOf(-Interlocked.Increment(ref _floods));
+        return client.WriteAsync("increment", HistoryValue.FromText(counter), 1, async () =>
+        {
+            KeyValueWriteResult result = await EvictedWrite.RunAsync(client, Bytes(counter), token);
+            Interlocked.Add(ref _refused, result.Outcome == WriteOutcome.Indeterminate ? 1 : 0);
+            return Receipt.Of(result, _ => HistoryValue.Null);
+        });
     }
 
     private async ValueTask<KeyValueWriteResult> SendOnceAsync(
@@ -143,13 +152,6 @@ internal sealed class CounterWorkload(WorkloadSettings settings) : IWorkload
         {
             return null;
         }
-    }
-
-    private static async Task FloodAsync(WorkloadClient client, CancellationToken token)
-    {
-        KeyValueBatch batch = new KeyValueBatch().Put(Bytes("flood"), new byte[FloodValueBytes]).Get(Bytes("flood"));
-        await Task.WhenAll(Enumerable.Range(0, FloodWrites)
-            .Select(_ => client.Store.WriteAsync(batch, default, token).AsTask()).Append(Task.Delay(Pause, token)));
     }
 
     private static Task ReadAsync(WorkloadClient client, long number, CancellationToken cancellationToken)
