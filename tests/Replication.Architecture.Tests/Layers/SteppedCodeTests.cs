@@ -21,7 +21,7 @@ public sealed class SteppedCodeTests
         "Replication.Log.ReplicatedLog",
         "Replication.Log.LogProducer", "Replication.Log.LogProducerOptions",
         "Replication.Log.LogConsumer", "Replication.Log.LogConsumerOptions", "Replication.Log.ILogHandler",
-        "Replication.Sessions.ClientSession",
+        "Replication.Sessions.ClientSession", "Replication.Sessions.WriteStamp",
         "Replication.Groups.Resources.RequestMemory", "Replication.Groups.Resources.MemoryLane",
         "Replication.Groups.Resources.MemoryReservation",
         "Replication.Storage.Identity.DataDirectory", "Replication.Storage.Identity.EncryptedDirectory",
@@ -34,7 +34,7 @@ public sealed class SteppedCodeTests
     private static readonly string[] LockingTypes =
     [
         "Replication.Storage.Caching.", "Replication.Storage.Tables.TableFolder", "Replication.Storage.Encrypting.",
-        "Replication.Storage.Memtables.KeyList",
+        "Replication.Storage.Memtables.KeyList", "Replication.Sessions.ResultCache",
         "Replication.Storage.Manifests.ManifestStore", "Replication.Storage.Compaction.Compactor",
         "Replication.Storage.Engine.Snapshots.StatePublisher", "Replication.Storage.Scrubbing.Scrubber",
         "Replication.Kv.Leases.RenewalTimes", "Replication.Kv.History.HistoryCacheBudget",
