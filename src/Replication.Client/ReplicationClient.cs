@@ -168,6 +168,9 @@ public sealed class ReplicationClient : IDisposable
 
     internal RemoteBackupSource BackupSource => new(this, _endpoints);
 
+    internal RemoteRestore Restores(int? replicas = null, bool allowsOtherAccess = false) =>
+        new(_catalog, _caller) { Replicas = replicas, AllowsOtherAccess = allowsOtherAccess };
+
     internal Task<int?> GetPartitionCountAsync(string name, CancellationToken token) =>
         GetPartitionCountAsync(name, kind: null, token);
 

@@ -61,7 +61,7 @@ internal sealed class FilteredScan(IKeyValueHistory store, StoreRights rights, R
                 ? ReadConsistency.Snapshot(first.Revision, first.Position.HistoryId)
                 : consistency;
             KeyValuePage page = await store.ReadRangeAsync(part, level, cancellationToken).ConfigureAwait(false);
-            first ??= page;
+            first ??= page with { IsFiltered = true };
             return page;
         }
     }

@@ -41,13 +41,13 @@ internal static class BackupCommands
         "--hold", "DURATION", "keep history this long for the next incremental backup, from 0s to 30d (8d)",
         text => Quantities.Duration(text));
 
-    private static readonly Option<int?> Number =
+    public static readonly Option<int?> Number =
         CommandLine.Number("--backup", "the number of a backup in the location", int.MaxValue);
 
-    private static readonly Option<long?> Revision = CommandLine.Option<long?>(
+    public static readonly Option<long?> Revision = CommandLine.Option<long?>(
         "--revision", "NUMBER", "restore the store to this revision", text => StoreText.Positive(text));
 
-    private static readonly Option<HybridTimestamp?> Timestamp = CommandLine.Option<HybridTimestamp?>(
+    public static readonly Option<HybridTimestamp?> Timestamp = CommandLine.Option<HybridTimestamp?>(
         "--timestamp", "TIME", "restore to an ISO 8601 time", text => StoreText.Timestamp(text));
 
     private static readonly Option<int?> Epoch =
@@ -99,6 +99,7 @@ internal static class BackupCommands
             BackupPruneCommands.Prune().With(S3Endpoint, S3Region, S3SingleWriter),
             verify.With(S3Endpoint, S3Region).Runs(VerifyAsync),
             restore.With(S3Endpoint, S3Region).WithConfig().WithHiddenSettings().Runs(RestoreAsync),
+            RestoreStoreCommand.Create().With(S3Endpoint, S3Region),
         };
     }
 

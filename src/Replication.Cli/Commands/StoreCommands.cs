@@ -196,6 +196,11 @@ internal static class StoreCommands
             json["partitions"] = store.Partitions;
         }
 
+        if (store.Origin is { } origin)
+        {
+            (json["restoredFrom"], json["backup"]) = (origin.Store, origin.Backup);
+        }
+
         return json;
     }
 }

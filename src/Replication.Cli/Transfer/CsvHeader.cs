@@ -6,9 +6,12 @@ using Replication.Transfer;
 namespace Replication.Cli.Transfer;
 
 /// <summary>What the user said about a CSV file. Null means that it is detected.</summary>
-internal readonly record struct CsvSettings(char? Separator = null, int? HeaderLine = null, bool KeepCase = false);
+internal readonly record struct CsvSettings(
+    char? Separator = null, int? HeaderLine = null, bool KeepCase = false, bool NoHeader = false,
+    bool NoQuotes = false);
 
 /// <summary>The header row of a CSV file, and the separator with which it was found.</summary>
+/// <remarks>A file without one gets numbered names, and the line before its first row.</remarks>
 internal sealed record CsvHeader(char Separator, long Line, string[] Names)
 {
     private const int SampleRows = 100;
@@ -19,6 +22,14 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
 
     /// <summary>Gets whether rows with text come before it.</summary>
     public bool HasTitle { get; private init; }
+
+    public string Description => $"The header is on line {Line}: {Columns}.";
+
+    public string Columns => string.Join(", ", CsvColumns.MakeDistinct(Names, StringComparer.Ordinal).Take(30)
+        .Select(name => name[..Math.Min(name.Length, 40)]));
+
+    /// <summary>Gets whether it starts with a number or date, as the row below does.</summary>
+    private bool LooksLikeData { get; init; }
 
     private bool FitsRows { get; init; }
 
@@ -35,6 +46,11 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
     /// <exception cref="ImportFormatException">No row has them, or the file is ambiguous.</exception>
     public static CsvHeader Find(byte[] sample, string[] columns, CsvSettings settings)
     {
+        if (settings is { NoHeader: true, HeaderLine: not null })
+        {
+            throw new ArgumentException("--no-header cannot be combined with --header-line.");
+        }
+
         List<CsvHeader> found = Candidates(sample, columns, settings);
         if (found is not [CsvHeader best, ..])
         {
@@ -45,6 +61,12 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
         {
             throw new ImportFormatException(best.Line, $"The separator could be '{best.Separator}' or "
                 + $"'{second.Separator}'. Choose one with --separator.");
+        }
+
+        if (best.LooksLikeData && columns.Length == 0 && settings.HeaderLine is null)
+        {
+            throw new ImportFormatException(best.Line, $"The row looks like data, not like a header: {best.Columns}. "
+                + $"Add --no-header or, if it is the header, --header-line {best.Line}.");
         }
 
         // Without column names to look for, a row that stands apart could be a title.
@@ -62,12 +84,12 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
                 : new(1, "The input is empty. Check the program that saved it.");
         }
 
-        string missing = columns.First(column => !likely.Names.Any(name => IsSameName(name, column)));
-        string names = string.Join(", ", likely.Names.Take(30).Select(name => name[..Math.Min(name.Length, 40)]));
+        string missing = columns.First(column => !Has(likely.Names, column));
+        string names = likely.Columns;
         return names.Contains('\uFFFD', StringComparison.Ordinal)
             ? ImportFormatException.BadText(likely.Line)
             : new(likely.Line, $"There is no column '{missing}'{Spelling.Hint(missing, likely.Names)}. The columns "
-                + $"are: {names}. If that is wrong, give --separator or --header-line.");
+                + $"are: {names}. If that is wrong, give --separator, --header-line or --no-header.");
     }
 
     private static List<CsvHeader> Candidates(byte[] sample, string[] columns, CsvSettings settings)
@@ -79,7 +101,10 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
         return
         [
             .. from separator in (settings.Separator ?? hint)?.ToString() ?? Separators
-               let header = Choose(ReadRows(sample, separator, firstLine), separator, columns, settings.HeaderLine)
+               let rows = ReadRows(sample, separator, firstLine, settings.NoQuotes)
+               let header = settings.NoHeader
+                   ? Number(rows, separator, columns)
+                   : Choose(rows, separator, columns, settings.HeaderLine)
                where header is not null
                orderby header.Names.Length > 1 descending, header.Rival is null descending, header.FitsRows descending
                select header,
@@ -89,10 +114,33 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
     public static bool IsSeparator(char character) =>
         char.IsAscii(character) && !char.IsLetterOrDigit(character) && character is not ('"' or '\r' or '\n' or '\0');
 
+    private static bool Has(string[] names, string column) =>
+        CsvColumns.MakeDistinct(names, StringComparer.OrdinalIgnoreCase).Any(name => IsSameName(name, column));
+
+    private static bool IsNumeric(string cell) => cell.Any(char.IsAsciiDigit)
+        && (cell.AsSpan().Trim() is [>= '0' and <= '9', _, _, _, '-', _, _, '-', ..] || !cell.Any(char.IsLetter));
+
+    private static CsvHeader? Number(List<Row> rows, char separator, string[] columns)
+    {
+        if (rows is not [Row first, ..])
+        {
+            return null;
+        }
+
+        // The sample may end within its last row.
+        string[] names = [.. Enumerable.Range(0, first.Cells.Length).Select(CsvColumns.NameAt)];
+        return !columns.All(column => Has(names, column)) ? null : new(separator, first.Line - 1, names)
+        {
+            FitsRows = rows.Take(Math.Max(2, rows.Count - 1)).All(row => row.Cells.Length == names.Length),
+        };
+    }
+
     private static CsvHeader? Choose(List<Row> rows, char separator, string[] columns, int? line)
     {
-        // A row with one cell is a title, unless the table has only one column.
-        int index = rows.FindIndex(row => HasColumns(row) && (line is null ? row.Filled > 1 : row.Line == line));
+        // A row with one cell is a title, unless the table has only one column, or that and an unnamed index.
+        int index = rows.FindIndex(row => HasColumns(row) && (line is null
+            ? row.Filled > 1 || (row.Cells is ["", _] && row == rows[0])
+            : row.Line == line));
         index = index < 0 && line is null ? rows.FindIndex(HasColumns) : index;
         if (index < 0)
         {
@@ -102,19 +150,24 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
         Row header = rows[index];
         Row? below = rows.ElementAtOrDefault(index + 1);
         Row? rival = index > 0 && !IsTitle(rows[index - 1]) ? rows[0]
-            : line is null && columns.Length > 0 && below is not null && HasColumns(below) ? below
+            : line is null && below is not null && (columns.Length > 0 ? HasColumns(below) : IsBetter(below)) ? below
             : null;
         long lastLine = header.Line + header.Cells.Sum(cell => cell.AsSpan().Count('\n'));
         return new(separator, header.Line, [.. header.Cells.Select(NameOf)])
         {
             IsPadded = header.Filled > 1 && header.Cells.Skip(1).All(cell => cell is "" or [' ', ..]),
             HasTitle = index > 0,
+            LooksLikeData = IsNumeric(header.Cells[0]) && IsNumeric((below ?? header).Cells[0]),
             FitsRows = (below ?? header).Cells.Length == header.Cells.Length,
             Rival = rival?.Line,
             LineAfterGap = below?.Line > lastLine + 1 ? below.Line : null,
         };
 
-        bool HasColumns(Row row) => columns.All(column => row.Cells.Any(cell => IsSameName(NameOf(cell), column)));
+        bool HasColumns(Row row) => columns.All(column => Has(Array.ConvertAll(row.Cells, NameOf), column));
+
+        // A comment, or a title of several cells, may be followed by a row of names.
+        bool IsBetter(Row row) => !row.Cells.Any(IsNumeric)
+            && (header.Cells[0] is ['#', ' ', ..] || (header.Cells[^1] is "" && row.Cells[^1] is not ""));
 
         // Without column names to look for, a short row could also be the header of a table with one column.
         bool IsTitle(Row row) => row.Line < header.Line - 1 || row.Cells[0].StartsWith('#') || (columns.Length > 0
@@ -126,10 +179,15 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
     private static string NameOf(string cell) =>
         cell is [' ', ..] && cell.Trim() is ['"', .. string inner, '"'] ? inner.Trim() : cell.Trim();
 
-    private static List<Row> ReadRows(byte[] sample, char separator, long firstLine)
+    private static List<Row> ReadRows(byte[] sample, char separator, long firstLine, bool noQuotes)
     {
-        using var reader = CsvReader.Create(
-            sample, new CsvReaderOptions { Separator = separator, HasHeader = false, TrackLineNumbers = true });
+        using var reader = CsvReader.Create(sample, new CsvReaderOptions
+        {
+            Separator = separator,
+            HasHeader = false,
+            TrackLineNumbers = true,
+            Mode = noQuotes ? CsvMode.NoEscape : CsvMode.Rfc4180,
+        });
         List<Row> rows = [];
         while (rows.Count < SampleRows && reader.Read())
         {

@@ -41,6 +41,11 @@ internal static class ExportCommand
                 ExportResult result = await WriteFileAsync(path, ExportAsync);
                 JsonObject json = new() { ["records"] = result.Records };
                 json[log is null ? "revision" : "lastPosition"] = log is null ? result.Revision : result.LastPosition;
+                if (result.IsFiltered)
+                {
+                    json["filtered"] = true;
+                }
+
                 context.Print(Describe(result), json);
                 return;
             }
@@ -67,6 +72,12 @@ internal static class ExportCommand
         {
             ExportResult done = await WriteAsync(context, log, stream, options, stop);
             progress.Clear();
+            if (done.IsFiltered)
+            {
+                InputWarnings.Write("The access policy hides keys or masks values for this caller, so the export is "
+                    + "not a faithful copy. For one, export as a caller who may read the whole range without a mask.");
+            }
+
             return done;
         }
     }

@@ -13,10 +13,10 @@ namespace Replication.Cli.Transfer;
 /// <summary>Loads a JSON or CSV file into a store or a log.</summary>
 internal static class ImportCommand
 {
-    private const int SampleBytes = 1 << 20;
+    public const int SampleBytes = 1 << 20;
 
     private static readonly Argument<string> Input = CommandLine.Argument(
-        "FILE", "JSON Lines, a JSON array or CSV; - for standard input", SettingText.Path, isOptional: true);
+        "FILE", "JSON Lines, JSON or CSV; - for standard input", SettingText.Path, isOptional: true);
 
     private static readonly Option<string> Key =
         CommandLine.Option("--key", "COLUMN", "the column or JSON field that holds the key", TransferCommand.Name);
@@ -63,6 +63,16 @@ internal static class ImportCommand
     private static readonly Option<int?> HeaderLine =
         CommandLine.Number("--header-line", "the line with the CSV column names (default: detected)", int.MaxValue);
 
+    private static readonly Option<bool> NoHeader =
+        CommandLine.Flag("--no-header", "the first CSV row is data; the columns are column1, column2 and so on");
+
+    private static readonly Option<bool> NoQuotes =
+        CommandLine.Flag("--no-quotes", "quotes in CSV cells are ordinary text (default: detected for tabs)");
+
+    private static readonly Option<string> Records = CommandLine.Option(
+        "--records", "FIELD", "the JSON field with the array of records; . for a map of keys (default: detected)",
+        TransferCommand.Name);
+
     private static readonly Option<bool> KeepCase =
         CommandLine.Flag("--keep-case", "keep the letter case of CSV column names (default: lower case)");
 
@@ -70,31 +80,40 @@ internal static class ImportCommand
         new Command("import", "Load a JSON or CSV file into a store or a log, or copy an etcd cluster. Safe to repeat.")
         {
             Input, Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, DryRun,
-            Durability, Format, CodePage, Separator, HeaderLine, KeepCase, SearchAfter,
+            Durability, Format, CodePage, Separator, HeaderLine, NoHeader, NoQuotes, KeepCase, Records, SearchAfter,
         }.With([.. EtcdSourceOptions.All, EtcdImportCommand.Abandon]),
         ChooseAsync);
 
     /// <summary>Adds all records of the input to an import. The format is detected if it is null.</summary>
-    public static async Task ReadAsync(
-        Stream input, Import import, bool? isCsv, Encoding? encoding, CsvSettings csv, Action<string> warn)
+    /// <returns>The header of a table, unless a warning has named it.</returns>
+    public static async Task<CsvHeader?> ReadAsync(
+        Stream input, Import import, bool? isCsv, Encoding? encoding, CsvSettings csv)
     {
         await using Stream decoded = await ImportText.OpenAsync(input, encoding, default);
         (byte[] sample, Stream whole) = await ImportText.PeekAsync(decoded, SampleBytes, default);
         await using Stream text = whole;
         bool startsAsJson = sample.AsSpan().TrimStart(" \t\r\n"u8) is [] or [(byte)'{' or (byte)'[' or (byte)'/', ..];
-        if (!(isCsv ?? !startsAsJson))
+        if (!(isCsv ?? (csv.NoHeader || !startsAsJson)))
         {
             await JsonInput.ReadAsync(text, import);
+            return null;
         }
-        else if (isCsv is null && import is { IsLog: true, Options.ValueField: null })
+
+        if (import.Options.RecordsField is not null)
+        {
+            throw new ArgumentException("--records applies only to JSON, but the input is CSV.");
+        }
+
+        if (isCsv is null && !csv.NoHeader && import is { IsLog: true, Options.ValueField: null })
         {
             // Plain lines of text would pass as CSV, and lose the first line as their header.
-            throw new ImportFormatException(1, "The input is not JSON. If it is CSV with a header, add --format csv.");
+            throw new ImportFormatException(
+                1, "The input is not JSON. If it is CSV with a header, add --format csv. Otherwise add --no-header.");
         }
-        else
-        {
-            new CsvInput(sample, import, csv, warn).Read(text);
-        }
+
+        CsvInput table = new(sample, import, csv);
+        table.Read(text);
+        return table.UnreportedHeader;
     }
 
     private static Task ChooseAsync(ClientContext context, string? log)
@@ -117,7 +136,7 @@ internal static class ImportCommand
         [
             Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, Durability, Format,
             CodePage, Separator, HeaderLine, KeepCase, TransferCommand.Log, SearchAfter, PartitionOptions.Number,
-            PartitionOptions.Key,
+            PartitionOptions.Key, NoHeader, NoQuotes, Records,
         ];
         Option[] unfit = hasFile ? [.. EtcdSourceOptions.All, EtcdImportCommand.Abandon]
             : abandons ? [.. forFiles, .. EtcdSourceOptions.All, DryRun]
@@ -145,6 +164,7 @@ internal static class ImportCommand
         {
             KeyField = parsed.GetValue(Key),
             ValueField = parsed.GetValue(Value),
+            RecordsField = parsed.GetValue(Records),
             KeyPrefix = parsed.GetValue(KeyPrefix),
             AllowDuplicates = parsed.GetValue(AllowDuplicates),
             IgnoreExpiry = parsed.GetValue(TransferCommand.IgnoreExpiry),
@@ -155,12 +175,20 @@ internal static class ImportCommand
             Progress = progress,
         };
         using Import import = await CreateAsync(context, log, options);
-        CsvSettings csv = new(parsed.GetValue(Separator), parsed.GetValue(HeaderLine), parsed.GetValue(KeepCase));
+        import.Warn = InputWarnings.Write;
+        CsvSettings csv = new(
+            parsed.GetValue(Separator), parsed.GetValue(HeaderLine), parsed.GetValue(KeepCase),
+            parsed.GetValue(NoHeader), parsed.GetValue(NoQuotes));
         bool? isCsv = IsCsvName(parsed.GetValue(Format) ?? Path.GetExtension(path).TrimStart('.'));
         try
         {
             await using Stream input = Open(path);
-            await ReadAsync(input, import, isCsv, parsed.GetValue(CodePage), csv, InputWarnings.Write);
+            if (await ReadAsync(input, import, isCsv, parsed.GetValue(CodePage), csv) is { } header)
+            {
+                progress.Clear();
+                await Console.Error.WriteLineAsync(DataText.Printable(header.Description));
+            }
+
             await import.CompleteAsync(default);
         }
         catch (Exception) when (import.IsWriting)

@@ -17,7 +17,7 @@ internal static class TransferCommand
         ("ImportOptions.KeyPrefix", "--key-prefix"), ("ImportOptions.AllowDuplicates", "--allow-duplicates"),
         ("ImportOptions.SearchFrom", "--search-from"), ("ImportOptions.IgnoreExpiry", "--ignore-expiry"),
         ("ExportOptions.IgnoreExpiry", "--ignore-expiry"), ("ImportOptions.SearchAfter", "--search-after"),
-        ("ImportOptions.PartitionKey", "--partition-key"),
+        ("ImportOptions.PartitionKey", "--partition-key"), ("ImportOptions.RecordsField", "--records"),
     ];
 
     public static Option<bool> IgnoreExpiry { get; } =

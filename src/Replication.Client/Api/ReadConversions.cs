@@ -163,6 +163,7 @@ internal static class ReadConversions
         Items = response.Items.Map(ToStore),
         HasMore = response.HasMore,
         Count = response.Count,
+        IsFiltered = response.Filtered,
         Level = (Kv.ReadLevel)response.Header.Level,
         Node = new(response.Header.NodeId),
         Position = response.Header.Position,

@@ -18,6 +18,13 @@ internal static class ClusterMethods
             IsNodeLocal = true,
         };
 
+    // Its handler checks the rights on the original name.
+    public static readonly RemoteMethod<CreateRestoredStoreRequest, CreateStoreResponse> CreateRestoredStore =
+        new("Catalog/CreateRestoredStore", CallKind.RepeatableWrite, AccessRule.Admin, r => r.Group)
+        {
+            IsNodeLocal = true,
+        };
+
     public static readonly RemoteMethod<UpdateStoreRequest, UpdateStoreResponse> UpdateStore =
         new("Catalog/UpdateStore", CallKind.RepeatableWrite, AccessRule.Admin, r => r.Group) { IsNodeLocal = true };
 
@@ -103,7 +110,7 @@ internal static class ClusterMethods
     [
         CreateStore, CreatePlacedStore, UpdateStore, DeleteStore, ListStores, GetPlacement, AddNode, EnrollNode,
         RemoveNode, ChangeNodes, DrainNode, Rebalance, Recover, GetState, Prepare, Start, Describe, Assign, GetReport,
-        ConfirmClock, HashData,
+        ConfirmClock, HashData, CreateRestoredStore,
     ];
 
     private static IEnumerable<string> StepsOf(RecoverRequest request) =>

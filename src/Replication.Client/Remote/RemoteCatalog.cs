@@ -38,6 +38,9 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
         return Read((await CallAsync(CreatePlacedStore, request, name, token).ConfigureAwait(false)).Store);
     }
 
+    public Task CreateAsync(CreateRestoredStoreRequest request, CancellationToken token) =>
+        CallAsync(CreateRestoredStore, request, request.Group, token);
+
     /// <summary>Lists all names; null if the policy hides some of the catalog's.</summary>
     public async Task<IReadOnlyList<StoreInfo>?> TryListAllAsync(CancellationToken token)
     {
@@ -86,6 +89,7 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
             IsDeclared = store.Declared,
             Replicas = store.Replicas == 0 ? null : store.Replicas,
             Partitions = store.Partitions == 0 ? null : store.Partitions,
+            Origin = store.Origin?.ToStore(),
         };
 
     private async Task<TResponse> CallAsync<TRequest, TResponse>(
@@ -105,6 +109,7 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
                 CatalogError.MembersNotReady,
                 $"The server at {result.Endpoint?.Address.Authority} "
                     + (request is CreatePlacedStoreRequest ? "cannot place or partition stores."
+                        : request is CreateRestoredStoreRequest ? "cannot restore into a running cluster."
                         : request is UpdateStoreRequest ? "cannot change replica counts." : "has no catalog.")
                     + " Upgrade all nodes, then retry."),
             _ => RemoteOutcomes.OfFailedRead(result, name, token),

@@ -63,6 +63,12 @@ internal static class StoreMethods
             Reveals = _ => [KeyRange.All],
         };
 
+    public static readonly RemoteMethod<RestoreStepRequest, RestoreStepResponse> Restore =
+        new("Imports/RunRestoreStep", CallKind.RepeatableWrite, AccessRule.ReadWriteAdmin, r => r.Group)
+        {
+            Reveals = _ => [KeyRange.All],
+        };
+
     public static readonly RemoteMethod<ExportGroupRequest, ExportGroupResponse> Export =
         new("Backups/Export", CallKind.Read, AccessRule.Export, r => r.Group) { Reveals = _ => [KeyRange.All] };
 
@@ -78,6 +84,6 @@ internal static class StoreMethods
     public static RemoteMethod[] All =>
     [
         Watch, WatchMany, ReadChanges, Compact, Hold, GrantLease, KeepAlive, RevokeLease, GetLease, ListLeases, Import,
-        Export, Explain, Locate, GetBasis,
+        Restore, Export, Explain, Locate, GetBasis,
     ];
 }

@@ -27,8 +27,8 @@ internal sealed class CatalogService(
             Authorize(calls, context);
             GroupKind kind = KindOf(request.Kind);
             Validate(request.Group, () => CatalogCalls.Check(request.Group, kind));
-            StoreInfo store = await calls
-                .CreateAsync(request.Group, kind, members => PlaceAsync(request, members, context), context.WorkToken())
+            StoreInfo store = await calls.CreateAsync(
+                request.Group, kind, members => PlaceAsync(request.Group, members, context), context.WorkToken())
                 .ConfigureAwait(false);
             return new CreateStoreResponse { Store = Describe(store) };
         });
@@ -47,6 +47,38 @@ internal sealed class CatalogService(
             Validate(request.Group, () => CatalogCalls.Check(request.Group, kind));
             Validate(request.Group, () => StoreLayout.Check(request.Group, layout));
             StoreInfo store = await calls.CreateWithLayoutAsync(request.Group, kind, layout, context.WorkToken())
+                .ConfigureAwait(false);
+            return new CreateStoreResponse { Store = Describe(store) };
+        });
+
+    public override Task<CreateStoreResponse> CreateRestoredStore(
+        CreateRestoredStoreRequest request, ServerCallContext context) =>
+        RunAsync(request.Group, async calls =>
+        {
+            Authorize(calls, context);
+            (string name, GroupKind kind) = (request.Group, KindOf(request.Kind));
+            StoreLayout layout = new()
+            {
+                Replicas = request.Replicas == 0 ? null : request.Replicas,
+                Partitions = request.Partitions == 0 ? null : request.Partitions,
+                Origin = request.Origin?.ToStore(),
+            };
+            Validate(name, () =>
+            {
+                CatalogCalls.Check(name, kind);
+                StoreLayout.Check(name, layout);
+                if (layout.Origin is not { Store.Length: > 0 and <= 128, Backup: > 0 })
+                {
+                    throw new ArgumentException("The origin needs a name of 1 to 128 characters, and a backup number.");
+                }
+            });
+            if (Caller.Of(context) is { } caller)
+            {
+                RestoreAuthorization.Demand(caller, request);
+            }
+
+            StoreInfo store = await calls.CreateRestoredAsync(
+                name, kind, layout, members => PlaceAsync(name, members, context), context.WorkToken())
                 .ConfigureAwait(false);
             return new CreateStoreResponse { Store = Describe(store) };
         });
@@ -103,6 +135,7 @@ internal sealed class CatalogService(
         Declared = store.IsDeclared,
         Replicas = store.Replicas ?? 0,
         Partitions = store.Partitions ?? 0,
+        Origin = StoreOrigin.Of(store.Origin),
     };
 
     private void Validate(string group, Action check) => errors.Validate(group, WriteOutcome.Unspecified, () =>
@@ -123,10 +156,10 @@ internal sealed class CatalogService(
         }
     }
 
-    private Task PlaceAsync(CreateStoreRequest request, Members members, ServerCallContext context) =>
+    private Task PlaceAsync(string group, Members members, ServerCallContext context) =>
         Caller.Of(context) is { } admin
             ? placement.DemandAsync(
-                admin, request.Group, Members.None, new() { Voters = ClusterMember.Of([members]) },
+                admin, group, Members.None, new() { Voters = ClusterMember.Of([members]) },
                 "Catalog/CreateStore", context.WorkToken())
             : Task.CompletedTask;
 

@@ -49,6 +49,9 @@ internal interface IServedHost
     /// <summary>Finds the links of a store or log; null if there is no such group or it cannot be linked.</summary>
     LinkedGroup? FindLinks(string group) => null;
 
+    /// <summary>Finds a restored copy; null if there is no such group, or it was created for other content.</summary>
+    RestoreTarget? FindRestore(string group, long contentId) => null;
+
     /// <summary>Finds a state machine; null if there is none or it has not opted in to remote access.</summary>
     ReplicatedStateMachine<IRemotelyAccessible>? FindMachine(string group);
 

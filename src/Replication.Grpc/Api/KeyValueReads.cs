@@ -210,6 +210,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
         Items = { page.Items.Map(ReadConversions.ToApi) },
         HasMore = page.HasMore,
         Count = page.Count,
+        Filtered = page.IsFiltered,
     };
 
     private ResponseHeader HeaderOf(string group, in KeyValueReadResult result) =>

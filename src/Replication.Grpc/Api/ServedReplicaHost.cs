@@ -67,6 +67,9 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
 
     public ReplicatedLog? FindLog(string group) => Find(group, static (host, name) => host.ReplicatedLog(name));
 
+    public RestoreTarget? FindRestore(string group, long contentId) =>
+        host.FindGroup(group) is { } copy && copy.Record.Origin?.ContentId == contentId ? copy.Links?.Restore : null;
+
     public LinkedGroup? FindLinks(string group) => host.FindLinks(group);
 
     public ReplicatedStateMachine<IRemotelyAccessible>? FindMachine(string group) =>

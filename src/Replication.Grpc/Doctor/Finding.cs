@@ -44,6 +44,7 @@ internal enum FindingKind
     BackupSettings,
     LostBackup,
     BackupLineage,
+    UnfinishedRestore,
     MixedEncryption,
     NoCatalogQuorum,
     UnderReplicated,

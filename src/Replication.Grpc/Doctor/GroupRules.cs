@@ -11,13 +11,21 @@ internal static class GroupRules
 {
     private static readonly TimeSpan MaxRpo = TimeSpan.FromMinutes(1);
 
+    private static readonly Finding UnfinishedRestore = new(
+        FindingKind.UnfinishedRestore, Severity.Warning,
+        "A restored copy is not complete. It serves nothing, and backups leave it out.",
+        "If 'replication backup restore-store' is no longer running, repeat it, or run 'replication store delete'.");
+
     public static IEnumerable<Finding> Check(GroupHealth group) =>
         Leader(group).Concat(Tolerance(group)).Concat(Replicas(group)).Concat(Links(group.View))
+            .Concat(IsRestoring(group.View) ? [UnfinishedRestore] : [])
             .Select(finding => finding with { Groups = [group.Name] });
 
     public static IEnumerable<SkippedCheck> Skipped(GroupHealth group) => group.IsUnchecked
         ? [new("Too few replicas reported to tell whether there is a leader.", false) { Groups = [group.Name] }]
         : [];
+
+    private static bool IsRestoring(GroupReport group) => group is { GeoRole: LinkRole.Standby, Links.Count: 0 };
 
     private static IEnumerable<Finding> Leader(GroupHealth group)
     {

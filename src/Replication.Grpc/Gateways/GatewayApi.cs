@@ -77,6 +77,7 @@ internal sealed class GatewayApi(string store, IGatewayReader reader, Caller? ca
             Items = { page.Items.Map(ReadConversions.ToApi) },
             HasMore = page.HasMore,
             Count = page.Count,
+            Filtered = caller?.Access.Policy.RightsOf(caller.Principal, store).ShowsAll(query.Range) == false,
             Coverage = { Checked(coverage, request.PartialResults) },
         };
     });

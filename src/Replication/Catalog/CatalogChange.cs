@@ -31,7 +31,7 @@ internal sealed record CatalogChange(GroupRecord Group, int Incarnation)
     public bool IsLocal => Source == GroupSource.PerNode || Group.Kind == GroupKind.StateMachine;
 
     /// <summary>Gets whether release 0.3 cannot read it.</summary>
-    public bool NeedsRecord => Source != GroupSource.Created || Level != ClusterLevel.None;
+    public bool NeedsRecord => Source != GroupSource.Created || Level != ClusterLevel.None || Group.Origin is not null;
 
     public static CatalogChange OfLevel(ClusterLevel level, Membership nodes) =>
         new(new GroupRecord(default, "(level)", Kind: null), 0) { Level = level, Seed = nodes };

@@ -17,6 +17,7 @@ internal static class CatalogCodec
     private const byte UpgradedVersion = 3;
     private const byte RecordVersion = 4;
     private const int RecordFields = 13;
+    private const int RestoredFields = 16;
     private const byte SyncTag = 1;
     private const byte RequestTag = 2;
     private const byte ReplyTag = 3;
@@ -160,7 +161,8 @@ internal static class CatalogCodec
         foreach (CatalogChange change in changes)
         {
             (GroupRecord group, int incarnation) = change;
-            int fields = change.NeedsRecord ? RecordFields : change.Replicas > 0 ? 8 : group.Epoch > 0 ? 7 : 6;
+            int fields = group.Origin is not null ? RestoredFields
+                : change.NeedsRecord ? RecordFields : change.Replicas > 0 ? 8 : group.Epoch > 0 ? 7 : 6;
             writer.WriteArrayHeader(fields);
             writer.Write(group.Id.Value);
             writer.WriteText(group.Name);
@@ -178,13 +180,20 @@ internal static class CatalogCodec
                 writer.Write(change.Replicas);
             }
 
-            if (fields == RecordFields)
+            if (fields >= RecordFields)
             {
                 writer.Write(group.IsSeeded);
                 writer.Write((byte)change.Source);
                 WriteFounders(ref writer, change.Seed);
                 writer.Write((byte)change.Level);
                 PlacementFields.WriteGroupIds(ref writer, change.Pinned);
+            }
+
+            if (group.Origin is { } origin)
+            {
+                writer.WriteText(origin.Store);
+                writer.Write(origin.Backup);
+                writer.Write(origin.ContentId);
             }
         }
     }
@@ -195,7 +204,7 @@ internal static class CatalogCodec
         for (int at = 0; at < changes.Length; at++)
         {
             int fields = reader.ReadArrayHeader();
-            if (fields is not (6 or 7 or 8 or RecordFields))
+            if (fields is not (6 or 7 or 8 or RecordFields or RestoredFields))
             {
                 throw Malformed("a change with the wrong number of fields");
             }
@@ -219,13 +228,13 @@ internal static class CatalogCodec
 
             group = group with { Epoch = epoch, IsPlaced = replicas > 0 };
             CatalogChange change = new(group, incarnation) { Replicas = replicas };
-            changes[at] = fields == RecordFields ? ReadRecordFields(ref reader, change) : change;
+            changes[at] = fields >= RecordFields ? ReadRecordFields(ref reader, change, fields) : change;
         }
 
         return changes;
     }
 
-    private static CatalogChange ReadRecordFields(ref StrictReader reader, CatalogChange change)
+    private static CatalogChange ReadRecordFields(ref StrictReader reader, CatalogChange change, int fields)
     {
         change = change with
         {
@@ -235,6 +244,13 @@ internal static class CatalogCodec
             Level = (ClusterLevel)reader.ReadInRange(0, (long)ClusterLevel.Record),
             Pinned = PlacementFields.ReadList(ref reader, PlacementFields.ReadGroupId) is [_, ..] ids ? ids : [],
         };
+        if (fields == RestoredFields)
+        {
+            string store = reader.ReadString() ?? throw Malformed("a restored copy without an original");
+            RestoreOrigin origin = new(store, ReadCount(ref reader), reader.ReadInt64());
+            change = change with { Group = change.Group with { Origin = origin } };
+        }
+
         return change switch
         {
             { NeedsRecord: false } => throw Malformed("a creation with the fields of the record"),

@@ -45,6 +45,7 @@ internal sealed class HostBackupSource(
             Origin = head is { Epochs.Length: > 0 } ? CopyOrigin.Of(head) : null,
             IsInCatalog = group.Record.IsFromCatalog || group.Record.IsPlaced,
             IsLinked = head is { Geo.Links.Length: > 0 },
+            IsRestoring = group.Guard is PrimaryGuard { IsRestoring: true },
         };
     }
 
@@ -189,6 +190,11 @@ internal sealed class HostBackupSource(
     private async Task<GroupState> ExportEngineAsync(
         HostedGroup group, ExportRequest request, BlockingStream.Writer output, CancellationToken token)
     {
+        if (group.Guard is PrimaryGuard { IsRestoring: true })
+        {
+            throw new BackupException(BackupError.Unavailable, PrimaryGuard.ExplainRestoring(group.Name));
+        }
+
         GeoRole? confirmed = await SourceCheck.ConfirmAsync(group.Links, token).ConfigureAwait(false);
         bool isHeld = group.Store is not null && await TryHoldAsync(group, request, token).ConfigureAwait(false);
 

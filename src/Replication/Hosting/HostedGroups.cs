@@ -183,6 +183,7 @@ internal sealed class HostedGroups : IDisposable
             {
                 IdBase = record.IdBase,
                 FirstEpoch = Math.Max(1, record.Epoch),
+                IsRestoredCopy = record.Origin is not null,
             };
             return new HostedGroup(record, WithSessions(store, record))
             {
@@ -192,7 +193,7 @@ internal sealed class HostedGroups : IDisposable
         }
 
         ReplicaHostOptions options = _definition.Options;
-        LogStateMachine log = new(engine, _definition.Directory.View);
+        LogStateMachine log = new(engine, _definition.Directory.View) { IsRestoredCopy = record.Origin is not null };
         return new HostedGroup(record, WithSessions(log, record))
         {
             Engine = engine,

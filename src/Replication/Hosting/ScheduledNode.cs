@@ -40,6 +40,9 @@ internal sealed class ScheduledNode(
                 states[state.Name] = state;
             }
 
+            // Backups leave out an unfinished restore, and it does not make this cluster a standby.
+            string[] restoring = [.. states.Values.Where(state => state.IsRestoring).Select(state => state.Store)];
+            states = states.Values.Where(state => !restoring.Contains(state.Store)).ToDictionary(state => state.Name);
             bool follows = states.Values.Any(state => state.Origin is { Role: not GeoRole.Primary });
             bool leads = states.Values.Any(state => state is { Origin.Role: GeoRole.Primary, IsLinked: true });
             return new(definition.Options.ClusterId, states, IsStandby: follows && !leads)

@@ -1,4 +1,5 @@
 using Replication.Primitives;
+using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
 
@@ -19,4 +20,7 @@ public sealed record StoreInfo(string Name, GroupKind Kind, GroupId Id, bool IsI
 
     /// <summary>Gets the number of partitions; null if it is not partitioned.</summary>
     public int? Partitions { get; init; }
+
+    /// <summary>Gets what it is a restored copy of.</summary>
+    internal RestoreOrigin? Origin { get; init; }
 }

@@ -1,4 +1,5 @@
 using Replication.Primitives;
+using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
 
@@ -16,6 +17,9 @@ public sealed record StoreLayout
 
     /// <summary>Gets the number of partitions, from 1 to 1,024; null if the store is not partitioned.</summary>
     public int? Partitions { get; init; }
+
+    /// <summary>Gets what the new store is a restored copy of.</summary>
+    internal RestoreOrigin? Origin { get; init; }
 
     internal bool IsPlaced => Replicas is not null || Partitions is not null;
 

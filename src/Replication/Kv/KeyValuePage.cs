@@ -43,6 +43,9 @@ public sealed record KeyValuePage
     /// <see cref="HasMore"/> is true.</summary>
     public ReadOnlyMemory<byte> NextFrom => HasMore && Items is [.., var last] ? (byte[])[.. last.Key.Span, 0] : [];
 
+    /// <summary>Gets whether a policy hides or masks part of the range, whether or not it has keys there.</summary>
+    internal bool IsFiltered { get; init; }
+
     /// <summary>Fills a page from a lazy sequence. Reads at most one item more than it returns.</summary>
     internal static KeyValuePage Take(IEnumerable<KeyValueItem> source, int limit)
     {

@@ -389,6 +389,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     /// <summary>Catches up if this node lacks a cursor's record, so that lag is not taken for a loss.</summary>
     internal async ValueTask ReachAsync(LogCursor cursor, CancellationToken cancellationToken)
     {
+        await Barrier.RequireRestoredAsync(cancellationToken).ConfigureAwait(false);
         await StepLoop.LeaveAsync();
         try
         {

@@ -52,6 +52,7 @@ internal static class CatalogReconciler
                     Epoch = found.Epoch,
                     IsFromCatalog = true,
                     IsPlaced = found.IsPlaced,
+                    Origin = found.Origin,
                 };
                 state = state.With(new(record, IdentityContent.UnknownIncarnation) { Replicas = count });
             }

@@ -178,6 +178,13 @@ internal static class RecoveryCodec
         writer.Write(record.IsCatalog);
         writer.Write(record.IsFromCatalog);
         writer.Write(record.IsPlaced);
+        writer.Write(record.Origin is not null);
+        if (record.Origin is { } origin)
+        {
+            writer.WriteText(origin.Store);
+            writer.Write(origin.Backup);
+            writer.Write(origin.ContentId);
+        }
     }
 
     private static GroupRecord ReadRecord(ref StrictReader reader) =>
@@ -190,6 +197,9 @@ internal static class RecoveryCodec
             IsCatalog = reader.ReadBoolean(),
             IsFromCatalog = reader.ReadBoolean(),
             IsPlaced = reader.ReadBoolean(),
+            Origin = reader.ReadBoolean()
+                ? new(ReadName(ref reader), ReadCount(ref reader), reader.ReadInt64())
+                : null,
         };
 
     private static void WriteLogId(ref MessagePackWriter writer, LogId id) =>

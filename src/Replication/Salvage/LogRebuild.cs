@@ -51,7 +51,7 @@ internal sealed class LogRebuild(LsmEngine engine, GroupRecord record, GroupRepo
     }
 
     protected override ICheckpointedStateMachine OpenMachine() =>
-        new LogStateMachine(Engine, Engine.Store.Folder.Files);
+        new LogStateMachine(Engine, Engine.Store.Folder.Files) { IsRestoredCopy = Record.Origin is not null };
 
     protected override void LoseEntries() => _exactThrough ??= Bounds.Next - 1;
 
@@ -71,7 +71,9 @@ internal sealed class LogRebuild(LsmEngine engine, GroupRecord record, GroupRepo
         if (LogBatch.TryRead(command.Span, out LogBatch batch))
         {
             // An empty command changes nothing. A condition that once failed could hold at the lower positions.
-            return Accept(batch.Condition) ? LogBatch.WithoutCondition(command.Span) : [];
+            // The batch of an import may have landed after its expected position, which the machine decides.
+            return Accept(batch.Condition) ? LogBatch.WithoutCondition(command.Span)
+                : ImportBatch.FindCarrier(batch) is null ? [] : null;
         }
 
         // Later records have moved down, so the original trim would also take records that it had kept.

@@ -59,6 +59,7 @@ internal sealed class StoreRebuild(LsmEngine engine, GroupRecord record, GroupRe
         {
             IdBase = Record.IdBase,
             FirstEpoch = Math.Max(1, Record.Epoch),
+            IsRestoredCopy = Record.Origin is not null,
         };
 
     protected override void LoseEntries()

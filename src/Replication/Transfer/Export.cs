@@ -26,6 +26,7 @@ internal static class Export
                 writer.Begin(ExportFrame.Store, store.Name, page.Revision);
             }
 
+            writer.IsFiltered |= page.IsFiltered;
             for (int i = 0; i < page.Items.Count; i++)
             {
                 await writer.WriteAsync(page.Items[i], expiries?[i] ?? default, stop).ConfigureAwait(false);
@@ -33,7 +34,7 @@ internal static class Export
         }
 
         await writer.EndAsync(stop).ConfigureAwait(false);
-        return new(writer.Records, revision ?? 0, 0);
+        return new(writer.Records, revision ?? 0, 0) { IsFiltered = writer.IsFiltered };
     }
 
     public static async Task<ExportResult> RunAsync(
@@ -51,7 +52,7 @@ internal static class Export
         }
 
         await writer.EndAsync(stop).ConfigureAwait(false);
-        return new(writer.Records, 0, 0);
+        return new(writer.Records, 0, 0) { IsFiltered = writer.IsFiltered };
 
         IAsyncEnumerable<KeyValuePage> PagesOf(int index) =>
             ReadAsync(store.Partitions[index], scan.ReadPagesAsync(index, options.Consistency), options, stop)
@@ -60,6 +61,11 @@ internal static class Export
                     if (read.Expiries is not null)
                     {
                         expiries.Add(read.Page, read.Expiries);
+                    }
+
+                    if (read.Page.IsFiltered)
+                    {
+                        writer.IsFiltered = true;
                     }
 
                     return read.Page;

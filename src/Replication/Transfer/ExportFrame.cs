@@ -10,6 +10,7 @@ internal sealed class ExportFrame(string? targetKind)
     public const string Store = "store";
     public const string Log = "log";
     public const string End = "end";
+    public const string Filtered = "filtered";
 
     private const string Remedy = "Export again. To import a part on purpose, remove the lines with \"export\".";
 

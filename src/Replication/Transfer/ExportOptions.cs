@@ -28,4 +28,9 @@ public sealed class ExportOptions
 /// <param name="Revision">The revision of the store; 0 for a log or a partitioned store.</param>
 /// <param name="LastPosition">The position of the last log record; 0 if there is none, or for a partitioned log.
 /// </param>
-public readonly record struct ExportResult(long Records, long Revision, long LastPosition);
+public readonly record struct ExportResult(long Records, long Revision, long LastPosition)
+{
+    /// <summary>Gets whether an access policy hides or masks part of the range for the caller. The export is then not
+    /// a faithful copy.</summary>
+    public bool IsFiltered { get; init; }
+}

@@ -25,6 +25,8 @@ internal sealed class ExportWriter : IDisposable
 
     public long Records { get; private set; }
 
+    public bool IsFiltered { get; set; }
+
     public void Begin(string kind, string name, long revision)
     {
         BeginFrame(kind);
@@ -87,6 +89,11 @@ internal sealed class ExportWriter : IDisposable
     {
         BeginFrame(ExportFrame.End);
         _json.WriteNumber("records", Records);
+        if (IsFiltered)
+        {
+            _json.WriteBoolean(ExportFrame.Filtered, true);
+        }
+
         _json.WriteEndObject();
         EndLine();
         await DrainAsync(cancellationToken).ConfigureAwait(false);

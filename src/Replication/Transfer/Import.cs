@@ -33,6 +33,9 @@ internal abstract class Import(ImportOptions options, int maxBatchRecords, Parti
     /// <summary>Gets or sets the name of the exported store or log; null if the input is not an export.</summary>
     public string? Source { get; set; }
 
+    /// <summary>Gets or sets what receives, in the tool's words, what the user may not expect.</summary>
+    public Action<string> Warn { get; set; } = _ => { };
+
     protected long Records { get; set; }
 
     protected long Imported { get; set; }

@@ -13,6 +13,10 @@ public sealed class ImportOptions
     /// <summary>Gets or sets the field that holds the value, or "." for the whole object.</summary>
     public string? ValueField { get; set; }
 
+    /// <summary>Gets or sets the field with the array of records, if one JSON object wraps them, or "." if that object
+    /// maps keys to values. Null detects both.</summary>
+    public string? RecordsField { get; set; }
+
     /// <summary>Gets or sets text to put before every key. Stores only.</summary>
     public string? KeyPrefix { get; set; }
 

@@ -3,7 +3,7 @@ using System.IO.Hashing;
 
 namespace Replication.Transfer;
 
-/// <summary>Computes the hashes by which an <see cref="ImportMark"/> identifies an input.</summary>
+/// <summary>Computes the hashes by which an <see cref="Log.ImportMark"/> identifies an input.</summary>
 internal sealed class InputHash
 {
     private readonly XxHash128 _hash = new();

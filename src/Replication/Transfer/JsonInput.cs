@@ -4,7 +4,7 @@ using System.Text.Unicode;
 
 namespace Replication.Transfer;
 
-/// <summary>Streams the objects of JSON Lines or of a JSON array into an import.</summary>
+/// <summary>Streams the records of JSON Lines, an array or a <see cref="JsonWrapper"/> into an import.</summary>
 internal sealed class JsonInput
 {
     /// <summary>The longest text of a record: the largest value with every byte escaped, and room to spare.</summary>
@@ -15,6 +15,7 @@ internal sealed class JsonInput
 
     private readonly Import _import;
     private readonly JsonRecord _record;
+    private JsonWrapper? _wrapper;
     private long _line = 1;
     private long _plainLines;
     private bool _hasTokens;
@@ -35,6 +36,15 @@ internal sealed class JsonInput
     {
         using JsonRecord record = new(import);
         JsonInput input = new(import, record);
+        (byte[] sample, Stream whole) =
+            await ImportText.PeekAsync(utf8, JsonWrapper.SampleBytes, cancellationToken).ConfigureAwait(false);
+        using Stream text = whole;
+        input._wrapper = JsonWrapper.Find(sample, input._state, import);
+        if (input._wrapper is { IsMap: true } && import.Options.RecordsField is null)
+        {
+            import.Warn("The input is one object, so each of its fields becomes a key. If it is a record, add --key.");
+        }
+
         byte[] buffer = new byte[bufferBytes];
         int length = 0;
         for (bool isEnd = false; !isEnd;)
@@ -46,7 +56,7 @@ internal sealed class JsonInput
                     "The record is longer than 16 MiB. Give one object per record, on lines or in an array."));
             }
 
-            length += await utf8.ReadAtLeastAsync(
+            length += await text.ReadAtLeastAsync(
                 buffer.AsMemory(length), buffer.Length - length, throwOnEndOfStream: false, cancellationToken)
                 .ConfigureAwait(false);
             isEnd = length < buffer.Length;
@@ -76,7 +86,7 @@ internal sealed class JsonInput
     /// other line, and returns the number of bytes that it read.</summary>
     private int ReadPlainLines(ReadOnlySpan<byte> data)
     {
-        if (_isInArray || _import is { IsLog: true } or { Options.KeyField: not null })
+        if (_isInArray || _wrapper is not null || _import is { IsLog: true } or { Options.KeyField: not null })
         {
             return 0;
         }
@@ -116,7 +126,8 @@ internal sealed class JsonInput
                 int start = (int)reader.TokenStartIndex;
                 line += data[counted..start].Count((byte)'\n');
                 counted = start;
-                if (reader.TokenType == JsonTokenType.StartObject)
+                if (_wrapper?.StartsRecord(ref reader, line) ?? (reader.CurrentDepth > 0
+                    || reader.TokenType is not (JsonTokenType.StartArray or JsonTokenType.EndArray)))
                 {
                     isInRecord = true;
                     if (!TryRead(ref reader, data, line))
@@ -126,12 +137,6 @@ internal sealed class JsonInput
 
                     isInRecord = false;
                     _record.Submit();
-                }
-                else if (reader.CurrentDepth > 0
-                    || reader.TokenType is not (JsonTokenType.StartArray or JsonTokenType.EndArray))
-                {
-                    throw new ImportFormatException(
-                        line, """A record must be a JSON object, such as {"key":"a","value":"b"}.""");
                 }
 
                 _isInArray = reader.CurrentDepth > 0 || reader.TokenType == JsonTokenType.StartArray;
@@ -152,10 +157,17 @@ internal sealed class JsonInput
 
     private bool TryRead(ref Utf8JsonReader reader, ReadOnlySpan<byte> data, long line)
     {
+        string? key = _wrapper is { IsMap: true } ? _wrapper.Field : null;
+        if (key is null && reader.TokenType != JsonTokenType.StartObject)
+        {
+            throw new ImportFormatException(
+                line, """A record must be a JSON object, such as {"key":"a","value":"b"}.""");
+        }
+
         int start = (int)reader.TokenStartIndex;
         try
         {
-            return _record.TryRead(ref reader, line)
+            return (key is null ? _record.TryRead(ref reader, line) : _record.TryReadValue(ref reader, key, line))
                 && (Utf8.IsValid(data[start..(int)reader.BytesConsumed]) ? true : throw BadText(null));
         }
         catch (Exception error) when (error is InvalidOperationException or ArgumentException)

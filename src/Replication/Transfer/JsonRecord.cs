@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Collections.Frozen;
 using System.Globalization;
+using System.Text;
 using System.Text.Json;
 using Replication.Kv.Leases;
 using Replication.Parsing;
@@ -63,9 +64,7 @@ internal sealed class JsonRecord : IDisposable
     /// <summary>Reads an object from its first token. Returns false if the buffer ends within it.</summary>
     public bool TryRead(ref Utf8JsonReader reader, long line)
     {
-        (_line, _parts, _expiry, _headers, _partition) = (line, Part.None, default, null, null);
-        _key.ResetWrittenCount();
-        _value.ResetWrittenCount();
+        Reset(line);
         if (HasChosenFields)
         {
             return TryReadFrame(ref reader) || TryReadChosenFields(ref reader);
@@ -88,6 +87,15 @@ internal sealed class JsonRecord : IDisposable
         return false;
     }
 
+    /// <summary>Reads the value of a map's key. Returns false if the buffer ends within it.</summary>
+    public bool TryReadValue(ref Utf8JsonReader reader, string key, long line)
+    {
+        Reset(line);
+        _parts = reader.TokenType != JsonTokenType.Null ? Part.Key : throw Missing(key);
+        Encoding.UTF8.GetBytes(key, _key);
+        return TryReadField(ref reader, Field.Value);
+    }
+
     /// <summary>Hands the object that was read to the import.</summary>
     public void Submit()
     {
@@ -95,6 +103,11 @@ internal sealed class JsonRecord : IDisposable
         {
             Frame.Read(_frame!, _line);
             _import.Source ??= _frame!["name"].FirstOrDefault();
+            if (_frame!.Contains(ExportFrame.Filtered))
+            {
+                _import.Warn("An access policy filtered this export, so it may lack keys, fields and whole values.");
+            }
+
             return;
         }
 
@@ -141,6 +154,13 @@ internal sealed class JsonRecord : IDisposable
         target.Advance(reader.ValueSpan.Length);
     }
 
+    private void Reset(long line)
+    {
+        (_line, _parts, _expiry, _headers, _partition) = (line, Part.None, default, null, null);
+        _key.ResetWrittenCount();
+        _value.ResetWrittenCount();
+    }
+
     private Field FieldOf(ref Utf8JsonReader reader) =>
         reader.ValueSpan.SequenceEqual("value"u8) ? Field.Value
         : reader.ValueSpan.SequenceEqual("key"u8) && !_isLog ? Field.Key
@@ -181,7 +201,13 @@ internal sealed class JsonRecord : IDisposable
             string name = reader.GetString()!;
             bool isKey = name.Equals(_import.Options.KeyField, StringComparison.OrdinalIgnoreCase);
             bool isValue = name.Equals(valueField, StringComparison.OrdinalIgnoreCase);
-            if (!reader.Read() || (isKey && !TryReadField(ref reader, Field.Key))
+            if (!reader.Read())
+            {
+                break;
+            }
+
+            Utf8JsonReader key = reader;
+            if ((isKey && !TryReadField(ref key, Field.Key))
                 || !TryReadField(ref reader, isValue ? Field.Value : Field.Ignored))
             {
                 break;
@@ -217,8 +243,6 @@ internal sealed class JsonRecord : IDisposable
             case Part.Key or Part.Value when token is JsonTokenType.String or JsonTokenType.Number:
                 CopyText(ref reader, part == Part.Key ? _key : _value);
                 return true;
-            case Part.Key:
-                throw Error("The key must be a string or a number.");
             case Part.Export when token != JsonTokenType.StartObject:
                 throw Error($"The field '{ExportFrame.Field}' is reserved. {OtherObjects}");
             case Part.Partition:
@@ -248,6 +272,10 @@ internal sealed class JsonRecord : IDisposable
             document.WriteTo(_valueWriter);
             _valueWriter.Flush();
         }
+        else if (part == Part.Key)
+        {
+            Encoding.UTF8.GetBytes(ReadTypedKey(document.RootElement), _key);
+        }
         else if (part == Part.Headers)
         {
             _headers = ReadHeaders(document.RootElement);
@@ -259,6 +287,24 @@ internal sealed class JsonRecord : IDisposable
 
         return true;
     }
+
+    // MongoDB's Extended JSON wraps a value in an object that names its type.
+    private string ReadTypedKey(JsonElement json) => json.ValueKind switch
+    {
+        JsonValueKind.String or JsonValueKind.Number => json.ToString(),
+        JsonValueKind.Object when json.EnumerateObject().ToArray() is [var only] => only.Name switch
+        {
+            "$oid" or "$uuid" or "$date" or "$numberInt" or "$numberLong" or "$numberDouble" or "$numberDecimal" =>
+                ReadTypedKey(only.Value),
+            "$binary" when only.Value.ValueKind == JsonValueKind.Object
+                && only.Value.TryGetProperty("base64", out JsonElement text) => ReadTypedKey(text),
+            _ => throw BadKey(),
+        },
+        _ => throw BadKey(),
+    };
+
+    private ImportFormatException BadKey() =>
+        Error("""The key must be a string, a number or a MongoDB id such as {"$oid":"..."}.""");
 
     private Dictionary<string, string> ReadHeaders(JsonElement json)
     {

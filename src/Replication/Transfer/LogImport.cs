@@ -9,8 +9,8 @@ namespace Replication.Transfer;
 
 /// <summary>Imports log records in order and once, however often and from however many processes it runs.</summary>
 /// <remarks>Each batch carries an <see cref="ImportMark"/>, and requires the position up to which the log was searched
-/// for marks. One batch is in flight at a time: if another writer took exactly the positions of one batch, the
-/// condition of the next would hold and leave a gap.</remarks>
+/// for marks. Ordinary records may come between; see <see cref="Log.Machine.ImportBatch"/>. One batch is in flight at a
+/// time, because the condition of the next could hold without it.</remarks>
 internal sealed class LogImport : Import
 {
     private const int MaxConflicts = 200;
@@ -104,17 +104,19 @@ internal sealed class LogImport : Import
                 if (conflicts == MaxConflicts)
                 {
                     throw new ReplicationException($"Other writers appended to log '{_log.Name}' ahead of the import "
-                        + $"{MaxConflicts} times in a row. Pause them, and repeat the import.");
+                        + $"{MaxConflicts} times in a row. Pause them or finish the upgrade to release 0.4, and "
+                        + "repeat the import.");
                 }
 
                 LogMessage[] messages = MessagesOf(batch[^(int)(end - _mark.Count)..], end);
-                if (await AppendAsync(messages, _next, cancellationToken).ConfigureAwait(false))
+                if (await AppendAsync(messages, _next, cancellationToken).ConfigureAwait(false) is long position)
                 {
-                    (_mark, _next, confirmed) = (_mark with { Count = end }, _next + messages.Length, end);
+                    (_mark, _next, confirmed) = (_mark with { Count = end }, position + messages.Length, end);
                 }
-                else
+                else if (await SearchAsync(cancellationToken).ConfigureAwait(false))
                 {
-                    await SearchAsync(cancellationToken).ConfigureAwait(false);
+                    // Another import came first, and it will end.
+                    conflicts = 0;
                 }
             }
 
@@ -175,12 +177,13 @@ internal sealed class LogImport : Import
         return messages;
     }
 
-    /// <summary>Returns false if the position is taken, perhaps by an attempt whose response was lost.</summary>
-    private async Task<bool> AppendAsync(LogMessage[] messages, long position, CancellationToken stop)
+    /// <summary>Returns where the batch starts; null if another came first, perhaps its own lost attempt.</summary>
+    private async Task<long?> AppendAsync(LogMessage[] messages, long position, CancellationToken stop)
     {
         LogAppendCondition condition = new() { ExpectedPosition = position, ExpectedHistoryId = _historyId };
         LogAppendResult last = await RetryAsync(SendAsync, stop).ConfigureAwait(false);
-        return last.HistoryId == _historyId ? last.Outcome == WriteOutcome.Committed : throw HistoryChanged(_log.Name);
+        return last.HistoryId != _historyId ? throw HistoryChanged(_log.Name)
+            : last.Outcome == WriteOutcome.Committed ? last.Position : null;
 
         async Task<LogAppendResult> SendAsync()
         {
@@ -190,10 +193,12 @@ internal sealed class LogImport : Import
     }
 
     /// <summary>Reads to the end of the log. The highest mark of this input tells its progress.</summary>
-    private async Task SearchAsync(CancellationToken stop)
+    /// <returns>Whether it passed the mark of any import.</returns>
+    private async Task<bool> SearchAsync(CancellationToken stop)
     {
         string? doubt = null;
         bool isAtEnd = false;
+        bool hasMarks = false;
         while (!isAtEnd)
         {
             isAtEnd = await RetryAsync(TryReadAsync, stop).ConfigureAwait(false);
@@ -206,6 +211,8 @@ internal sealed class LogImport : Import
                 + $"{doubt}. To append them all as new records, set ImportOptions.{remedy}.");
         }
 
+        return hasMarks;
+
         async Task<bool> TryReadAsync()
         {
             try
@@ -214,7 +221,8 @@ internal sealed class LogImport : Import
                     _log.ReadAsync(_next, ReadConsistency.Linearizable, stop).ConfigureAwait(false))
                 {
                     _next = record.Position + 1;
-                    ImportMark? mark = ImportMark.Of(record);
+                    ImportMark? mark = ImportMark.Of(record.Headers, record.Position);
+                    hasMarks |= mark is not null;
                     if (mark?.Content == _mark.Content)
                     {
                         (_mark, doubt) = (_mark with { Count = Math.Max(_mark.Count, mark.Value.Count) }, null);

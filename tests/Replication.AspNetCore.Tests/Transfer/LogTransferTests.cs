@@ -97,7 +97,7 @@ public sealed class LogTransferTests : TransferTestBase
     }
 
     [Fact]
-    public async Task Endless_conflicts_and_a_failover_stop_the_import()
+    public async Task A_busy_log_does_not_stop_an_import_but_a_failover_does()
     {
         IReplicatedLog log = await StartLogAsync();
         IReplicatedLog busy = InterceptedLog.Of(log, async append =>
@@ -107,7 +107,11 @@ public sealed class LogTransferTests : TransferTestBase
         });
         IReplicatedLog promoted = InterceptedLog.Of(log, async append => await append() with { HistoryId = 77 });
 
-        await RefusedAsync("Pause them", busy, """{"value":"a"}""");
+        await Task.WhenAll(busy.ImportAsync(Input(Text)), busy.ImportAsync(Input(Text)));
+
+        Assert.Equal(new(20, 0, 20), await busy.ImportAsync(Input(Text)));
+        Assert.Equal(Values, await log.ReadAsync(1)
+            .Select(record => record.ReadString()).Where(value => value != "other").ToArrayAsync());
         await RefusedAsync("promoted", promoted, Text);
     }
 

@@ -1,5 +1,6 @@
 using Replication.Access;
 using Replication.Backup;
+using Replication.Backup.Copying;
 using Replication.Grpc.Tests.Placement;
 
 namespace Replication.Grpc.Tests.Authorization;
@@ -36,6 +37,41 @@ public sealed class PlacedBackupAccessTests() : GuardedNodeTest("eu", "us")
         {
             folder.Delete(recursive: true);
         }
+    }
+
+    [Fact]
+    public async Task A_restored_copy_escapes_neither_the_rights_nor_the_residency_of_its_original()
+    {
+        string text = Policy.Replace("[kv]", "[orders, same]", StringComparison.Ordinal)
+            + "  - {principals: [app], stores: [open], allow: [read, write, admin]}\n"
+            + "residency: [{stores: [orders, same], placement: [eu, ch]}, {stores: [open], placement: [eu]},"
+            + " {stores: [wide], placement: [eu, us]}]";
+        foreach (GrpcTransport node in Cluster.Transports.Values)
+        {
+            node.Access!.Update(AccessPolicy.Parse(text));
+        }
+
+        PlacedCluster cluster = new(Cluster);
+        await cluster.CreateAsync("orders", replicas: 2);
+        DirectoryBackupStorage storage = new(PathOf("backups"));
+        ReplicationClient root = From("eu", node: 3);
+        await root.BackupAsync(storage, new() { Groups = ["orders"] });
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(Cluster[3].Router.View.Catalog.HasRecord));
+
+        await DeniedAsync(() => RestoreAsync(Holding("urn:app"), "open", allows: true), "in 'orders'");
+        await DeniedAsync(() => RestoreAsync(From("us", node: 1), "same", allows: true), "residency");
+        await DeniedAsync(() => RestoreAsync(root, "free", allows: true), "escape the residency");
+        await DeniedAsync(() => RestoreAsync(root, "wide", allows: true), "escape the residency");
+        await DeniedAsync(() => RestoreAsync(root, "open", allows: false), "lines 9, 10, 11 of the policy");
+        Assert.DoesNotContain(await root.ListStoresAsync(), store => store.Origin is not null);
+        await RestoreAsync(root, "same", allows: false);
+        await RestoreAsync(root, "open", allows: true);
+
+        Assert.Equal([1, 2], cluster.NodesOf("open").Order());
+
+        Task RestoreAsync(ReplicationClient client, string name, bool allows) =>
+            new CopyRestore(client.Restores(null, allows), name, default)
+                .RunAsync(storage, new() { Groups = ["orders"] });
     }
 
     private ReplicationClient From(string region, int node) => Connect(

@@ -8,6 +8,21 @@ namespace Replication.Grpc.Tests.Authorization;
 
 public sealed class StoreAccessTests : GuardedNodeTest
 {
+    [Theory]
+    [InlineData("root", "", false)]
+    [InlineData("app", "app/", false)]
+    [InlineData("app", "", true)]
+    [InlineData("support", "app/", true)]
+    public async Task An_export_says_whether_the_policy_filtered_it(string subject, string prefix, bool isFiltered)
+    {
+        using MemoryStream file = new();
+
+        var result = await As(subject).KeyValueStore("kv").ExportAsync(file, new() { Range = KeyRange.Prefix(prefix) });
+
+        Assert.Equal(isFiltered, result.IsFiltered);
+        Assert.Equal(isFiltered, Text(file.ToArray()).Contains("\"filtered\":true", StringComparison.Ordinal));
+    }
+
     [Fact]
     public async Task Each_call_of_a_pipeline_has_its_own_result()
     {

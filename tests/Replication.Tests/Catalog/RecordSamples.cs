@@ -17,6 +17,7 @@ internal static class RecordSamples
     private static readonly Membership Two = new([Node(1), Node(2)]);
     private static readonly GroupRecord Store = new(new(8), "a", GroupKind.KeyValueStore) { IsSeeded = true };
     private static readonly GroupRecord Machine = new(new(9), "m", GroupKind.StateMachine);
+    private static readonly GroupRecord Copy = new(new(12), "c", GroupKind.KeyValueStore) { Origin = new("a", 3, -5) };
 
     private static readonly CatalogChange[] Changes =
     [
@@ -55,6 +56,9 @@ internal static class RecordSamples
                 [Machine.Id])),
             ["dormant-report"] = Of(new StoreReport(5, false, false, [ReplicaReport.OfDormant(Machine.Id)])),
             ["catalog-sync"] = Of(new CatalogSync(GroupRecord.OfCatalog(new(7), Nodes), 5, 0, Changes)),
+            ["restored-copy"] = Of(new StageReply(5, 2, StageOutcome.Done, "a", new(
+                Progress, [new(new(1), Copy, new(3), At, [At], default, Two, ReplicaTraits.Eligible)], [], [], 4,
+                [new(Copy, 1)], Saved.Placement))),
             ["catalog-state"] = (CatalogMachine.SnapshotOf(Changes, Saved.Placement), RewriteState),
             ["node-report"] = Of(new NodeReport(5, true, false, 2, [new(1)], [], [Store.Id])
             {

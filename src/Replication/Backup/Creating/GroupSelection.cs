@@ -13,6 +13,8 @@ internal sealed record GroupSelection(string[] Names, IReadOnlyDictionary<string
 {
     private HashSet<string> Unopened { get; init; } = [];
 
+    private HashSet<string> Restoring { get; init; } = [];
+
     public static async Task<GroupSelection> ReadAsync(
         IBackupSource source, IReadOnlyList<string> named, CancellationToken token)
     {
@@ -33,9 +35,12 @@ internal sealed record GroupSelection(string[] Names, IReadOnlyDictionary<string
         IEnumerable<string> wanted = isAll
             ? own.Concat(known)
             : named.SelectMany(name => groups[name].Contains(name) ? [name] : groups[name].DefaultIfEmpty(name));
+        HashSet<string> restoring =
+            isAll ? await UnfinishedRestores.FindAsync(source, listed!.Values, token).ConfigureAwait(false) : [];
+        wanted = wanted.Where(name => !restoring.Contains(PartitionName.StoreOf(name)));
         string[] names = [.. wanted.Distinct().Order(StringComparer.Ordinal)];
         return names.Length > 0
-            ? new(names, listed, isAll) { Unopened = isAll ? [.. known.Except(own)] : [] }
+            ? new(names, listed, isAll) { Unopened = isAll ? [.. known.Except(own)] : [], Restoring = restoring }
             : throw new BackupException(BackupError.Invalid, "The node has no groups to back up.");
     }
 
@@ -69,6 +74,11 @@ internal sealed record GroupSelection(string[] Names, IReadOnlyDictionary<string
     /// <summary>Says which groups a backup lacks, compared with the previous backup.</summary>
     public IEnumerable<string> FindOmissions(Manifest? previous)
     {
+        foreach (string store in Restoring)
+        {
+            yield return $"'{store}' was left out, because it was still being restored.";
+        }
+
         GroupState[] before = Array.ConvertAll(previous?.Groups ?? [], copy => copy.State);
         string[] dropped = [.. before.ExceptBy(Names, state => state.Name).Select(state => state.Store).Distinct()];
         if (dropped.Length > 0)

@@ -25,7 +25,10 @@ internal interface IBackupSource
 }
 
 /// <summary>A group in the catalog. Each partition is one.</summary>
-internal sealed record ListedGroup(string Name, bool IsPlaced);
+internal sealed record ListedGroup(string Name, bool IsPlaced)
+{
+    public bool IsRestoredCopy { get; init; }
+}
 
 /// <summary>Asks for the changes after a revision, or for the whole state if the history id is 0.</summary>
 internal sealed record ExportRequest(string Group, long HoldId, TimeSpan Hold, long HistoryId, long AfterRevision)

@@ -153,6 +153,10 @@ internal sealed record GroupState(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsLinked { get; init; }
 
+    /// <summary>Gets whether it is a restored copy that does not serve yet. Only a state without data tells.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsRestoring { get; init; }
+
     /// <summary>Gets which partition this is; null if it is none, whatever its name.</summary>
     internal PartitionName? Partition =>
         Layout is not null && PartitionName.TryParse(Name, out PartitionName name) ? name : null;

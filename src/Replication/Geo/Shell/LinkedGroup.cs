@@ -33,6 +33,8 @@ internal sealed class LinkedGroup
 
     public LinkServer Server { get; }
 
+    public RestoreTarget Restore => new(_replica);
+
     public GroupLinks Operator => new((request, token) => Server.CallAsync(request, new(IsOperator: true), token));
 
     /// <summary>Gets the background loops, which end with the group or the stop token.</summary>

@@ -113,6 +113,11 @@ internal sealed class LinkedReplica(
                 + $"upgrade these nodes: {string.Join(", ", missing)}.");
         }
 
+        if (guard.IsRestoring)
+        {
+            throw new LinkException(LinkError.WrongState, PrimaryGuard.ExplainRestoring(group.Name));
+        }
+
         if (Head is { IsImporting: true })
         {
             throw new LinkException(

@@ -20,6 +20,13 @@ internal sealed record GeoState(
 {
     public static GeoState None { get; } = new(0, GeoRole.Primary, 1, [], []);
 
+    /// <summary>Gets the first state of a restored copy: a standby that never had a link. Its promotion leads to
+    /// <see cref="None"/>.</summary>
+    public static GeoState Restoring { get; } = None with { Role = GeoRole.Standby };
+
+    [JsonIgnore]
+    public bool IsRestoring => Version == 0 && Role == GeoRole.Standby;
+
     /// <summary>Gets the name of the link that leads to the primary; null on a primary.</summary>
     [JsonPropertyName("SourceName")]
     public string? SourceName { get; init; }

@@ -82,7 +82,7 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
 
     private bool Execute(in ApplyContext context, LinkCommand command)
     {
-        if (head.IsImporting && !command.RaisesEpoch)
+        if ((head.IsImporting && !command.RaisesEpoch) || (head.Geo.IsRestoring && command.State is not null))
         {
             return false;
         }
@@ -108,6 +108,7 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
                     Branched(context);
                 }
 
+                head.Geo = head.Geo.IsRestoring ? GeoState.None : head.Geo;
                 return true;
             case { Step: LinkStep.SetMesh or LinkStep.Merge or LinkStep.Collect }:
                 return Merge(context, command);

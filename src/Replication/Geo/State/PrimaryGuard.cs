@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Groups;
+using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
@@ -15,7 +16,32 @@ internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<b
 {
     private volatile Grant? _grant;
 
-    private GeoState State => (engine.PublishedMetadata as GroupHead)?.Geo ?? GeoState.None;
+    /// <summary>Gets or sets whether the group was created as a restored copy. It is set before the group runs, and
+    /// equal on all replicas.</summary>
+    public bool IsRestoredCopy { get; set; }
+
+    public bool IsRestoring => IsRestoredCopy && State.IsRestoring;
+
+    private GeoState State =>
+        (engine.PublishedMetadata as GroupHead)?.Geo ?? (IsRestoredCopy ? GeoState.Restoring : GeoState.None);
+
+    public static string ExplainRestoring(string group) =>
+        $"'{PartitionName.StoreOf(group)}' is being restored from a backup, and serves nothing until that is complete. "
+        + "If 'replication backup restore-store' was interrupted, repeat it.";
+
+    /// <summary>Gets the state of a head that is created in a term. A copy that a recovery has emptied serves.
+    /// </summary>
+    public GeoState FirstStateIn(Term term) =>
+        IsRestoredCopy && RecoveryTerms.NumberOf(term) == 0 ? GeoState.Restoring : GeoState.None;
+
+    /// <summary>Refuses a read of an unfinished copy, which would look empty.</summary>
+    public void RequireRestored(string group)
+    {
+        if (IsRestoring)
+        {
+            throw new KeyValueStoreException(StoreError.NotReplicated, ExplainRestoring(group));
+        }
+    }
 
     /// <summary>Notes that a link's arbiter will let nobody take over before a moment.</summary>
     public void Leased(long link, Instant until) => _grant = new Grant(link, until);
@@ -39,6 +65,7 @@ internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<b
         ? new(
             $"'{group}' is not the primary in this cluster (role {state.Role}, link '{source.Name}'). Send writes and "
             + $"linearizable reads to {source.Peer}, or read here at a weaker level.", source.Peer.Endpoints)
+        : IsRestoring ? new(ExplainRestoring(group), [])
         : new($"'{group}' cannot act as the primary in this cluster now: its role is changing, or it has no lease "
             + "from its arbiter. Check the status of its links.", []);
 

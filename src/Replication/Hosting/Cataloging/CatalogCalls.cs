@@ -65,7 +65,7 @@ internal sealed class CatalogCalls(
         string name, GroupKind kind, Func<Membership, Task>? approve, CancellationToken cancellationToken)
     {
         Check(name, kind);
-        return client.RunAsync(token => CreateCheckedAsync(name, kind, approve, token), cancellationToken);
+        return client.RunAsync(token => CreateCheckedAsync(name, kind, new(), approve, token), cancellationToken);
     }
 
     public Task<StoreInfo> CreateWithLayoutAsync(
@@ -77,6 +77,27 @@ internal sealed class CatalogCalls(
             ? client.RunAsync(token => placed.CreateAsync(name, kind, layout, token), cancellationToken)
             : CreateAsync(name, kind, approve: null, cancellationToken);
     }
+
+    /// <summary>Creates the restored copy that <see cref="StoreLayout.Origin"/> names, unless it exists.</summary>
+    public Task<StoreInfo> CreateRestoredAsync(
+        string name, GroupKind kind, StoreLayout layout, Func<Membership, Task> approve,
+        CancellationToken cancellationToken) => client.RunAsync(
+            async token =>
+            {
+                await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
+                if (!replica.State.HasRecord)
+                {
+                    throw new CatalogException(
+                        CatalogError.MembersNotReady,
+                        "A restore into a running cluster needs the cluster record of release 0.4. Finish the upgrade, "
+                            + "or restore into a new cluster with 'replication backup restore'.");
+                }
+
+                return await (layout.IsPlaced
+                    ? placed.CreateAsync(name, kind, layout, token)
+                    : CreateCheckedAsync(name, kind, layout, approve, token)).ConfigureAwait(false);
+            },
+            cancellationToken);
 
     public Task<IReadOnlyList<StoreInfo>> ListAsync(CancellationToken cancellationToken) =>
         client.RunAsync<IReadOnlyList<StoreInfo>>(
@@ -116,7 +137,8 @@ internal sealed class CatalogCalls(
         }
     }
 
-    private static StoreInfo InfoOf(GroupRecord group) => new(group.Name, group.Kind!.Value, group.Id, true);
+    private static StoreInfo InfoOf(GroupRecord group) =>
+        new(group.Name, group.Kind!.Value, group.Id, true) { Origin = group.Origin };
 
     private static CatalogException Conflict(string message) => new(CatalogError.NameConflict, message);
 
@@ -127,7 +149,7 @@ internal sealed class CatalogCalls(
         + "without the declaration first.";
 
     private async Task<StoreInfo> CreateCheckedAsync(
-        string name, GroupKind kind, Func<Membership, Task>? approve, CancellationToken token)
+        string name, GroupKind kind, StoreLayout layout, Func<Membership, Task>? approve, CancellationToken token)
     {
         if (host.Groups.Catalog is null)
         {
@@ -144,12 +166,12 @@ internal sealed class CatalogCalls(
             HostedGroup catalog = (await client.ReadAsync(mayFound: true, token).ConfigureAwait(false))!;
             if (replica.State.GroupsOf(name) is [{ WasUpdated: true }])
             {
-                return await placed.CreateAsync(name, kind, new StoreLayout(), token).ConfigureAwait(false);
+                return await placed.CreateAsync(name, kind, layout, token).ConfigureAwait(false);
             }
 
             if (replica.State.GroupsOf(name) is [var listed, ..])
             {
-                StoreListing.Require(StoreListing.InfoOf(listed), kind, new StoreLayout());
+                StoreListing.Require(StoreListing.InfoOf(listed), kind, layout);
                 if (listed.Source == GroupSource.Declared && host.Declares(name))
                 {
                     throw DefinedAtStartup(name);
@@ -166,8 +188,14 @@ internal sealed class CatalogCalls(
 
             if (replica.State.GroupsOf(name) is [])
             {
-                GroupRecord group = FindAdoptable(name, kind)
-                    ?? await NewGroupAsync(catalog, name, kind, approve, token).ConfigureAwait(false);
+                GroupRecord? group = FindAdoptable(name, kind);
+                if (group is null)
+                {
+                    group = await NewGroupAsync(catalog, name, kind, approve, token).ConfigureAwait(false);
+                    group = group with { Origin = layout.Origin };
+                }
+
+                StoreListing.Require(InfoOf(group), kind, layout);
                 await ProposeAsync(group, token).ConfigureAwait(false);
             }
         }

@@ -117,8 +117,8 @@ internal sealed class PlacedStores(
         IReadOnlyList<NodeId[]> places = PlacementPlanner.Place(input, name, names.Length, replicas)
             ?? throw TooFewNodes(name, replicas, cluster, ObstacleOf);
         RequireMemory(name, placement, places);
-        GroupRecord store =
-            host.WithFirstEpoch(replica.State, new(default, name, kind) { IsFromCatalog = true, IsPlaced = true });
+        GroupRecord store = host.WithFirstEpoch(
+            replica.State, new(default, name, kind) { IsFromCatalog = true, IsPlaced = true, Origin = layout.Origin });
         return
         [
             .. names.Zip(places, (group, nodes) => new CatalogChange(

@@ -17,7 +17,10 @@ internal static class StoreListing
     [
         .. stores.Where(store => store.IsInCatalog).SelectMany(
             store => store.Partitions is int count ? PartitionName.GroupsOf(store.Name, count) : [store.Name],
-            (store, group) => new ListedGroup(group, IsPlaced: store.Replicas is not null)),
+            (store, group) => new ListedGroup(group, IsPlaced: store.Replicas is not null)
+            {
+                IsRestoredCopy = store.Origin is not null,
+            }),
     ];
 
     /// <summary>Describes a store by the creation of its first group.</summary>
@@ -26,11 +29,22 @@ internal static class StoreListing
         {
             Replicas = first.Replicas > 0 ? first.Replicas : null,
             Partitions = PartitionName.TryParse(first.Group.Name, out PartitionName name) ? name.Count : null,
+            Origin = first.Group.Origin,
         };
 
     /// <exception cref="CatalogException">The store has another kind or layout.</exception>
     public static void Require(StoreInfo store, GroupKind kind, StoreLayout layout)
     {
+        if (layout.Origin is not null && layout.Origin != store.Origin)
+        {
+            string content = store.Origin is { } other
+                ? $" as another restore, of '{other.Store}' from backup {other.Backup}"
+                : "";
+            throw new CatalogException(
+                CatalogError.NameConflict,
+                $"'{store.Name}' already exists{content}. A restore never overwrites data: choose another name.");
+        }
+
         if (store.Kind != kind)
         {
             throw new CatalogException(

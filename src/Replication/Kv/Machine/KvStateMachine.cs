@@ -74,6 +74,9 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     /// <summary>Gets the guard for the group; null if the engine cannot have links.</summary>
     public PrimaryGuard? Guard { get; }
 
+    /// <inheritdoc cref="PrimaryGuard.IsRestoredCopy"/>
+    public bool IsRestoredCopy { init => Guard?.IsRestoredCopy = value; }
+
     public LeaseTimers Timers { get; } = new();
 
     /// <summary>Gets the published head; null without revisions. Thread-safe.</summary>
@@ -171,6 +174,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
             // A store that a recovery has emptied starts above the epochs of all earlier recoveries.
             long epoch = FirstEpoch + RecoveryTerms.NumberOf(context.Id.Term);
             _revisions?.StartIn((int)Math.Min(epoch, HistoryIds.LastEpoch), IdBase);
+            _revisions?.Head.Geo = Guard!.FirstStateIn(context.Id.Term);
             StoreResult.Write(result, _revisions is null ? StoreError.RevisionsUnavailable : StoreError.None);
             return;
         }

@@ -1,6 +1,7 @@
 using System.Text;
 using Replication.Errors;
 using Replication.Geo.Shell;
+using Replication.Geo.State;
 using Replication.Groups.Formats;
 using Replication.Groups.Shell;
 using Replication.Kv.Duties;
@@ -15,6 +16,11 @@ namespace Replication.Kv.Shell;
 internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, NodeId node, StoreDuties? duties)
 {
     private const int EpochWaits = 100;
+
+    // Null unless the store is a restored copy, so that other stores' reads pay nothing.
+    private readonly PrimaryGuard? _copy = duties?.Machine.Guard is { IsRestoredCopy: true } guard ? guard : null;
+
+    public bool IsRestoring => _copy is { IsRestoring: true };
 
     public FormatWait Formats { get; } = new(group, duties?.Gate);
 
@@ -57,6 +63,7 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
     public TResult Read<TState, TResult>(TState state, Func<IKeyValueSnapshot, TState, TResult> read)
     {
         group.ThrowIfUnreadable();
+        _copy?.RequireRestored(Name);
         try
         {
             using IKeyValueSnapshot snapshot = engine.CaptureSnapshot();
@@ -81,6 +88,7 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
     public async ValueTask CatchUpAsync(CancellationToken cancellationToken)
     {
         await CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
+        _copy?.RequireRestored(Name);
         if (Head is { IsPrimary: false })
         {
             await Links!.CatchUpWithPrimaryAsync(default, cancellationToken).ConfigureAwait(false);
@@ -127,6 +135,11 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
     public async ValueTask<StoreHead> ReachAsync(
         StorePosition position, Func<string> subject, CancellationToken cancellationToken)
     {
+        if (IsRestoring)
+        {
+            await CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        }
+
         StoreHead head = await RequireHeadAsync(cancellationToken).ConfigureAwait(false);
         RequireCopied(head);
         if (head.Check(position) == StoreError.FutureRevision)

@@ -32,7 +32,7 @@ internal sealed class ReadBarrier(LocalReplica replica, StoreWriter writer)
     /// <summary>Grants a read that needs no waiting; otherwise returns null.</summary>
     public ReadGrant? TryGrant(ReadConsistency level) => level.Level switch
     {
-        _ when replica.Group.Presence is { IsBlank: true } => null,
+        _ when replica.Group.Presence is { IsBlank: true } || replica.IsRestoring => null,
         ReadLevel.ConsistentPrefix or ReadLevel.Eventual => new(level.Level, _freshness.Staleness),
         ReadLevel.BoundedStaleness when _freshness.Within(level.MaxStaleness) is { } bound => new(level.Level, bound),
         ReadLevel.Session when replica.Head is { } head
@@ -116,7 +116,7 @@ internal sealed class ReadBarrier(LocalReplica replica, StoreWriter writer)
                 await replica.ReachAsync(needed, () => Describe(needed), cancellationToken).ConfigureAwait(false);
                 return new ReadGrant(level.Level, _freshness.Staleness);
             case ReadLevel.ConsistentPrefix or ReadLevel.Eventual:
-                // Only a placed replica that has applied nothing waits, because it would look empty.
+                // Only a replica that would look empty waits: a new placed one, or one that is being restored.
                 await replica.CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
                 return new ReadGrant(level.Level, _freshness.Staleness);
             case ReadLevel.Snapshot:

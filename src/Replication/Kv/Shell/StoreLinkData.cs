@@ -129,7 +129,7 @@ internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, S
         long link, ArbiterClaim claim, CancellationToken cancellationToken) =>
         StoreArbiter.DecideAsync(store, link, claim, cancellationToken);
 
-    private static ShippedChange Ship(
+    public static ShippedChange Ship(
         in KeyValueItem item, HybridTimestamp timestamp = default, bool isDelete = false) =>
         new(item.ModRevision, timestamp, item.Key, item.Value, isDelete)
         {

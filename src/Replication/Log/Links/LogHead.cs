@@ -16,6 +16,7 @@ internal sealed record LogHead : GroupHead
     private const long HoldTag = 42;
     private const long HeadersTag = 43;
     private const long ConsumerStartTag = 70;
+    private const long ImportedTag = 65;
 
     public LogBounds Bounds
     {
@@ -41,6 +42,10 @@ internal sealed record LogHead : GroupHead
 
     /// <summary>Gets or sets a position after which no record has headers.</summary>
     public long HeadersThrough { get; set; }
+
+    /// <summary>Gets or sets a position after which no <see cref="ImportBatch"/> was appended in this history.
+    /// </summary>
+    public long? ImportedThrough { get; set; }
 
     public override bool NeedsUpgradedStandby => HeadersThrough >= Bounds.First || Settings.Encode() is not [];
 
@@ -193,6 +198,11 @@ internal sealed record LogHead : GroupHead
                 NumberList.Write(ref writer, ConsumerStartTag, index, each.FollowsStart ? 1 : 0, each.HoldsUntil);
             }
         }
+
+        if (IsRecorded && ImportedThrough is long imported)
+        {
+            NumberList.Write(ref writer, ImportedTag, imported);
+        }
     }
 
     protected override void ReadUpgradedField(long[] field)
@@ -216,6 +226,9 @@ internal sealed record LogHead : GroupHead
                 when index < Settings.Consumers.Length:
                 Settings =
                     Settings.With(Settings.Consumers[index] with { FollowsStart = follows != 0, HoldsUntil = until });
+                break;
+            case [ImportedTag, long imported]:
+                ImportedThrough = imported;
                 break;
             default:
                 base.ReadUpgradedField(field);

@@ -69,6 +69,9 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     /// <summary>Gets the guard for the group; null if the engine cannot have links.</summary>
     public PrimaryGuard? Guard { get; }
 
+    /// <inheritdoc cref="PrimaryGuard.IsRestoredCopy"/>
+    public bool IsRestoredCopy { init => Guard?.IsRestoredCopy = value; }
+
     public ClaimWaiters Waiters { get; } = new();
 
     /// <summary>Gets the published head; null in format 1. Thread-safe.</summary>
@@ -288,7 +291,10 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
         {
             if (upkeep.Upgrades && _head is not { IsUpgraded: true })
             {
-                _head ??= LogHead.Create(_state, context.Timestamp, upkeep.Incarnation, upkeep.Random);
+                _head ??= LogHead.Create(_state, context.Timestamp, upkeep.Incarnation, upkeep.Random) with
+                {
+                    Geo = Guard!.FirstStateIn(context.Id.Term),
+                };
                 (_head.IsUpgraded, _head.Size) = (true, LogSize.Uncounted(_state));
             }
 

@@ -66,7 +66,16 @@ internal readonly struct LogStreamMachine(
     private LogReply Append(LogBatch batch)
     {
         long first = head.Bounds.Next;
-        if (!head.HasHistory(batch.Condition.ExpectedHistoryId) || (batch.Condition.ExpectedPosition ?? first) != first)
+        long expected = batch.Condition.ExpectedPosition ?? first;
+        int? carrier = head.IsRecorded ? ImportBatch.FindCarrier(batch) : null;
+        if (carrier is not null)
+        {
+            // It is unknown after the upgrade, and a failback may have cut the log below it.
+            head.ImportedThrough = Math.Min(head.ImportedThrough ?? long.MaxValue, first - 1);
+        }
+
+        bool moves = carrier is not null && expected > head.ImportedThrough && expected < first;
+        if (!head.HasHistory(batch.Condition.ExpectedHistoryId) || (expected != first && !moves))
         {
             return new(LogStatus.ConditionFailed, first)
             {
@@ -82,12 +91,19 @@ internal readonly struct LogStreamMachine(
         long next = first;
         while (batch.TryTake(out ReadOnlySpan<byte> record, out int headerBytes))
         {
+            if (moves && next - first == carrier)
+            {
+                (byte[] moved, headerBytes) = ImportBatch.Move(record, headerBytes, expected + next - first, next);
+                record = moved;
+            }
+
             KeyRevisions numbers = LogKeys.NumbersOf(head.TakeOffset(record.Length), headerBytes);
             head.NoteHeaders(next, headerBytes);
             LogRecords.Add(engine, KeySpace.User, next++, record, numbers);
         }
 
         head.Bounds = head.Bounds with { Next = next };
+        head.ImportedThrough = carrier is null ? head.ImportedThrough : next - 1;
         head.WrittenThrough = context.Timestamp.Value;
         return new(LogStatus.Done, first);
     }

@@ -67,7 +67,7 @@ internal sealed class LogLinkData(GroupClient group, LogStateMachine machine, Fo
 
     private static LogBounds BoundsOf(EngineSnapshot state) => ((LogHead)state.Metadata!).Bounds;
 
-    private static IEnumerable<ShippedChange> Records(EngineSnapshot state, long from, long end) =>
+    public static IEnumerable<ShippedChange> Records(EngineSnapshot state, long from, long end) =>
         state.Scan(LogKeys.OfRecord(from), LogKeys.OfRecord(end)).Select(record => new ShippedChange(
             LogKeys.PositionOf(record.Key.Span), LogKeys.TimestampOf(record), default, record.Value, IsDelete: false)
         {

@@ -13,6 +13,7 @@ internal sealed class LogReadBarrier(GroupClient group, LogStateMachine machine,
     {
         cancellationToken.ThrowIfCancellationRequested();
         group.ThrowIfUnreadable();
+        await RequireRestoredAsync(cancellationToken).ConfigureAwait(false);
         if (!level.NeedsQuorumOutsideStore())
         {
             if (group.Presence is { IsBlank: true })
@@ -47,6 +48,16 @@ internal sealed class LogReadBarrier(GroupClient group, LogStateMachine machine,
         group.ThrowIfUnreadable();
         await group.ReadIndexForManyAsync(mayUseLease, cancellationToken).ConfigureAwait(false);
         await group.LeaveStepAsync();
+    }
+
+    /// <summary>Refuses an unfinished restored copy. It catches up first, because only this node may lag.</summary>
+    public async ValueTask RequireRestoredAsync(CancellationToken cancellationToken)
+    {
+        if (machine.Guard is { IsRestoring: true } guard)
+        {
+            await CatchUpAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
+            guard.RequireRestored(group.Name);
+        }
     }
 
     /// <summary>Refuses a standby without its first copy, which would look like an empty log.</summary>

@@ -14,6 +14,7 @@ namespace Replication.Storage.Identity;
 /// whether it is the catalog's own group (1). Version 3 adds the first epoch (4). Version 4, for placed groups, adds
 /// the generation (8), <see cref="GroupRecord.AbsentAt"/> (8), whether it is freed (1) and <see cref="FreedLog"/> (40).
 /// Version 5 adds whether it is from the catalog, placed and seeded (1 each), which earlier versions imply.
+/// For a restored copy it ends with the <see cref="RestoreOrigin"/>: name, backup (4) and content id (8).
 /// Different files may be written at the same time.
 /// </remarks>
 internal static class GroupCatalog
@@ -44,7 +45,8 @@ internal static class GroupCatalog
             writer.Write(group.IsCatalog);
         }
 
-        int version = group is { IsSeeded: true } or { IsPlaced: true, IsFromCatalog: false } ? RecordVersion
+        int version = group.Origin is not null ? RecordVersion
+            : group is { IsSeeded: true } or { IsPlaced: true, IsFromCatalog: false } ? RecordVersion
             : group.IsPlaced ? PlacedVersion
             : !isReplicated ? FormatVersion : group.Epoch > 0 ? EpochVersion : ReplicatedVersion;
         if (version >= EpochVersion)
@@ -65,6 +67,13 @@ internal static class GroupCatalog
             writer.Write(group.IsFromCatalog);
             writer.Write(group.IsPlaced);
             writer.Write(group.IsSeeded);
+        }
+
+        if (group.Origin is { } origin)
+        {
+            writer.Write(origin.Store);
+            writer.Write(origin.Backup);
+            writer.Write(origin.ContentId);
         }
 
         FilePath.CreateDurableDirectory(files, DirectoryLayout.Catalog);
@@ -138,6 +147,9 @@ internal static class GroupCatalog
             IsFromCatalog = reader.ReadBoolean(),
             IsPlaced = reader.ReadBoolean(),
             IsSeeded = reader.ReadBoolean(),
+            Origin = stream.Position < stream.Length
+                ? new(reader.ReadString(), reader.ReadInt32(), reader.ReadInt64())
+                : null,
         };
     }
 }

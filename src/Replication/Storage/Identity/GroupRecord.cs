@@ -46,6 +46,9 @@ internal sealed record GroupRecord(GroupId Id, string Name, GroupKind? Kind)
     /// <summary>Gets what this node keeps of its earlier replicas, also after the group has returned.</summary>
     public FreedLog Freed { get; init; }
 
+    /// <summary>Gets what it is a restored copy of. Such a group serves nothing until the restore opens it.</summary>
+    public RestoreOrigin? Origin { get; init; }
+
     public bool IsRemoved => Kind is null;
 
     /// <summary>Gets whether this node has a replica.</summary>

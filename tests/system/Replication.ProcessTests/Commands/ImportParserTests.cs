@@ -107,9 +107,8 @@ public sealed class ImportParserTests
     [InlineData("id,a\n1,\"BOX 95, \"D\"\"\n", 2, "misplaced")]
     [InlineData("id,a\n1,\"x\ny\"\n\n2,x,y\n", 5, "has 3")]
     [InlineData("id,a\r1,x\r2", 3, "has 1")]
-    [InlineData("id,a\n1,x\nid,a\n", 3, "repeats the header")]
-    [InlineData("id,a,A\n1,x,y\n", 1, "Two columns")]
-    [InlineData(",id,a\n0,1,x\n", 2, "no name")]
+    [InlineData("\"id\"\t\"a\"\n1\t\"cut off", 2, "not closed")]
+    [InlineData("id,a,b\n1,5\" disk,\"x\" y\n", 2, "misplaced")]
     [InlineData("Report\n\nids;a\n1;x\n", 3, "did you mean ids")]
     [InlineData("Sorted by,id\nid,a\n1,x\n", 1, "--header-line")]
     [InlineData("code,a\nfr,x\nid,y\nit,z\n", 3, "--header-line")]
@@ -132,6 +131,10 @@ public sealed class ImportParserTests
     [InlineData("\"id\", \"a\"\n1, \"x, y\"", null, """{"id":"1","a":"x, y"}""")]
     [InlineData("Customers\n\nid\na;b", null, """{"id":"a;b"}""")]
     [InlineData("Sorted by,id\nid,a\n1,x", 2, """{"id":"1","a":"x"}""")]
+    [InlineData("\"\",\"id\"\n\"1\",7", null, """{"column1":"1","id":"7"}""")]
+    [InlineData(",id,a,A,a_2\n0,1,x,y,z", null, """{"column1":"0","id":"1","a":"x","a_3":"y","a_2":"z"}""")]
+    [InlineData("id,a\n1,x\nID,A\n\uFEFF\"id\",\"a\"\n", null, """{"id":"1","a":"x"}""")]
+    [InlineData("id\ta\n1\t\"Weird Al\" live", null, """{"id":"1","a":"\"Weird Al\" live"}""")]
     public async Task Unusual_tables_are_read(string text, int? headerLine, string value)
     {
         Collector read = await ReadAsync(Encoding.UTF8.GetBytes(text), isCsv: true, new(HeaderLine: headerLine));
@@ -173,6 +176,98 @@ public sealed class ImportParserTests
     [InlineData("id;\"first\nname\"\n1;Ada", 1)]
     public void Without_named_columns_a_clear_header_is_found(string text, long line) =>
         Assert.Equal(line, CsvHeader.Find(Encoding.UTF8.GetBytes(text), [], default).Line);
+
+    [Theory]
+    [InlineData("1,placed\n2,paid", "--no-header")]
+    [InlineData("2026-01-31T10:00:00Z;placed\n2026-02-01T10:00:00Z;paid", "--no-header")]
+    [InlineData("# exported today, by ada\nid,name\n1,Ada", "or line 2")]
+    [InlineData("Exported,today,\nid,name,city\n1,Ada,London", "or line 2")]
+    public void A_first_row_that_is_probably_no_header_is_refused(string text, string message) => Assert.Contains(
+        message,
+        Assert.Throws<ImportFormatException>(() => CsvHeader.Find(Encoding.UTF8.GetBytes(text), [], default)).Message);
+
+    [Fact]
+    public async Task No_cell_is_lost_whatever_the_columns_are_called()
+    {
+        string[] names = ["", "", "a", "A", "a_2", "column1", "column2"];
+        for (int seed = 0; seed < 500; seed++)
+        {
+            Random random = new(seed);
+            (int width, bool hasHeader, bool isPlain) = (random.Next(2, 7), seed % 2 == 0, seed % 3 == 0);
+            string[] pieces = isPlain ? [.. Pieces.Except(["\t", "\n"])] : Pieces;
+            string[][] rows =
+            [
+                .. Enumerable.Range(0, 3).Select(_ => Enumerable.Range(0, width)
+                    .Select(_ => string.Concat(random.GetItems(pieces, 3)) + "z").ToArray()),
+            ];
+            rows[0][1] = "\"quoted\" start";
+            string header = hasHeader ? string.Join('\t', random.GetItems(names, width - 1)) + "\tid\n" : "";
+            string text = string.Concat(rows.Select(row => header
+                + string.Join('\t', row.Select(cell => isPlain ? cell : $"\"{cell.Replace("\"", "\"\"")}\"")) + "\n"));
+            using Collector read = new(new() { KeyField = hasHeader ? "id" : $"column{width}" });
+
+            await ImportCommand.ReadAsync(
+                new MemoryStream(Encode(text, random)), read, isCsv: true, null,
+                new('\t', NoHeader: !hasHeader, NoQuotes: isPlain && !hasHeader));
+
+            Assert.Equal(rows.Select(row => row[^1]), read.Rows.Select(row => row.Key));
+            Assert.Equal(
+                rows,
+                read.Rows.Select(row => JsonNode.Parse(row.Value)!.AsObject().Select(f => $"{f.Value}").ToArray()));
+        }
+    }
+
+    [Fact]
+    public async Task Wrapped_arrays_maps_and_typed_keys_are_read_at_any_buffer_size_and_never_in_part()
+    {
+        for (int seed = 0; seed < 600; seed++)
+        {
+            Random random = new(seed);
+            Dictionary<string, string> pairs = Enumerable.Range(0, random.Next(1, 5)).ToDictionary(
+                i => Cell(random) + i, _ => Pick(random, "12", "true", "[1,[]]", """{"key":[{}]}"""));
+            bool isMap = seed % 2 == 0;
+            JsonObject map = new(pairs.Select(pair => KeyValuePair.Create(pair.Key, JsonNode.Parse(pair.Value))));
+            JsonObject root = isMap ? map : new()
+            {
+                ["meta"] = JsonNode.Parse("""{"a":{"b":[{}]}}"""),
+                ["items"] = new JsonArray([.. pairs.Select(pair => new JsonObject
+                {
+                    ["_id"] = new JsonObject { [Pick(random, "$oid", "$numberLong")] = pair.Key },
+                    ["v"] = JsonNode.Parse(pair.Value),
+                })]),
+                ["pages"] = new JsonArray(1, 2),
+            };
+            byte[] file = Encoding.UTF8.GetBytes(random.Next(2) == 0 ? root.ToJsonString() : root.ToString());
+            using Collector read = new(isMap ? new() : new() { KeyField = "_id", ValueField = "v" });
+
+            await JsonInput.ReadAsync(new MemoryStream(file), read, random.Next(1, 60));
+
+            Assert.Equal(pairs, read.Rows.ToDictionary(row => row.Key, row => row.Value));
+            await Assert.ThrowsAsync<ImportFormatException>(
+                () => JsonInput.ReadAsync(new MemoryStream(file[..random.Next(file.Length)]), read, 64));
+            file[random.Next(file.Length)] = (byte)random.Next(256);
+            Exception? error = await Record.ExceptionAsync(() => JsonInput.ReadAsync(new MemoryStream(file), read, 64));
+            Assert.True(error is null or ImportFormatException { Line: > 0 }, $"Seed {seed}: {error}");
+        }
+    }
+
+    [Theory]
+    [InlineData("""{"a":[{"id":1}],"b":[{"id":2}]}""", "id", null, "could be in 'a' or in 'b'")]
+    [InlineData("""{"a":[{"id":1}],"b":[{"id":2}]}""", "id", "b", "keys 2.")]
+    [InlineData("""{"a":[{"id":1}],"b":[{"id":2}]}""", null, ".", "keys a b.")]
+    [InlineData("""{"a":[{"id":1}]}""", "id", "c", "no array 'c'")]
+    [InlineData("""{"lines":[{"id":1}],"id":7}""", "id", null, "keys 7.")]
+    [InlineData("""{"id":1} {"id":2}""", null, null, "'id' is unknown")]
+    [InlineData("""{"key":"a","valeu":"b"}""", null, null, "'valeu' is unknown")]
+    public async Task A_wrapper_is_not_guessed(string text, string? key, string? records, string outcome)
+    {
+        using Collector read = new(new() { KeyField = key, RecordsField = records });
+
+        Exception? error = await Record.ExceptionAsync(
+            () => JsonInput.ReadAsync(new MemoryStream(Encoding.UTF8.GetBytes(text)), read));
+
+        Assert.Contains(outcome, error?.Message ?? $"keys {string.Join(' ', read.Rows.Select(row => row.Key))}.");
+    }
 
     private static T Pick<T>(Random random, params T[] choices) => choices[random.Next(choices.Length)];
 
@@ -227,7 +322,7 @@ public sealed class ImportParserTests
     private static async Task<Collector> ReadAsync(byte[] file, bool isCsv, CsvSettings settings = default)
     {
         Collector read = new(new() { KeyField = isCsv ? "id" : null });
-        await ImportCommand.ReadAsync(new MemoryStream(file), read, isCsv, null, settings, _ => { });
+        await ImportCommand.ReadAsync(new MemoryStream(file), read, isCsv, null, settings);
         return read;
     }
 

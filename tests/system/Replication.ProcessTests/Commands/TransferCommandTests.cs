@@ -43,6 +43,20 @@ public sealed class TransferCommandTests : ToolTestBase
         Assert.Equal((2, 255, "x"), (records.Count, records[0].Value.Span[0], records[0].Headers["type"]));
     });
 
+    [Fact]
+    public Task A_store_is_restored_beside_its_original() => WithDevAsync(["--nodes=1"], async () =>
+    {
+        Connection = [.. Connection, "--timeout=50s"];
+        await PipeAsync("a,good", "import", "-", "--no-header", "--key=column1", "--value=column2");
+        using ReplicationClient client = Connect();
+        long damage = (await client.KeyValueStore("kv").PutAsync("a", "bad")).EnsureCommitted().Revision;
+        await client.BackupAsync(new Backup.DirectoryBackupStorage(PathOf("backups")));
+
+        await SucceedAsync("backup", "restore-store", PathOf("backups"), "kv", "--as=old", $"--revision={damage - 1}");
+
+        Assert.Equal("good", await client.KeyValueStore("old").GetStringAsync("a"));
+    });
+
     private async Task PipeAsync(string input, params string[] arguments)
     {
         Process process = Start(arguments);

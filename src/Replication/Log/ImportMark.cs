@@ -1,8 +1,7 @@
 using System.Globalization;
 using System.Text;
-using Replication.Log;
 
-namespace Replication.Transfer;
+namespace Replication.Log;
 
 /// <summary>The header with which each batch of a log import records the progress, atomically with its records.
 /// </summary>
@@ -18,10 +17,13 @@ internal readonly record struct ImportMark(string Start, string? Source, string 
     // The name, hashes of 16, 16 and 32 digits, a count, a position and four colons.
     private const int MaxBytes = 124;
 
+    public static ReadOnlySpan<byte> HeaderUtf8 => "replication-import"u8;
+
     /// <summary>Reads a record's mark. One that names another position was copied, and is ignored.</summary>
-    public static ImportMark? Of(LogRecord record) => record.Headers.TryGetValue(Header, out string? text)
+    public static ImportMark? Of(IReadOnlyDictionary<string, string> headers, long at) =>
+        headers.TryGetValue(Header, out string? text)
         && text.Split(':') is [string start, string source, string content, string number, string position]
-        && position == record.Position.ToString(CultureInfo.InvariantCulture)
+        && position == at.ToString(CultureInfo.InvariantCulture)
         && long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out long count)
             ? new(start, source.Length == 0 ? null : source, content, count)
             : null;

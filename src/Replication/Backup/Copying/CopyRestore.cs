@@ -1,0 +1,130 @@
+using Replication.Backup.Format;
+using Replication.Backup.Restoring;
+using Replication.Errors;
+using Replication.Geo.State;
+using Replication.Primitives;
+using Replication.Storage.Identity;
+
+namespace Replication.Backup.Copying;
+
+/// <summary>What a <see cref="CopyRestore"/> did.</summary>
+/// <param name="Backup">The newest backup that it chose.</param>
+/// <param name="WasComplete">Whether an earlier run had left nothing to do.</param>
+/// <param name="Warnings">What the operator may not expect.</param>
+internal sealed record CopyResult(int Backup, bool WasComplete, IReadOnlyList<string> Warnings);
+
+/// <summary>Restores one store or log into a running cluster under another name, or continues an earlier run.
+/// </summary>
+/// <param name="cluster">The cluster.</param>
+/// <param name="name">The name of the copy.</param>
+/// <param name="token">Interrupts the run, which leaves the copy unreadable.</param>
+internal sealed class CopyRestore(IRestoreCluster cluster, string name, CancellationToken token)
+{
+    private static readonly TimeSpan RetryTime = TimeSpan.FromMinutes(1);
+
+    /// <summary>Gets whether the copy exists, and may not serve yet.</summary>
+    public bool IsUnfinished { get; private set; }
+
+    /// <param name="storage">The location.</param>
+    /// <param name="options">Exactly one group, and optionally the keys, the backup and the point.</param>
+    public async Task<CopyResult> RunAsync(IBackupStorage storage, RestoreOptions options)
+    {
+        // Backups that were taken since the first run must not change the choice.
+        RestoreOrigin? earlier = await cluster.FindAsync(name, token).ConfigureAwait(false);
+        if (earlier?.Store == options.Groups[0] && options.Backup is null)
+        {
+            options = options.WithBackup(earlier.Backup);
+        }
+
+        BackupLocation location = await BackupLocation.OpenAsync(storage, token).ConfigureAwait(false);
+        location.Keys = options.KeyWrapper;
+        CopyPlan plan = new(location, options);
+        RestoreOrigin origin = await ChooseAsync(plan, earlier).ConfigureAwait(false);
+        EpochFloors floors = await RestoreEpochs.FindAsync(location, options, int.MaxValue).ConfigureAwait(false);
+        await RetryAsync(async () =>
+        {
+            await cluster.CreateAsync(name, plan.Parts[0].Base.Last, origin, token).ConfigureAwait(false);
+            return true;
+        }).ConfigureAwait(false);
+
+        IsUnfinished = true;
+        bool wasComplete = true;
+        foreach (CopyPart part in plan.Parts)
+        {
+            RestoreStatus status = await SendAsync(part, new(origin.ContentId)).ConfigureAwait(false);
+            wasComplete &= status.Phase == RestorePhase.Open;
+            if (status.Phase == RestorePhase.Loading)
+            {
+                await LoadAsync(part, status).ConfigureAwait(false);
+            }
+        }
+
+        // No partition serves before all have their data.
+        foreach (CopyPart part in plan.Parts)
+        {
+            RestoreStatus status = await SendAsync(part, new(origin.ContentId) { Opens = true }).ConfigureAwait(false);
+            if (status.Phase != RestorePhase.Open)
+            {
+                throw new BackupException(
+                    BackupError.Unavailable, $"A recovery discarded part of '{GroupOf(part)}'. Repeat the command.");
+            }
+        }
+
+        IsUnfinished = false;
+        return new(
+            origin.Backup, wasComplete, [.. plan.Warnings.Union(location.ReadWarning is { } unread ? [unread] : [])]);
+
+        async Task LoadAsync(CopyPart part, RestoreStatus status)
+        {
+            using ScratchFolder scratch = new(location, options, floors);
+            CopyContent content =
+                await BlockingStream.RunAsync(() => Read(scratch, part, options.Timestamp)).ConfigureAwait(false);
+            RestoredGroup copy = new(part.Base.Last.Name, part.Base.Last.Kind, content.Restored);
+            plan.Warnings.AddRange(from other in plan.OtherHistories where other.AppliesTo(copy) select other.Warning);
+            while (status.Phase == RestorePhase.Loading)
+            {
+                status = await SendAsync(part, content.ReadPage(origin.ContentId, status.Next)).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private static CopyContent Read(ScratchFolder scratch, CopyPart part, HybridTimestamp? time)
+    {
+        ScratchGroup group = scratch.Restore(part.Base);
+        return part.Base.Last.Kind == GroupKind.KeyValueStore
+            ? CopyContent.OfStore(group)
+            : CopyContent.OfLog(group, part.Tail is null ? group : scratch.Restore(part.Tail), time);
+    }
+
+    private async Task<RestoreOrigin> ChooseAsync(CopyPlan plan, RestoreOrigin? earlier)
+    {
+        try
+        {
+            return await plan.ChooseAsync().ConfigureAwait(false);
+        }
+        catch (BackupException error) when (earlier is not null && error.Error != BackupError.Unavailable)
+        {
+            throw new BackupException(
+                error.Error,
+                $"'{name}' already exists as a restore of '{earlier.Store}' from backup {earlier.Backup}. For another "
+                + $"backup, choose another name, or delete it first. {error.Message}",
+                error);
+        }
+    }
+
+    private string GroupOf(CopyPart part) =>
+        part.Base.Last.Partition is { } partition ? (partition with { Store = name }).ToString() : name;
+
+    private Task<RestoreStatus> SendAsync(CopyPart part, RestoreStep step) => RetryAsync(async () =>
+    {
+        RestoreStatus status = await cluster.RunAsync(GroupOf(part), step, token).ConfigureAwait(false);
+        return status.Problem is null ? status : throw new QuorumUnavailableException(
+            $"'{GroupOf(part)}' does not accept the restore. {status.Problem}", RejectReason.NoQuorum, default);
+    });
+
+    private async Task<T> RetryAsync<T>(Func<Task<T>> call)
+    {
+        using CancellationTokenSource giveUp = new(RetryTime);
+        return await Backoff.RetryAsync(call, giveUp.Token, token).ConfigureAwait(false);
+    }
+}

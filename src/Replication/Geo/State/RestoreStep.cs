@@ -1,0 +1,46 @@
+namespace Replication.Geo.State;
+
+/// <summary>How far a restored copy has come. The numbers are sent.</summary>
+internal enum RestorePhase
+{
+    Loading = 1,
+
+    /// <summary>The group has all pages, but does not serve.</summary>
+    Loaded = 2,
+
+    Open = 3,
+}
+
+/// <summary>A request to a restored copy, which is harmless to repeat. An empty one only reads the status.</summary>
+/// <param name="ContentId">Must be the one that the group was created for.</param>
+internal sealed record RestoreStep(long ContentId)
+{
+    /// <summary>Gets where the page starts. It is stored only if that is where the group continues.</summary>
+    public ReadOnlyMemory<byte> From { get; init; }
+
+    /// <summary>Gets encoded <see cref="ShippedChange"/>s.</summary>
+    public ReadOnlyMemory<byte> Page { get; init; }
+
+    /// <summary>Gets the progress after the page; null if there is no page.</summary>
+    public SeedProgress? Seed { get; init; }
+
+    /// <summary>Gets whether a loaded group starts to serve.</summary>
+    public bool Opens { get; init; }
+}
+
+/// <summary>The state of a restored copy.</summary>
+/// <param name="Phase">The phase.</param>
+/// <param name="Next">Where the next page starts; empty for the first.</param>
+internal sealed record RestoreStatus(RestorePhase Phase, ReadOnlyMemory<byte> Next = default)
+{
+    /// <summary>Gets why the step may have had no effect.</summary>
+    public string? Problem { get; init; }
+
+    public static RestoreStatus Of(GroupHead head) => head switch
+    {
+        { Geo.IsRestoring: false } => new(RestorePhase.Open),
+        { Progress.Seed.Next: { } next } => new(RestorePhase.Loading, next),
+        { Progress: { Seed: null, Closed: 0 } } => new(RestorePhase.Loading),
+        _ => new(RestorePhase.Loaded),
+    };
+}
