@@ -202,6 +202,27 @@ public sealed class PlacedBackupTests
     }
 
     [Fact]
+    public async Task A_schedule_goes_on_without_a_store_whose_only_node_is_down()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(3);
+        await cluster.CreatePlacedAsync("items", 3, 1);
+        await cluster.CreatePlacedAsync("scratch", 1);
+        await HostCluster.UntilAsync(() => cluster.Hosts.All(host => host.Placement.View.Placement.HasRecord));
+        await cluster.StopNodeAsync(cluster.HostsOf("scratch")[0]);
+        BackupScheduler scheduler =
+            new(cluster.Hosts.First().NodeFor(new()), _storage, new(), new Clock(), NullLogger.Instance);
+
+        // An attempt during an election leaves nothing.
+        for (int attempt = 0; attempt < 10 && _storage.Files.IsEmpty; attempt++)
+        {
+            await scheduler.StepAsync(isLeader: true, default);
+        }
+
+        Assert.Matches("is partial: it lacks scratch", scheduler.Status.Error);
+        Assert.Equal((null, "1:Partial"), (scheduler.Status.LastBackup, await _storage.DescribeAsync()));
+    }
+
+    [Fact]
     public async Task Only_a_node_in_an_allowed_region_takes_backups()
     {
         NodeId allowed = default;

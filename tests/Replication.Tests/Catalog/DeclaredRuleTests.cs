@@ -40,6 +40,11 @@ public sealed class DeclaredRuleTests
         // Only a member can back the store up.
         await UntilAsync(() => cluster.Hosts.All(
             host => host.NodeFor(new()).IsLeader == (host.Status(Added).Raft.Role == RaftRole.Leader)));
+
+        // Without its majority, another group's leader backs up the rest.
+        await cluster.StopNodeAsync(cluster.Node(allowed[1].Value));
+        await UntilAsync(() => next.Status(Added).Raft.Role != RaftRole.Leader
+            && cluster.Hosts.Count(host => host.NodeFor(new()).IsLeader) == 1);
     }
 
     [Fact]

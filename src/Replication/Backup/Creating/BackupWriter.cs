@@ -155,7 +155,7 @@ internal sealed class BackupWriter(
     }
 
     private BackupException? DescribeMissing() => _missing.Values.FirstOrDefault() is not { } cause ? null : new(
-        BackupError.Unavailable,
+        (cause as BackupException)?.Error ?? BackupError.Unavailable,
         $"Backup {_number} is partial: it lacks {string.Join(", ", _missing.Keys)}. {cause.Message}",
         cause);
 

@@ -248,7 +248,7 @@ internal sealed class BackupScheduler(
         await inventory.MarkAsync(entry.Manifest!).ConfigureAwait(false);
         if (info.Failure is not null)
         {
-            throw info.Failure;
+            throw new BackupException(BackupError.Unavailable, info.Failure.Message, info.Failure.InnerException);
         }
 
         (string kind, long bytes) = (entry.Parent is null ? "full" : "incremental", info.Groups.Sum(g => g.Bytes));
