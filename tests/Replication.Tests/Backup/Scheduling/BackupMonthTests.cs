@@ -96,7 +96,8 @@ public sealed class BackupMonthTests(ITestOutputHelper output) : ScheduleTestBas
             Count(verb);
             if (verb == "create" && name.Split('-', '.') is [_, var number, "manifest", _])
             {
-                _expected[int.Parse(number, null)] = ([.. _keys.Select(key => $"{key.Key}={key.Value}")], [.. _records]);
+                _expected[int.Parse(number, null)] =
+                    ([.. _keys.Select(key => $"{key.Key}={key.Value}")], [.. _records]);
             }
 
             if (left-- == 0 && fault.Length > 0 && (fault != "bad write" || (verb, name[^4..]) is ("create", "data")))
@@ -118,6 +119,7 @@ public sealed class BackupMonthTests(ITestOutputHelper output) : ScheduleTestBas
             _disk = _disk.CrashClone();
             await Source.DisposeAsync();
             Source = await StartAsync(_disk);
+            await PassGateAsync();
         }
     }
 
@@ -141,16 +143,22 @@ public sealed class BackupMonthTests(ITestOutputHelper output) : ScheduleTestBas
         }
     }
 
-    // Stricter rules give the node something to prune.
+    // Stricter rules give the node something to prune. It steps once before the next backup is due, and once now.
     private async Task StepWithWrongKeyAsync()
     {
         string[] files = [.. Storage.Files.Keys.Order()];
         (string keep, Options.Keep) = (Options.Keep, "1");
         BackupScheduler scheduler = Schedule(storage: Storage.Connect());
         Options.Keep = keep;
-        await scheduler.StepAsync(isLeader: true, default);
-        Assert.Equal(files, Storage.Files.Keys.Order());
-        Assert.Matches("key file", scheduler.Status.Error);
+        ListedBackup last = (await BackupArchive.ListAsync(Storage.Connect())).Last(backup => backup.IsOwner);
+        foreach (DateTimeOffset time in new[] { last.Info!.CreatedAt, Now })
+        {
+            Now = time;
+            await scheduler.StepAsync(isLeader: true, default);
+            Assert.Equal(files, Storage.Files.Keys.Order());
+            Assert.Matches("key file", scheduler.Status.Error);
+        }
+
         Count("wrong key");
     }
 
