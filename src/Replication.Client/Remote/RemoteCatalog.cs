@@ -38,7 +38,7 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
         return Read((await CallAsync(CreatePlacedStore, request, name, token).ConfigureAwait(false)).Store);
     }
 
-    public Task CreateAsync(CreateRestoredStoreRequest request, CancellationToken token) =>
+    public Task<CreateStoreResponse> CreateAsync(CreateRestoredStoreRequest request, CancellationToken token) =>
         CallAsync(CreateRestoredStore, request, request.Group, token);
 
     /// <summary>Lists all names; null if the policy hides some of the catalog's.</summary>

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Replication.Backup.Copying;
 using Replication.Backup.Format;
+using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
@@ -12,6 +13,8 @@ namespace Replication.Grpc.Remote;
 /// <summary>Sends a restored copy of a store or log to a cluster.</summary>
 internal sealed class RemoteRestore(RemoteCatalog catalog, RemoteCaller caller) : IRestoreCluster
 {
+    private static readonly TimeSpan RetryTime = TimeSpan.FromMinutes(1);
+
     /// <summary>Gets the copy's number of replicas; null for that of the original.</summary>
     public int? Replicas { get; init; }
 
@@ -33,10 +36,10 @@ internal sealed class RemoteRestore(RemoteCatalog catalog, RemoteCaller caller) 
             Origin = StoreOrigin.Of(origin),
             AllowOtherAccess = AllowsOtherAccess,
         };
-        return catalog.CreateAsync(request, token);
+        return RetryAsync(() => catalog.CreateAsync(request, token), token);
     }
 
-    public async Task<RestoreStatus> RunAsync(string group, RestoreStep step, CancellationToken token)
+    public Task<RestoreStatus> RunAsync(string group, RestoreStep step, CancellationToken token)
     {
         RestoreStepRequest request = new()
         {
@@ -47,28 +50,37 @@ internal sealed class RemoteRestore(RemoteCatalog catalog, RemoteCaller caller) 
             Seed = step.Seed is null ? "" : JsonSerializer.Serialize(step.Seed, LinkJson.Default.SeedProgress),
             Open = step.Opens,
         };
+        return RetryAsync(() => SendAsync(request, token), token);
+    }
+
+    private static async Task<T> RetryAsync<T>(Func<Task<T>> call, CancellationToken token)
+    {
+        using CancellationTokenSource giveUp = new(RetryTime);
+        return await Backoff.RetryAsync(call, giveUp.Token, token).ConfigureAwait(false);
+    }
+
+    private async Task<RestoreStatus> SendAsync(RestoreStepRequest request, CancellationToken token)
+    {
+        string group = request.Group;
         try
         {
-            return await new StoreCalls(group, caller)
-                .WriteAsync(StoreMethods.Restore, request, StatusOf, token).ConfigureAwait(false);
+            RestoreStepResponse response = await new StoreCalls(group, caller)
+                .WriteAsync(StoreMethods.Restore, request, static reply => reply, token).ConfigureAwait(false);
+            return response.Problem is ""
+                ? new((RestorePhase)response.Phase, response.Next.Memory)
+                : throw Unavailable(response.Problem);
         }
         catch (ArgumentException error)
         {
             // The node may not have opened the new group yet.
             RestoreOrigin? listed =
                 await FindAsync(Primitives.PartitionName.StoreOf(group), token).ConfigureAwait(false);
-            if (listed?.ContentId != step.ContentId)
-            {
-                throw new Errors.ReplicationException($"'{group}' was deleted during the restore.", error);
-            }
-
-            return new(RestorePhase.Loading) { Problem = error.Message };
+            throw listed?.ContentId == request.ContentId
+                ? Unavailable(error.Message)
+                : new ReplicationException($"'{group}' was deleted during the restore.", error);
         }
-    }
 
-    private static RestoreStatus StatusOf(RestoreStepResponse response) =>
-        new((RestorePhase)response.Phase, response.Next.Memory)
-        {
-            Problem = response.Problem is "" ? null : response.Problem,
-        };
+        QuorumUnavailableException Unavailable(string problem) =>
+            new($"'{group}' does not accept the restore. {problem}", Primitives.RejectReason.NoQuorum, default);
+    }
 }

@@ -64,8 +64,8 @@ public sealed class PlacedBackupAccessTests() : GuardedNodeTest("eu", "us")
         await DeniedAsync(() => RestoreAsync(root, "wide", allows: true), "escape the residency");
         await DeniedAsync(() => RestoreAsync(root, "open", allows: false), "lines 9, 10, 11 of the policy");
         Assert.DoesNotContain(await root.ListStoresAsync(), store => store.Origin is not null);
-        await RestoreAsync(root, "same", allows: false);
-        await RestoreAsync(root, "open", allows: true);
+        await PlacedCluster.RetryAsync(() => RestoreAsync(root, "same", allows: false));
+        await PlacedCluster.RetryAsync(() => RestoreAsync(root, "open", allows: true));
 
         Assert.Equal([1, 2], cluster.NodesOf("open").Order());
 

@@ -79,14 +79,14 @@ public sealed class RestoredCopyTests : IDisposable
         }
 
         string[][] expected = await Task.WhenAll(shop.Partitions.Select(DescribeAsync));
-        await client.BackupAsync(Storage);
+        BackupInfo first = await BackUpAsync(client);
         RestoreOptions options = new() { Groups = ["shop"] };
         HashSet<string> pages = [];
         await Assert.ThrowsAsync<IOException>(() => RestoreAsync(client, options, (step, send) =>
             Count(step) == 8 ? throw new IOException() : send()));
 
         await shop.Partitions[KeyOwnership.PartitionOf("0"u8, 2)].PutStringAsync("0", "later");
-        BackupInfo meanwhile = await client.BackupAsync(Storage);
+        BackupInfo meanwhile = await BackUpAsync(client);
         await cluster.DrainAsync(2);
         await cluster[1].DisposeAsync();
         await cluster.Nodes.StartAsync(1);
@@ -97,10 +97,10 @@ public sealed class RestoredCopyTests : IDisposable
 
         var copy = await client.OpenPartitionedStoreAsync("c");
         Assert.Equal(expected, await Task.WhenAll(copy.Partitions.Select(DescribeAsync)));
-        Assert.Equal(1, result.Backup);
+        Assert.Equal(first.Number, result.Backup);
         Assert.Equal(["kv", "shop"], meanwhile.Groups.Select(group => group.Name));
         Assert.Contains(meanwhile.Warnings, text => text.Contains("'c' was left out", StringComparison.Ordinal));
-        Assert.Contains((await client.BackupAsync(Storage)).Groups, group => group.Name == "c");
+        Assert.Contains((await BackUpAsync(client)).Groups, group => group.Name == "c");
 
         int Count(RestoreStep step)
         {
@@ -199,6 +199,14 @@ public sealed class RestoredCopyTests : IDisposable
     private static async Task RefusedAsync(Func<Task> call) => Assert.Contains(
         "'c' is being restored", (await Assert.ThrowsAnyAsync<ReplicationException>(call)).Message,
         StringComparison.Ordinal);
+
+    // Some group may be in an election.
+    private async Task<BackupInfo> BackUpAsync(ReplicationClient client)
+    {
+        BackupInfo? backup = null;
+        await PlacedCluster.RetryAsync(async () => backup = await client.BackupAsync(Storage));
+        return backup!;
+    }
 
     private Task<CopyResult> RestoreAsync(
         ReplicationClient client, RestoreOptions options,

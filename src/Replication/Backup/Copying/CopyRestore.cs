@@ -1,6 +1,5 @@
 using Replication.Backup.Format;
 using Replication.Backup.Restoring;
-using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Primitives;
 using Replication.Storage.Identity;
@@ -20,8 +19,6 @@ internal sealed record CopyResult(int Backup, bool WasComplete, IReadOnlyList<st
 /// <param name="token">Interrupts the run, which leaves the copy unreadable.</param>
 internal sealed class CopyRestore(IRestoreCluster cluster, string name, CancellationToken token)
 {
-    private static readonly TimeSpan RetryTime = TimeSpan.FromMinutes(1);
-
     /// <summary>Gets whether the copy exists, and may not serve yet.</summary>
     public bool IsUnfinished { get; private set; }
 
@@ -41,12 +38,7 @@ internal sealed class CopyRestore(IRestoreCluster cluster, string name, Cancella
         CopyPlan plan = new(location, options);
         RestoreOrigin origin = await ChooseAsync(plan, earlier).ConfigureAwait(false);
         EpochFloors floors = await RestoreEpochs.FindAsync(location, options, int.MaxValue).ConfigureAwait(false);
-        await RetryAsync(async () =>
-        {
-            await cluster.CreateAsync(name, plan.Parts[0].Base.Last, origin, token).ConfigureAwait(false);
-            return true;
-        }).ConfigureAwait(false);
-
+        await cluster.CreateAsync(name, plan.Parts[0].Base.Last, origin, token).ConfigureAwait(false);
         IsUnfinished = true;
         bool wasComplete = true;
         foreach (CopyPart part in plan.Parts)
@@ -115,16 +107,6 @@ internal sealed class CopyRestore(IRestoreCluster cluster, string name, Cancella
     private string GroupOf(CopyPart part) =>
         part.Base.Last.Partition is { } partition ? (partition with { Store = name }).ToString() : name;
 
-    private Task<RestoreStatus> SendAsync(CopyPart part, RestoreStep step) => RetryAsync(async () =>
-    {
-        RestoreStatus status = await cluster.RunAsync(GroupOf(part), step, token).ConfigureAwait(false);
-        return status.Problem is null ? status : throw new QuorumUnavailableException(
-            $"'{GroupOf(part)}' does not accept the restore. {status.Problem}", RejectReason.NoQuorum, default);
-    });
-
-    private async Task<T> RetryAsync<T>(Func<Task<T>> call)
-    {
-        using CancellationTokenSource giveUp = new(RetryTime);
-        return await Backoff.RetryAsync(call, giveUp.Token, token).ConfigureAwait(false);
-    }
+    private Task<RestoreStatus> SendAsync(CopyPart part, RestoreStep step) =>
+        cluster.RunAsync(GroupOf(part), step, token);
 }

@@ -4,7 +4,7 @@ using Replication.Storage.Identity;
 
 namespace Replication.Backup.Copying;
 
-/// <summary>The running cluster that receives a restored copy. Every call is safe to repeat.</summary>
+/// <summary>The running cluster that receives a restored copy. Its calls retry through an election.</summary>
 internal interface IRestoreCluster
 {
     /// <summary>Gets what a name is a restored copy of; null if it is free or an ordinary store.</summary>
