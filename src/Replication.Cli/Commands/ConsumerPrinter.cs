@@ -18,11 +18,9 @@ internal sealed class ConsumerPrinter(int? limit)
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(closed, signals.Requested);
         Notices notices = new();
         LogConsumerOptions options = new() { Start = start, StopAtEnd = !follow, MaxRetries = 0, Logger = notices };
-
-        // A script learns of a failure only from the exit code.
-        options.StopsOnFailure = true;
         using SemaphoreSlim turn = new(1);
         long printed = 0;
+        IOException? failure = null;
         try
         {
             await run(options, PrintAsync, stop.Token);
@@ -31,10 +29,11 @@ internal sealed class ConsumerPrinter(int? limit)
         {
             // Another thread's stop had not reached the consumer when the handler gave up.
         }
-        catch (ReplicationException e) when (e.InnerException is IOException failure)
+
+        if (failure is not null)
         {
             throw new NodeException(
-                ExitCode.Unexpected, $"{failure.Message} The consumer will deliver that record again.", e);
+                ExitCode.Unexpected, $"{failure.Message} The consumer will deliver that record again.", failure);
         }
 
         if (notices.IsClaimLost)
@@ -59,6 +58,13 @@ internal sealed class ConsumerPrinter(int? limit)
                 {
                     await stop.CancelAsync();
                 }
+            }
+            catch (IOException e)
+            {
+                // All partitions share the output, so none can continue.
+                failure = e;
+                await stop.CancelAsync();
+                throw new OperationCanceledException(stop.Token);
             }
             finally
             {
@@ -93,7 +99,8 @@ internal sealed class ConsumerPrinter(int? limit)
 
             if (eventId.Id != ActiveEvent)
             {
-                Console.Error.WriteLine(DataText.Printable(formatter(state, exception)));
+                string cause = exception is null ? "" : $" {exception.Message}";
+                Console.Error.WriteLine(DataText.Printable(formatter(state, exception) + cause));
             }
         }
     }

@@ -52,9 +52,6 @@ public sealed class LogConsumerOptions
     /// <summary>Gets or sets the clock; null for the system's.</summary>
     public TimeProvider? TimeProvider { get; set; }
 
-    /// <summary>Gets or sets whether a failed partition ends the run, although there is a logger.</summary>
-    internal bool StopsOnFailure { get; set; }
-
     internal TimeProvider Time => TimeProvider ?? TimeProvider.System;
 
     internal TimeSpan Tick => CommitInterval < ClaimTimeout / 4 ? CommitInterval : ClaimTimeout / 4;

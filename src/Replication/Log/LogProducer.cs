@@ -31,7 +31,6 @@ public sealed class LogProducer : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly ProducerSet? _owner;
     private readonly Action<LogMessage, Exception>? _onRecordFailed;
-    private readonly bool _stopsOnFailure;
     private readonly TimeSpan _maxBatchAge;
     private readonly BatchSender _sender;
     private readonly TimeProvider _time;
@@ -57,7 +56,7 @@ public sealed class LogProducer : IAsyncDisposable
         _time = options.TimeProvider ?? TimeProvider.System;
         _maxBufferedBytes = options.MaxBufferedBytes;
         _maxBatchAge = options.DeliveryTimeout / BatchesPerTimeout;
-        (_stopsOnFailure, _onRecordFailed) = (options.StopOnFailure, options.OnRecordFailed);
+        _onRecordFailed = options.OnRecordFailed;
         (LogName, _owner) = (log.Name, (log as IOwnedLog)?.Producers);
         _sender = new(log, options.DeliveryTimeout, _time, _owner?.Aborted ?? default);
     }
@@ -65,6 +64,9 @@ public sealed class LogProducer : IAsyncDisposable
     internal string LogName { get; }
 
     internal long CompletedBytes => Volatile.Read(ref _completedBytes);
+
+    // An exception may reach another caller than the one whose record failed. Only the callback reports every gap.
+    private bool StopsOnFailure => _onRecordFailed is null;
 
     private LogAppendResult Rejection => _owner is { IsStopping: true } ? Stopping : Overloaded;
 
@@ -98,9 +100,9 @@ public sealed class LogProducer : IAsyncDisposable
 
     /// <summary>Queues a record after those of all earlier calls, and waits only while the buffer is full. Call
     /// <see cref="FlushAsync"/> to learn that it was committed.</summary>
-    /// <remarks>If the log cannot take records, all that are queued fail together, and the next call throws that
-    /// failure instead of accepting a record. Then the producer continues. A record that the node refuses for its size
-    /// or headers fails alone, and the next flush throws. Cancellation ends only the wait.</remarks>
+    /// <remarks>If the record fails, the producer stops, so that the log has no gap: it sends nothing more, and its
+    /// methods throw that failure. With <see cref="LogProducerOptions.OnRecordFailed"/> it continues instead.
+    /// Cancellation ends only the wait.</remarks>
     /// <exception cref="ArgumentException">The record is empty or too large, or so are its headers.</exception>
     /// <exception cref="WriteFailedException">An enqueued record was rejected, or its outcome is unknown.</exception>
     /// <exception cref="KeyValueStoreException">SessionLost: a failover or restore lost an earlier one.</exception>
@@ -118,8 +120,9 @@ public sealed class LogProducer : IAsyncDisposable
     }
 
     /// <summary>Waits until the records of all earlier calls have their outcomes.</summary>
-    /// <remarks>It does not repeat a failure that was thrown before it began, even to another thread.</remarks>
-    /// <exception cref="ArgumentException">The node refused an enqueued record. The others were stored.</exception>
+    /// <remarks>With <see cref="LogProducerOptions.OnRecordFailed"/>, it does not repeat a failure that was thrown
+    /// before it began, even to another thread.</remarks>
+    /// <exception cref="ArgumentException">The node refused an enqueued record.</exception>
     /// <exception cref="WriteFailedException">An enqueued record was rejected, or its outcome is unknown.</exception>
     /// <exception cref="KeyValueStoreException">SessionLost: a failover or restore lost an earlier one.</exception>
     public async Task FlushAsync(CancellationToken cancellationToken = default)
@@ -201,7 +204,7 @@ public sealed class LogProducer : IAsyncDisposable
         }
     }
 
-    // Throws a report's error, if it has one, and lets the producer continue.
+    // Throws a report's error, if it has one. A producer that continues then starts a new report.
     private void Throw(FailureReport report)
     {
         lock (_lock)
@@ -212,7 +215,7 @@ public sealed class LogProducer : IAsyncDisposable
             }
 
             report.IsReported = true;
-            if (report == _report && !_stopsOnFailure && _disposal is not { IsCompleted: true })
+            if (report == _report && !StopsOnFailure && _disposal is not { IsCompleted: true })
             {
                 _report = new() { Refusal = report.Failure is null ? null : report.Refusal };
             }
@@ -241,6 +244,13 @@ public sealed class LogProducer : IAsyncDisposable
 
             if (_abandonedBytes > _maxBufferedBytes || _owner is { IsStopping: true } || !TryStartSending())
             {
+                if (isEnqueued && StopsOnFailure)
+                {
+                    // The records that were accepted before it are still sent.
+                    _report.Failure = ExceptionDispatchInfo.Capture(BatchSender.FailureOf(Rejection));
+                    Throw(_report);
+                }
+
                 return default;
             }
 
@@ -325,7 +335,7 @@ public sealed class LogProducer : IAsyncDisposable
     {
         lock (_lock)
         {
-            if (outcome.IsRefusal && !_stopsOnFailure)
+            if (outcome.IsRefusal && !StopsOnFailure)
             {
                 _report.Refusal ??= outcome.Error;
                 return (outcome.ToException(), count);
@@ -340,10 +350,12 @@ public sealed class LogProducer : IAsyncDisposable
 
             LogAppendResult result = outcome.Result;
             string stored = result.Outcome == WriteOutcome.Indeterminate ? $"the first {count} may be" : "none is";
+            string advice = StopsOnFailure ? " Its producer has stopped: create another, or set OnRecordFailed." : "";
+            _report.IsReported = false;
             _report.Failure = outcome.Error ?? ExceptionDispatchInfo.Capture(
                 new WriteFailedException(result.Outcome, result.Reason, result.Detail)
                 {
-                    Scope = $" Of the last {records} records enqueued for log '{LogName}', {stored} stored.",
+                    Scope = $" Of the last {records} records enqueued for log '{LogName}', {stored} stored.{advice}",
                 });
             return (_report.Failure.SourceException, records);
         }

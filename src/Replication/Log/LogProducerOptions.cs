@@ -11,13 +11,13 @@ public sealed class LogProducerOptions
     /// default.</summary>
     public TimeSpan DeliveryTimeout { get; set; } = TimeSpan.FromMinutes(2);
 
-    /// <summary>Gets or sets whether the first enqueued record that fails stops the producer for good, so that the log
-    /// has no gap. By default the producer continues once a call has thrown the failure.</summary>
-    public bool StopOnFailure { get; set; }
-
     /// <summary>Gets or sets a callback that gets a copy of each enqueued record that fails, in order, with its error.
-    /// The record may be in the log only if that is an Indeterminate <see cref="WriteFailedException"/>.</summary>
-    /// <remarks>Sending waits for the callback, which must not call the producer. Partitions call it concurrently.
+    /// With it, the producer continues after a failure. Without it, the producer stops, so that the log has no gap.
+    /// </summary>
+    /// <remarks><para>A record that the node refuses for its size or headers fails alone, and the next flush throws.
+    /// If the log takes no records, all that are queued fail, and the next call throws instead of accepting one. A
+    /// record may be in the log only if its error is an Indeterminate <see cref="WriteFailedException"/>.</para>
+    /// <para>Sending waits for the callback, which must not call the producer. Partitions call it concurrently.</para>
     /// </remarks>
     public Action<LogMessage, Exception>? OnRecordFailed { get; set; }
 

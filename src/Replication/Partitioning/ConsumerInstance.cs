@@ -3,6 +3,7 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Log.Consuming;
+using Replication.Log.Producing.Shell;
 
 namespace Replication.Partitioning;
 
@@ -46,12 +47,7 @@ internal sealed class ConsumerInstance(
             Array.ForEach(_slots, slot => slot.Stop?.Dispose());
         }
 
-        foreach (Slot slot in _slots)
-        {
-            await CollectRunAsync(slot).ConfigureAwait(false);
-        }
-
-        await Task.WhenAll(_slots.Where(slot => slot.IsAtEnd).Select(slot => slot.Failed).OfType<Task>())
+        await Task.WhenAll(_slots.SelectMany(slot => new[] { slot.Run, slot.Failed }).OfType<Task>())
             .ConfigureAwait(false);
     }
 
@@ -105,21 +101,30 @@ internal sealed class ConsumerInstance(
             await CollectAsync(slot).ConfigureAwait(false);
         }
 
+        if (_slots.Select(slot => slot.Failed).OfType<Task>().ToArray() is var failed && failed.Length == _slots.Length)
+        {
+            // No partition is left to continue for, so this throws.
+            await failed[0].ConfigureAwait(false);
+        }
+
         Slot[] open = Array.FindAll(_slots, slot => !slot.IsAtEnd);
         IReadOnlySet<int> chosen = _balancer.Step(Array.ConvertAll(open, slot => slot.Claim));
         foreach (Slot slot in _slots)
         {
             if (!chosen.Contains(slot.Index))
             {
+                // A partition that is not at its end passes to another instance, along with its trouble.
+                slot.Failed = slot.IsAtEnd ? slot.Failed : null;
                 await (slot.Stop?.CancelAsync() ?? Task.CompletedTask).ConfigureAwait(false);
             }
-            else if (slot.Run is null && (slot.Failed is null
-                || options.Time.GetElapsedTime(slot.FailedAt) >= options.MaxRetryDelay))
+            else if (slot.Run is null
+                && (slot.FailedAt is not long at || options.Time.GetElapsedTime(at) >= options.MaxRetryDelay))
             {
-                slot.Failed = null;
                 slot.Stop = CancellationTokenSource.CreateLinkedTokenSource(stop);
                 slot.Run = slot.Consumer.RunAsync(
-                    (record, token) => handler(slot.Index, record, token), slot.Stop.Token);
+                    (record, token) =>
+                        slot.Failed is null ? handler(slot.Index, record, token) : RecoverAsync(slot, record, token),
+                    slot.Stop.Token);
             }
         }
 
@@ -127,6 +132,12 @@ internal sealed class ConsumerInstance(
         await (options.StopAtEnd && chosen.Count == open.Length
             ? Task.WhenAny(pause, Task.WhenAll(open.Select(slot => slot.Run!)))
             : pause).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private async ValueTask RecoverAsync(Slot slot, LogRecord record, CancellationToken token)
+    {
+        await handler(slot.Index, record, token).ConfigureAwait(false);
+        slot.Failed = null;
     }
 
     private async Task CollectRunAsync(Slot slot)
@@ -146,9 +157,11 @@ internal sealed class ConsumerInstance(
             // It is thrown when the other partitions have finished.
             (slot.Failed, slot.IsAtEnd) = (run, true);
         }
-        catch (Exception error) when (options is { Logger: { } logger, StopsOnFailure: false })
+        catch (Exception error)
         {
-            logger.ConsumerFailed(error, name, log.Partitions[slot.Index].Name);
+            IReplicatedLog partition = log.Partitions[slot.Index];
+            (options.Logger ?? (partition as IOwnedLog)?.Producers?.Logger)
+                ?.ConsumerFailed(error, name, partition.Name);
             (slot.Failed, slot.FailedAt) = (run, options.Time.GetTimestamp());
         }
 
@@ -167,6 +180,11 @@ internal sealed class ConsumerInstance(
             slot.Claim = new(slot.Index, consumer?.ActiveInstance, consumer?.WaitingInstances ?? []);
             slot.End ??= info?.LastPosition;
             slot.IsAtEnd |= options.StopAtEnd && consumer?.Cursor.Position >= slot.End;
+            if (slot.Run is not null && consumer is { Lag: 0, ActiveInstance: not null })
+            {
+                // A reset can repair a partition without giving the handler a record.
+                slot.Failed = null;
+            }
         }
     }
 
@@ -195,10 +213,10 @@ internal sealed class ConsumerInstance(
 
         public Task? Run { get; set; }
 
-        /// <summary>Gets or sets the last run, if it failed and no other has started.</summary>
+        /// <summary>Gets or sets the last run that failed, until the partition makes progress.</summary>
         public Task? Failed { get; set; }
 
-        public long FailedAt { get; set; }
+        public long? FailedAt { get; set; }
 
         public CancellationTokenSource? Stop { get; set; }
 

@@ -23,12 +23,12 @@ public sealed class PartitionedConsumer
 
     /// <summary>Runs an instance.</summary>
     /// <remarks>A partition that fails is logged and restarted, while the others continue. With
-    /// <see cref="LogConsumerOptions.StopAtEnd"/>, its error is thrown once they have finished. With neither that nor
-    /// a <see cref="LogConsumerOptions.Logger"/> it would go unnoticed, so it ends the run.</remarks>
+    /// <see cref="LogConsumerOptions.StopAtEnd"/> it is not restarted. Unless it has recovered, its error is thrown
+    /// when the run ends. The run also ends if every partition has failed.</remarks>
     /// <param name="handler">Gets a partition and its next record. Calls for different partitions run concurrently.
     /// Its token fires when the partition is lost, or after the grace period of a stop or handover.</param>
     /// <param name="cancellationToken">Stops the run, which waits for the handlers, commits, releases its partitions
-    /// and returns normally.</param>
+    /// and returns normally unless a partition is failing.</param>
     /// <inheritdoc cref="LogConsumer.RunAsync" path="/exception"/>
     public Task RunAsync(
         Func<int, LogRecord, CancellationToken, ValueTask> handler, CancellationToken cancellationToken = default)

@@ -18,7 +18,6 @@ public sealed class PartitionedProducer : IAsyncDisposable
         {
             MaxBufferedBytes = Math.Max(1, options.MaxBufferedBytes / log.Partitions.Count),
             DeliveryTimeout = options.DeliveryTimeout,
-            StopOnFailure = options.StopOnFailure,
             OnRecordFailed = options.OnRecordFailed,
             TimeProvider = options.TimeProvider,
         };
@@ -57,7 +56,7 @@ public sealed class PartitionedProducer : IAsyncDisposable
     public ValueTask DisposeAsync() =>
         new(WaitForAllAsync(_producers.Select(producer => producer.DisposeAsync().AsTask())));
 
-    // Each partition reports a failure only once, so the one exception must not hide that of another partition.
+    // A partition may throw a failure only once, so the one exception must not hide that of another partition.
     private static async Task WaitForAllAsync(IEnumerable<Task> partitions)
     {
         Task all = Task.WhenAll(partitions);

@@ -6,13 +6,16 @@ namespace Replication.Grpc.Tests.Streams;
 
 public sealed class ProducerGapTests
 {
-    [Fact(Timeout = 180_000)]
-    public async Task An_enqueuing_producer_reports_a_lost_record_before_it_continues()
+    [Theory(Timeout = 180_000)]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_enqueuing_producer_passes_a_lost_record_only_with_a_callback(bool continues)
     {
         await using Scene scene = new(1);
         await scene.StartAsync();
         await using LogProducer kept = scene.Log.CreateProducer();
-        await using LogProducer cut = scene.Log.CreateProducer();
+        await using LogProducer cut =
+            scene.Log.CreateProducer(new() { OnRecordFailed = continues ? (_, _) => { } : null });
         await SendAsync(cut, 1);
         await scene.CopyAsync();
         await scene.PromoteAsync(links => links.SwitchoverAsync(Scene.Link));
@@ -28,8 +31,9 @@ public sealed class ProducerGapTests
         await SendAsync(kept, 5);
         var error = await Assert.ThrowsAsync<KeyValueStoreException>(() => SendAsync(cut, 6));
         Assert.Contains("from position 4 on", error.Message, StringComparison.Ordinal);
-        await SendAsync(cut, 4);
-        Assert.Equal([1, 2, 3, 5, 4], await scene.Log.ReadAsync(1).Select(each => each.Value.Length).ToListAsync());
+        Assert.Equal(continues ? null : error, await Record.ExceptionAsync(() => SendAsync(cut, 4)));
+        List<int> stored = continues ? [1, 2, 3, 5, 4] : [1, 2, 3, 5];
+        Assert.Equal(stored, await scene.Log.ReadAsync(1).Select(each => each.Value.Length).ToListAsync());
     }
 
     private static async Task SendAsync(LogProducer producer, int bytes)

@@ -146,6 +146,24 @@ public sealed class ProducerTests : SingleNodeTest
     }
 
     [Fact(Timeout = Limit)]
+    public async Task A_flush_fails_although_another_caller_has_seen_the_failure()
+    {
+        (InterceptedLog log, _, TaskCompletionSource open) =
+            Gated(new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.DiskFull });
+        await using LogProducer producer = log.CreateProducer();
+        await EnqueueAsync(producer, "a");
+        open.SetResult();
+        await producer.Drained();
+
+        await Assert.ThrowsAsync<WriteFailedException>(() => EnqueueAsync(producer, "b"));
+        await Assert.ThrowsAsync<WriteFailedException>(() => EnqueueAsync(producer, "c"));
+        var failure = await Assert.ThrowsAsync<WriteFailedException>(() => producer.FlushAsync());
+
+        Assert.Contains("OnRecordFailed", failure.Message, StringComparison.Ordinal);
+        Assert.Empty(await log.TextAsync());
+    }
+
+    [Fact(Timeout = Limit)]
     public async Task A_bad_record_fails_alone()
     {
         (InterceptedLog log, Task sending, TaskCompletionSource open) = Gated();
@@ -186,13 +204,13 @@ public sealed class ProducerTests : SingleNodeTest
 
     [Theory(Timeout = Limit)]
     [InlineData(false, "a b c d", new[] { 20_000 })]
-    [InlineData(true, "a b", new[] { 20_000, 1, 1 })]
-    public async Task A_bad_enqueued_record_fails_alone_by_default(bool stops, string stored, int[] failedSizes)
+    [InlineData(true, "a b", new int[0])]
+    public async Task A_bad_enqueued_record_fails_alone_with_a_callback(bool stops, string stored, int[] failedSizes)
     {
         (InterceptedLog log, Task sending, TaskCompletionSource open) = Gated();
         List<int> failed = [];
         await using LogProducer producer = log.CreateProducer(
-            new() { StopOnFailure = stops, OnRecordFailed = (record, _) => failed.Add(record.Value.Length) });
+            new() { OnRecordFailed = stops ? null : (record, _) => failed.Add(record.Value.Length) });
         await EnqueueAsync(producer, "a");
         await sending;
         await EnqueueAsync(producer, "b", new('x', 20_000), "c", "d");
@@ -208,7 +226,8 @@ public sealed class ProducerTests : SingleNodeTest
     [Fact(Timeout = Limit)]
     public async Task A_missing_log_is_not_taken_for_a_bad_record()
     {
-        await using LogProducer producer = Client.ReplicatedLog("typo").CreateProducer();
+        await using LogProducer producer =
+            Client.ReplicatedLog("typo").CreateProducer(new() { OnRecordFailed = (_, _) => { } });
         await EnqueueAsync(producer, "a");
         await producer.Drained();
 

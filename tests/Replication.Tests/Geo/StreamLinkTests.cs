@@ -200,7 +200,7 @@ public sealed class StreamLinkTests
 
         Assert.Equal(RejectReason.Overloaded, (await rejected).Reason);
         await stopped;
-        await enqueuing.FlushAsync();
+        await Assert.ThrowsAsync<WriteFailedException>(() => enqueuing.FlushAsync());
         await appending.FlushAsync();
         (await appending.AppendAsync(new byte[1])).EnsureCommitted();
     }

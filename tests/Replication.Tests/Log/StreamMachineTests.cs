@@ -214,6 +214,27 @@ public sealed class StreamMachineTests : IDisposable
     }
 
     [Fact]
+    public async Task The_starts_of_consumers_keep_their_bytes_through_a_snapshot_and_a_restart()
+    {
+        await _group.ProposeAsync(new LogUpkeep(1, 7) { Upgrades = true, IsRecorded = true }.ToPayload(), default);
+        await _log.ClaimConsumerAsync("plain", "a", Hour);
+        await _log.ClaimConsumerAsync("reset", "a", Hour);
+        await _log.SetRetentionAsync(new() { MaxBytes = 10 });
+        await _log.AppendBatchAsync(Batch(3));
+        await RetainAsync();
+        await _log.ResetConsumerAsync("reset", LogStart.Beginning);
+        await _log.ClaimConsumerAsync("held", "a", Hour);
+
+        Reopen(fromSnapshot: true);
+        Reopen();
+
+        Assert.Equal(
+            [(false, true), (false, false), (true, false)],
+            Head.Settings.Consumers.Select(each => (each.FollowsStart, each.HoldsUntil > 0)));
+        GoldenFile.AssertEqual("Log", "consumer-starts.golden.txt", [Convert.ToHexString(Head.Encode())]);
+    }
+
+    [Fact]
     public async Task A_recovery_ends_claims_and_keeps_cursors()
     {
         await UpgradeAsync();

@@ -92,10 +92,44 @@ public sealed class PartitionedLogTests : PartitionTestBase
     }
 
     [Fact]
-    public async Task A_record_that_cannot_be_handled_ends_a_run_that_has_no_logger()
+    public async Task A_run_without_a_logger_outlives_a_failing_partition_and_throws_at_its_stop()
     {
         PartitionedLog log = await CreateLogAsync("l", 2);
-        await log.AppendStringAsync("k", "v");
+        await log.AppendStringAsync(KeyIn(0, 2), "bad");
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(Patience);
+        LogConsumerOptions options = new() { MaxRetries = 0, RetryDelay = default, MaxRetryDelay = default };
+        options.CommitInterval = TimeSpan.FromMilliseconds(10);
+        int attempts = 0;
+
+        var error = await Assert.ThrowsAsync<ReplicationException>(
+            () => log.CreateConsumer("c", options).RunAsync(HandleAsync, stop.Token));
+
+        Assert.IsType<FormatException>(error.InnerException);
+        Assert.Equal([0, 1], (await log.GetInfoAsync()).Select(info => info.Consumers[0].Cursor.Position));
+
+        async ValueTask HandleAsync(int partition, LogRecord record, CancellationToken token)
+        {
+            if (partition == 1)
+            {
+                await stop.CancelAsync();
+                return;
+            }
+
+            if (++attempts == 2)
+            {
+                await log.AppendStringAsync(KeyIn(1, 2), "good", token);
+            }
+
+            throw new FormatException();
+        }
+    }
+
+    [Fact]
+    public async Task A_run_ends_when_every_partition_has_failed()
+    {
+        PartitionedLog log = await CreateLogAsync("l", 2);
+        await log.AppendStringAsync(KeyIn(0, 2), "v");
+        await log.AppendStringAsync(KeyIn(1, 2), "v");
         PartitionedConsumer consumer = log.CreateConsumer("c", new() { MaxRetries = 0 });
 
         var error = await Assert.ThrowsAsync<ReplicationException>(
