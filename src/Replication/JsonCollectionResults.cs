@@ -48,6 +48,9 @@ public sealed class JsonWriteResult<T>
 
     /// <summary>Gets the item as written; null after a delete, or if the write did not succeed.</summary>
     public JsonItem<T>? Item { get; init; }
+
+    /// <summary>Returns the status.</summary>
+    public override string ToString() => Status.ToString();
 }
 
 /// <summary>Whether a write to a <see cref="JsonCollection{T}"/> took effect.</summary>

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
@@ -14,9 +15,7 @@ public sealed class AccessTests : Applications
     public async Task A_configured_policy_guards_the_bootstrap_and_remote_calls()
     {
         IHost node = await StartNodeAsync(Complete);
-        string token = new JsonWebTokenHandler().CreateToken(
-            """{ "sub": "ann", "iss": "i", "aud": "a", "exp": 4000000000 }""",
-            new SigningCredentials(new SymmetricSecurityKey(new byte[32]), "HS256"));
+        string token = TokenOf("ann");
         using ReplicationClient anonymous = Client(1);
         using ReplicationClient ann = new(new() { Endpoints = { Address(1) }, Token = token, CallTimeout = Patience });
 
@@ -30,6 +29,38 @@ public sealed class AccessTests : Applications
             (services, section) => services.AddReplicationClient(section).AddKeyValueStore("orders")));
         Assert.Equal("1", await remote.GetStringAsync("a"));
         await Assert.ThrowsAsync<AccessDeniedException>(() => remote.PutStringAsync("a", "2"));
+    }
+
+    [Fact]
+    public async Task A_collection_and_its_relay_work_with_the_documented_rights()
+    {
+        IHost node = await StartNodeAsync(Complete, """
+            {principals: ["*"], stores: [orders], prefixes: [o/, masked/, _outbox/, _locks/], allow: [read, write]},
+            {principals: ["*"], stores: [orders], prefixes: [masked/], allow: [read], mask: [quantity]},
+            {principals: ["*"], stores: [events], allow: [read, write]},
+            {principals: [root], stores: ["*"], allow: [admin]}
+            """);
+        using ReplicationClient root =
+            new(new() { Endpoints = { Address(1) }, Token = TokenOf("root"), CallTimeout = Patience });
+        await root.BootstrapAsync();
+        await ReadyAsync(node);
+        IHost app = Build(
+            $"Endpoints={Address(1)} Token={TokenOf("ann")} CallTimeout=00:01:00",
+            (services, section) => services.AddJsonCollection<int>("orders", "o/", "events")
+                .AddReplicationClient(section).AddKeyValueStore("orders").AddReplicatedLog("events"));
+        await app.StartAsync();
+        var numbers = app.Services.GetRequiredService<JsonCollection<int>>();
+
+        await numbers.AddAsync("a", 1);
+        await numbers.UpdateAsync("a", number => number + 1, number => [OutboxEvent.Create("raised", number)]);
+        await Waiting.UntilAsync(async () => await Store(app).CountAsync("_outbox/") == 0);
+        Assert.Equal(2, (await numbers.Outbox!.ReadAsync(1).FirstAsync()).ReadJson<int>());
+
+        // Writing a masked item back would delete its hidden field, also if it is too large to compare.
+        JsonCollection<Recipes.Order> masked = new(Store(app), "masked/");
+        await masked.AddAsync("a", new(new string('x', (1 << 20) - 24), 7));
+        await Assert.ThrowsAsync<AccessDeniedException>(() => masked.UpdateAsync("a", order => order));
+        await app.StopAsync();
     }
 
     [Theory]
@@ -46,11 +77,16 @@ public sealed class AccessTests : Applications
         Assert.Contains(
             words, (await Record.ExceptionAsync(() => StartNodeAsync(settings)))?.Message, StringComparison.Ordinal);
 
-    private async Task<IHost> StartNodeAsync(string access)
+    private static string TokenOf(string subject) => new JsonWebTokenHandler().CreateToken(
+        $$"""{ "sub": "{{subject}}", "iss": "i", "aud": "a", "exp": 4000000000 }""",
+        new SigningCredentials(new SymmetricSecurityKey(new byte[32]), "HS256"));
+
+    private async Task<IHost> StartNodeAsync(
+        string access, string rules = """{principals: ["*"], stores: ["*"], allow: [read, admin]}""")
     {
         await File.WriteAllTextAsync(
             Path.Combine(Root.Path, "policy.yaml"),
-            """{version: 1, rules: [{principals: ["*"], stores: ["*"], allow: [read, admin]}]}""");
+            $$"""{version: 1, principals: {root: [{subject: root}]}, rules: [{{rules}}]}""");
         await File.WriteAllTextAsync(
             Path.Combine(Root.Path, "keys"), $$"""{ "keys": [{ "kty": "oct", "k": "{{new string('A', 43)}}" }] }""");
         IHost node = Build($"ClusterName=shop NodeId=1 Members:1={Address(1)} Transport:StopGrace=00:00:00.1"

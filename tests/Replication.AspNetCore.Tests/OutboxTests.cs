@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
@@ -86,6 +87,20 @@ public sealed class OutboxTests : Applications
         string[] ids = await log.ReadAsync(1).Select(record => record.Headers[OutboxEvent.IdHeader]).ToArrayAsync();
         Assert.Equal(ids[..2], ids[2..]);
         Assert.NotEqual(ids[0], ids[1]);
+    }
+
+    [Fact]
+    public async Task An_event_continues_the_trace_of_its_write()
+    {
+        (IKeyValueStore store, IReplicatedLog log, JsonCollection<int> numbers) = await OpenAsync();
+        using Activity request = new("request");
+        request.Start();
+        await numbers.AddAsync("a", 0, Events(1));
+        request.Stop();
+
+        await MoveAsync(store, log);
+
+        Assert.Equal(request.Id, (await log.ReadAsync(1).SingleAsync()).Headers["traceparent"]);
     }
 
     [Fact]

@@ -37,6 +37,20 @@ public sealed class RegistrationTests : Applications
         Assert.Equal(warnings == 0, Record.Exception(app.Services.GetRequiredService<IKeyValueReader>) is null);
     }
 
+    [Theory]
+    [InlineData("orders")]
+    [InlineData("orders/")]
+    [InlineData("orders/notes/")]
+    public void Collections_of_different_types_cannot_share_keys(string prefix)
+    {
+        IServiceCollection services = new ServiceCollection().AddJsonCollection<int>("shop", "orders/")
+            .AddJsonCollection<int>("shop", "orders/eu/").AddJsonCollection<bool>("other", prefix);
+
+        Assert.Throws<ArgumentException>(nameof(prefix), () => services.AddJsonCollection<string>("shop", prefix));
+        using ServiceProvider provider = services.BuildServiceProvider();
+        Assert.Contains("JsonCollection<Int32>", Record.Exception(provider.GetService<JsonCollection<int>>).Message);
+    }
+
     [Fact]
     public void A_variable_with_the_name_of_the_section_is_ignored()
     {

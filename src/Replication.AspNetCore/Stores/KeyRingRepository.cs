@@ -67,7 +67,8 @@ internal sealed class KeyRingRepository(Func<IKeyValueStore> open) : IXmlReposit
             .FirstOrDefault(date => (date - ActivationOf(element))?.Duration() <= RaceWindow);
         if (rival is not null)
         {
-            element.SetElementValue(Activation, rival.Value.AddSeconds(-1));
+            // In a rotation, an instance that refreshes between the two dates would choose the hidden key.
+            element.SetElementValue(Activation, rival.Value.AddTicks(-1));
         }
 
         long number = LastOf(entries) + 1;

@@ -13,7 +13,7 @@ internal sealed class AmbiguityWarning<T>(IServiceCollection services, ILoggerFa
         if (NamedServices.Ambiguous<T>(services) is [_, ..] names)
         {
             loggers?.CreateLogger("Replication.Injection")
-                .InjectionIsAmbiguous(typeof(T).Name, string.Join(", ", names));
+                .InjectionIsAmbiguous(NamedServices.NameOf(typeof(T)), string.Join(", ", names));
         }
 
         return Task.CompletedTask;

@@ -37,6 +37,7 @@ public static class JsonCollectionServiceCollectionExtensions
         ArgumentException.ThrowIfNullOrEmpty(store);
         ArgumentNullException.ThrowIfNull(typeInfo);
         CollectionKeys.CheckPrefix(prefix);
+        Reserve(services, store, prefix, typeof(T));
         services.AddNamed(prefix, provider =>
             new JsonCollection<T>(KeysOf(provider, store, prefix, partitioned), typeInfo)
             {
@@ -45,6 +46,23 @@ public static class JsonCollectionServiceCollectionExtensions
         return services.AddSingleton<IHostedService>(provider => new JsonCollectionService<T>(
             provider.GetRequiredKeyedService<JsonCollection<T>>(prefix),
             provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Outbox") ?? NullLogger.Instance));
+    }
+
+    // JSON of another type usually deserializes without an error, and an update would then drop its fields.
+    private static void Reserve(IServiceCollection services, string store, string prefix, Type type)
+    {
+        foreach (Reservation other in services.Select(service => service.ImplementationInstance).OfType<Reservation>())
+        {
+            if (other.Store == store && other.Type != type && (prefix.StartsWith(other.Prefix, StringComparison.Ordinal)
+                || other.Prefix.StartsWith(prefix, StringComparison.Ordinal)))
+            {
+                throw new ArgumentException(
+                    $"Collections '{prefix}' of {type.Name} and '{other.Prefix}' of {other.Type.Name} would share keys "
+                    + $"in store '{store}'. Choose prefixes where neither starts with the other.", nameof(prefix));
+            }
+        }
+
+        services.AddSingleton(new Reservation(store, prefix, type));
     }
 
     private static CollectionKeys KeysOf(IServiceProvider provider, string store, string prefix, bool partitioned)
@@ -69,4 +87,6 @@ public static class JsonCollectionServiceCollectionExtensions
         provider.GetKeyedService<IReplicatedLog>(log) ?? throw new InvalidOperationException(
             $"Collection '{prefix}' needs a log that is not registered. Call AddReplicatedLog(\"{log}\") on the "
             + "builder of the node or client.");
+
+    private sealed record Reservation(string Store, string Prefix, Type Type);
 }

@@ -26,7 +26,7 @@ internal static class NamedServices
         ArgumentException.ThrowIfNullOrEmpty(name);
         if (KeysOf<T>(services).Contains(name))
         {
-            throw new ArgumentException($"{typeof(T).Name} '{name}' is already registered.", nameof(name));
+            throw new ArgumentException($"{NameOf(typeof(T))} '{name}' is already registered.", nameof(name));
         }
 
         services.AddKeyedSingleton(name, (provider, _) => create(provider));
@@ -46,6 +46,11 @@ internal static class NamedServices
             services.LastOrDefault(service => service.ServiceType == typeof(T) && !service.IsKeyedService);
         return plain?.ImplementationFactory?.Target is OnlyOne<T> && KeysOf<T>(services) is [_, _, ..] keys ? keys : [];
     }
+
+    /// <summary>Gets a type's name as C# writes it.</summary>
+    public static string NameOf(Type type) => type.IsConstructedGenericType
+        ? $"{type.Name.Split('`')[0]}<{string.Join(", ", type.GenericTypeArguments.Select(NameOf))}>"
+        : type.Name;
 
     public static void RequireFirst<T>(IServiceCollection services, string method)
     {
@@ -67,7 +72,7 @@ internal static class NamedServices
     {
         public T Resolve(IServiceProvider provider) => KeysOf<T>(services) is { Length: > 1 } keys
             ? throw new InvalidOperationException(
-                $"Several {typeof(T).Name} services are registered: {string.Join(", ", keys)}. Choose one with "
+                $"Several {NameOf(typeof(T))} services are registered: {string.Join(", ", keys)}. Choose one with "
                 + $"[FromKeyedServices(\"{name}\")].")
             : provider.GetRequiredKeyedService<T>(name);
     }

@@ -12,8 +12,8 @@ internal readonly record struct ItemOutcome(JsonWriteStatus Status, string? ETag
 /// <summary>Writes one item and its events in one transaction.</summary>
 internal sealed class ItemWriter(IKeyValueStore store, byte[] key)
 {
-    // What a transaction of the default size has room for, after its keys.
-    private const int MaxComparedBytes = (2 << 20) - (256 << 10);
+    // No store takes a larger transaction.
+    private const int MaxComparedBytes = 3 << 20;
 
     public async Task<ItemOutcome> AddAsync(ItemWrite write, CancellationToken token)
     {
@@ -62,17 +62,29 @@ internal sealed class ItemWriter(IKeyValueStore store, byte[] key)
 
     // A failover since the read may have reused the revision, so the write names the history of the read. A quorum
     // recovery can even keep another write under a revision of that history, which comparing the value detects.
-    private ValueTask<TransactionResult> CommitIfUnchangedAsync(
+    private async Task<TransactionResult> CommitIfUnchangedAsync(
         KeyValueReadResult read, ItemWrite write, CancellationToken token)
     {
-        KeyValueTransaction transaction = TransactionOf(write, read.LeaseId)
-            .If(TxnCondition.ModRevision(key, TxnComparison.Equal, read.ModRevision));
+        CommitOptions options = new() { Session = SessionToken.PinnedAt(read.Position) };
+        KeyValueTransaction transaction = AtRevision();
         if (read.Value.Length + transaction.ThenOperations.Sum(each => (long)each.Value.Length) <= MaxComparedBytes)
         {
-            transaction.If(TxnCondition.Value(key, TxnComparison.Equal, read.Value));
+            try
+            {
+                transaction.If(TxnCondition.Value(key, TxnComparison.Equal, read.Value));
+                return await store.CommitAsync(transaction, options, token).ConfigureAwait(false);
+            }
+            catch (ArgumentException)
+            {
+                // Only the store knows its limits. The write may fit without the old value.
+                transaction = AtRevision();
+            }
         }
 
-        return store.CommitAsync(transaction, new() { Session = SessionToken.PinnedAt(read.Position) }, token);
+        return await store.CommitAsync(transaction, options, token).ConfigureAwait(false);
+
+        KeyValueTransaction AtRevision() =>
+            TransactionOf(write, read.LeaseId).If(TxnCondition.ModRevision(key, TxnComparison.Equal, read.ModRevision));
     }
 
     private KeyValueTransaction TransactionOf(ItemWrite write, long leaseId) => new KeyValueTransaction()

@@ -166,7 +166,16 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger) :
             return null;
         }
 
+        if (result.Outcome == WriteOutcome.Indeterminate)
+        {
+            // While a standby or voter that the durability needs is down, each attempt would store the batch again.
+            await RepeatAsync(store.Name, WriteNothingAsync, stop).ConfigureAwait(false);
+        }
+
         result.EnsureCommitted();
         return [.. page.Items.Take(records.Count)];
+
+        async Task WriteNothingAsync() =>
+            (await log.TrimAsync(before: 1, default, stop).ConfigureAwait(false)).EnsureCommitted();
     }
 }

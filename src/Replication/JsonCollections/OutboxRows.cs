@@ -8,6 +8,7 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Kv.Transactions;
 using Replication.Log;
+using Replication.Log.Producing;
 using Replication.Primitives;
 
 namespace Replication.JsonCollections;
@@ -58,7 +59,7 @@ internal static class OutboxRows
             writer.WriteStartObject();
             writer.WriteNumber("version", Version);
             writer.WriteStartObject("headers");
-            foreach ((string name, string value) in headers)
+            foreach ((string name, string value) in MessageHeaders.CopyWithTrace(headers)!)
             {
                 writer.WriteString(name, value);
             }

@@ -8,6 +8,7 @@ using Replication.Grpc;
 WebApplicationBuilder builder = WebApplication.CreateSlimBuilder(args);
 builder.Services.AddReplicationNode(builder.Configuration.GetSection("Replication"))
     .AddKeyValueStore("orders")
+    .AddReplicatedLog("events")
     .AddStateMachine<Counter>("counter");
 builder.Services.AddReplicationSessions(builder.Configuration.GetSection("Sessions"));
 
@@ -33,8 +34,9 @@ app.MapGet("/settings", (IOptions<ReplicationNodeOptions> node, IOptions<Replica
 
 // The client has a container of its own, as in a second application.
 HostApplicationBuilder remote = Host.CreateEmptyApplicationBuilder(null);
-remote.Services.AddReplicationClient(builder.Configuration.GetSection("Client")).AddKeyValueStore("orders");
-remote.Services.AddJsonCollection("orders", "typed/", ShopJson.Default.Order);
+remote.Services.AddReplicationClient(builder.Configuration.GetSection("Client"))
+    .AddKeyValueStore("orders").AddReplicatedLog("events");
+remote.Services.AddJsonCollection("orders", "typed/", ShopJson.Default.Order, outbox: "events");
 using IHost client = remote.Build();
 IKeyValueStore orders = client.Services.GetRequiredService<IKeyValueStore>();
 app.MapGet("/remote/{id}", async Task<string> (string id) =>
@@ -42,13 +44,16 @@ app.MapGet("/remote/{id}", async Task<string> (string id) =>
 var typed = client.Services.GetRequiredService<JsonCollection<Order>>();
 app.MapGet("/typed", async Task<string> () =>
 {
-    await typed.AddAsync("1", new Order("tea"));
+    await typed.AddAsync("1", new Order("tea"), [OutboxEvent.Create("added", new("tea"), ShopJson.Default.Order)]);
     await typed.UpdateAsync("1", order => new Order($"green {order.Item}"));
     return (await typed.GetPageAsync()).Items[0].Value.Item;
 });
+app.MapGet("/event", async Task<string> () =>
+    (await typed.Outbox!.SubscribeAsync(1).FirstAsync()).ReadJson(ShopJson.Default.Order)!.Item);
 
 await app.StartAsync();
 await client.Services.GetRequiredService<ReplicationClient>().BootstrapAsync();
+await client.StartAsync();
 Console.WriteLine("""{"event":"ready"}""");
 await app.WaitForShutdownAsync();
 

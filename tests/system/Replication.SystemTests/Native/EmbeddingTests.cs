@@ -49,6 +49,7 @@ public sealed class EmbeddingTests
         Assert.StartsWith("shop=", put.EnsureSuccessStatusCode().Headers.GetValues("Set-Cookie").First());
         Assert.Equal("tea", await http.GetStringAsync("/remote/1"));
         Assert.Equal("green tea", await http.GetStringAsync("/typed"));
+        Assert.Equal("tea", await http.GetStringAsync("/event"));
         Assert.Contains("counter", await http.GetStringAsync("/replication/dashboard/state"));
         await Databases.DatabaseServer.UntilAsync(async () => (await http.GetAsync("/health")).IsSuccessStatusCode);
 
