@@ -3,12 +3,16 @@ using System.Text;
 using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Primitives;
+using Replication.Sessions;
 
 namespace Replication.Kv.Shell;
 
 /// <summary>Arbitrates a link with two ordinary keys: the owner, and a key with a time to live as its lease.</summary>
 internal static class StoreArbiter
 {
+    // A node without a leader must refuse early, so that the claimant reaches another before its lease ends.
+    private static readonly CommitOptions Options = new() { Request = new() { Stamp = WriteStamp.Unstamped } };
+
     /// <summary>Returns the owner after a claim. If that is the claimant, its lease was restarted by this
     /// call.</summary>
     public static async ValueTask<ArbiterClaim?> DecideAsync(
@@ -48,7 +52,7 @@ internal static class StoreArbiter
             .Else(TxnOperation.Get(owner), TxnOperation.Get(lease));
 
         async Task<TransactionResult> CommitAsync(KeyValueTransaction transaction) =>
-            await store.CommitAsync(transaction, default, cancellationToken).ConfigureAwait(false) is var done
+            await store.CommitAsync(transaction, Options, cancellationToken).ConfigureAwait(false) is var done
             && done.Outcome == WriteOutcome.Committed ? done : throw new QuorumUnavailableException(
                 $"The arbiter could not commit ({done.Outcome}).", RejectReason.NoQuorum, done.Leader);
     }
