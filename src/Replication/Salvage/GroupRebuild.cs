@@ -156,6 +156,7 @@ internal abstract class GroupRebuild(LsmEngine engine, GroupRecord record, Group
             if (entry.Id.Index - _applied.Index is > 1 and long distance)
             {
                 _knowsSessions = false;
+                machine.Deduplicator.IgnoresHistory = true;
                 LoseEntries();
                 report.Warnings.Add(
                     $"'{record.Name}' lacks {distance - 1} of its log entries, written after "
@@ -186,7 +187,6 @@ internal abstract class GroupRebuild(LsmEngine engine, GroupRecord record, Group
             }
 
             ReadOnlySpan<byte> stamps = entry.Payload.Span[..StampHeader.LengthIn(entry.Payload.Span)];
-            machine.Deduplicator.IgnoresHistory = !_knowsSessions;
             if (!_knowsSessions && !stamps.IsEmpty && new StampHeader(stamps).IsResent)
             {
                 // The record of an earlier attempt may be lost.

@@ -3,6 +3,7 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Salvage;
+using Replication.Sessions;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
@@ -107,6 +108,30 @@ public sealed class SalvageTests
         await node.StartAsync();
         Assert.Null(await node.Orders.GetStringAsync("first"));
         Assert.Equal("kept", await node.Orders.GetStringAsync("second"));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_resent_write_is_salvaged_once(bool isFirstAttemptLost)
+    {
+        await using SalvageNode node = await FillAsync();
+        await UntilAsync(() => !node.Orders.Replica.Group.WriteBasis.IsNone);
+        WriteStamp first = new(1, 1, node.Orders.Replica.Group.WriteBasis);
+        await node.Orders.AppendAsync(Bytes("n"), Bytes("ONCE"), new RequestId { Stamp = first });
+        await node.Orders.PutAsync("other", "ROTTEN");
+        RequestId resent = new() { Stamp = first with { IsResent = true } };
+        await node.Orders.AppendAsync(Bytes("n"), Bytes("ONCE"), resent);
+        await node.Orders.AppendAsync(Bytes("n"), Bytes("ONCE"), resent);
+        await node.CrashAsync();
+        node.Rot("wal", isFirstAttemptLost ? "ONCE" : "ROTTEN");
+
+        Assert.Contains((await node.SalvageAsync()).Groups, group => group is { Name: Store, IsRebuilt: true });
+
+        // The records are gone, so only the new history keeps a further attempt from executing.
+        await node.StartAsync();
+        await node.Orders.AppendAsync(Bytes("n"), Bytes("ONCE"), resent);
+        Assert.Equal("ONCE", await node.Orders.GetStringAsync("n"));
     }
 
     [Fact]
