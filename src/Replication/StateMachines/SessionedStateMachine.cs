@@ -38,6 +38,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     private volatile DropGrant? _grant;
     private long _appliedIndex;
     private long _publishedIndex;
+    private int _checkpointRecentBytes;
 
     /// <summary>Takes up the machine and the sessions of its newest checkpoint; owns the machine from now on.</summary>
     /// <exception cref="ReplicationException">What the checkpoint holds is not what this type stores.</exception>
@@ -48,6 +49,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         ReadOnlyMemory<byte> stored = machine.CheckpointAttachment;
         _sessions = ReadAttachment(machine.CheckpointId, stored, _limits, out _attachment, out RecentWrites recent);
         Deduplicator = new(machine, recent);
+        _checkpointRecentBytes = recent.Bytes;
         _publishedIndex = _appliedIndex = machine.CheckpointId.Index.Value;
         _grant = ReadGrant(stored);
     }
@@ -79,7 +81,8 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     public ReadOnlyMemory<byte> CheckpointAttachment => _attachment;
 
     /// <inheritdoc/>
-    public long UnwrittenBytes => _machine.UnwrittenBytes + _writingBytes + Math.Min(_newBytes, _sessions.LargeBytes);
+    public long UnwrittenBytes =>
+        _machine.UnwrittenBytes + _writingBytes + Math.Min(_newBytes, _sessions.LargeBytes) + ForgottenBytes;
 
     public long SessionBytes => _sessions.ResidentBytes;
 
@@ -117,6 +120,10 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
 
     /// <summary>Gets the sessions.</summary>
     public ClientSessionTable Sessions => _sessions;
+
+    // A restart loads the records in the checkpoints of all groups at once, so dropped ones count until the next.
+    private int ForgottenBytes =>
+        Math.Max(0, _checkpointRecentBytes - Deduplicator.Table.Bytes - _limits.MinRecentBytes);
 
     /// <inheritdoc/>
     public bool CanApply(ReadOnlyMemory<byte> command) =>
@@ -168,6 +175,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         ReadOnlyMemory<byte> rest = WithSessions(attachment, _sessions, _grant, large, Deduplicator.Table);
         _machine.Attachment?.InsertIntoNext(large);
         IBackgroundWork work = _machine.CaptureCheckpoint(id, rest);
+        _checkpointRecentBytes = Deduplicator.Table.Bytes;
         (_newBytes, _writingBytes) = (0, large.Sum(each => each.Result.Bytes?.LongLength ?? 0));
         return new StagedWork($"The checkpoint of entry {id}", work.Run, () =>
         {
@@ -219,7 +227,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
             _sessions = sessions;
             (_attachment, _newBytes, _writingBytes) = (attachment, 0, 0);
             _grant = grant;
-            Deduplicator.Table = recent;
+            (Deduplicator.Table, _checkpointRecentBytes) = (recent, recent.Bytes);
             _appliedIndex = _machine.CheckpointId.Index.Value;
             Volatile.Write(ref _publishedIndex, _appliedIndex);
         });

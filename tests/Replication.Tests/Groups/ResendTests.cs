@@ -171,6 +171,44 @@ public sealed class ResendTests
         Assert.Equal("c@52", TextOf(late));
     }
 
+    [Theory]
+    [InlineData(1500, 1.0)]
+    [InlineData(3000, 0.1)]
+    public void Records_expire_early_when_many_groups_exceed_the_budget(int bytesPerGroup, double seconds)
+    {
+        foreach (ref long counted in new long[1000].AsSpan())
+        {
+            _leader.Executor.Turn.Memory.RecentWrites.Update(ref counted, bytesPerGroup);
+        }
+
+        Write write = Losing<ForwardedProposalReply>("a");
+        End(Enumerable.Range(0, 50).Select(_ => Start("b")).ToArray()[^1]);
+        _cluster.RunFor(seconds * 0.7);
+        Assert.NotEqual(0, _follower.Executor.Turn.Memory.RecentWrites.Bytes);
+
+        _cluster.RunFor(seconds * 3);
+        Assert.Equal(0, _follower.Executor.Turn.Memory.RecentWrites.Bytes);
+        _cluster.Disconnected(_follower.Id);
+        Assert.Equal(WriteOutcome.Indeterminate, End(write).Outcome);
+        Assert.Single(_leader.Machine.Commands, "a");
+    }
+
+    [Fact]
+    public void A_stopping_node_ends_the_writes_that_wait_for_a_leader()
+    {
+        Write sent = Losing<ForwardedProposalReply>("a");
+        _cluster.Isolate(_follower);
+        _cluster.RunFor(3);
+        Write queued = Start("b");
+        _cluster.RunFor(0.1);
+
+        _follower.Executor.BeginStop();
+        _cluster.RunFor(1);
+
+        Assert.Equal(WriteOutcome.Indeterminate, sent.Result?.Outcome);
+        Assert.Equal(RejectReason.Stopping, queued.Result?.Reason);
+    }
+
     private void SetHistory(long history)
     {
         foreach (SteppedNode node in _cluster.Nodes)

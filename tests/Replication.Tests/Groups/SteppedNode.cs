@@ -200,6 +200,7 @@ internal sealed class SteppedNode : ITransport
                 Positions = new(_cluster.MaxPositionBytes),
                 Waiting = new(_cluster.MaxWaitingBytes),
                 Forwards = new(_cluster.MaxForwardedBytes),
+                RecentWrites = new(1 << 20),
             },
         };
         Executor = new GroupExecutor(turn, _logInbox, _log, Files, SteppedCluster.DiskReserveBytes);

@@ -42,6 +42,32 @@ public sealed class DeduplicationTests : IDisposable
     }
 
     [Fact]
+    public void Dropped_records_count_as_unwritten_while_a_restart_would_load_them()
+    {
+        for (int i = 0; i < 10; i++)
+        {
+            Run(StampHeader.Wrap(Next(), Increment));
+        }
+
+        _replica.Checkpoint();
+        Assert.Equal(0, _replica.Machine.UnwrittenBytes);
+        Assert.InRange(UnwrittenAfterForgetting(), 300, Limits.MaxRecentBytes);
+        _replica.Restart();
+        Assert.InRange(UnwrittenAfterForgetting(), 300, Limits.MaxRecentBytes);
+
+        _replica.Checkpoint();
+        Assert.Equal(0, _replica.Machine.UnwrittenBytes);
+        _replica.Restart();
+        Assert.Equal(0, _replica.Machine.RecentWriteBytes);
+
+        long UnwrittenAfterForgetting()
+        {
+            Run(StampHeader.ForgetPayload(_replica.AppliedId.Index.Value));
+            return _replica.Machine.UnwrittenBytes;
+        }
+    }
+
+    [Fact]
     public void Each_merged_put_gets_its_own_result_again()
     {
         WriteAttempt[] writes = [Next(), Next(), Next(writer: 2), Next()];
