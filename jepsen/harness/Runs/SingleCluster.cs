@@ -16,6 +16,7 @@ internal sealed class SingleCluster : IDeployment
         {
             Nemeses = options.Nemeses,
             Floods = options.Client == "flooding",
+            HasWitnesses = options.Witnesses > 0,
         };
         Workload = WorkloadTable.Make(options.Workload, settings);
         NodeProgram program = Workload.Program with { Assembly = options.Program ?? Workload.Program.Assembly };

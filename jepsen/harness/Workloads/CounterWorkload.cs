@@ -26,7 +26,8 @@ internal sealed class CounterWorkload(WorkloadSettings settings) : IWorkload
     private long _acrossElections;
 
     /// <inheritdoc/>
-    public string Model => settings is { IsSound: true, Floods: false } && !settings.Nemeses.Except(PassingFaults).Any()
+    public string Model => settings is { IsSound: true, Floods: false, HasWitnesses: false }
+        && !settings.Nemeses.Except(PassingFaults).Any()
         ? "known-outcomes"
         : "exactly-once";
 

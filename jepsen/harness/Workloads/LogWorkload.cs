@@ -56,7 +56,10 @@ internal sealed class LogWorkload(WorkloadSettings settings) : IWorkload
             {
                 Receipt receipt = await client.Service.WriteAsync(
                     $"log?value={value}", _ => HistoryValue.FromText(value), cancellationToken).ConfigureAwait(false);
-                if (settings.IsSound || receipt.Outcome == WriteOutcome.Committed || repeat == RepeatsMax)
+
+                // The library hides most faults, so a careless client also misses some responses.
+                if (settings.IsSound || repeat == RepeatsMax
+                    || (receipt.Outcome == WriteOutcome.Committed && client.Random.Next(0, 64) != 0))
                 {
                     return receipt;
                 }

@@ -14,6 +14,9 @@ internal sealed record WorkloadSettings(string LevelName, bool IsSound, string D
     /// <summary>Gets whether one client writes enough to evict the deduplication records of the others.</summary>
     public bool Floods { get; init; }
 
+    /// <summary>Gets whether some clients know only a witness, which cannot resend their writes.</summary>
+    public bool HasWitnesses { get; init; }
+
     /// <summary>Gets the level of reads.</summary>
     public ReadConsistency Level => ReadLevels.Of(LevelName);
 
