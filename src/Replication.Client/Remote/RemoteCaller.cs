@@ -122,7 +122,7 @@ internal sealed class RemoteCaller(
         WriteStamping stamping = new(kind == CallKind.Write && method.TakesStamps ? endpoints.Stamps : null, group);
         for (int attempt = 0; MayAttempt(start, cancellationToken); attempt++)
         {
-            if (stamping.TakeStale() is { } stale)
+            while (stamping.TakeStale(method.Descriptor, request!) is { } stale)
             {
                 await stale.FetchAsync(FetchBasisAsync).WaitAsync(TimeLeft(start) / 2, time, cancellationToken)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -242,7 +242,11 @@ internal sealed class RemoteCaller(
             StoreMethods.GetBasis, new() { Group = group.Name }, CancellationToken.None).ConfigureAwait(false);
         if (result.Response is { } basis)
         {
-            group.Learn(basis.History, basis.Position);
+            group.Learn(basis);
+        }
+        else if (result.Error is { Partitions: > 0 } whole)
+        {
+            group.Partitions = whole.Partitions;
         }
         else if (result.Failure?.StatusCode == StatusCode.Unimplemented)
         {
@@ -257,6 +261,12 @@ internal sealed class RemoteCaller(
         Endpoint[] triedLocally = kind == CallKind.LocalRead ? [.. route.Tried.Union([endpoint])] : [];
         if (verdict.Failure == AttemptFailure.StampRefused)
         {
+            // A witness, or a replica that is catching up, refuses every basis.
+            if (error?.Reason == RejectReason.StampRefused)
+            {
+                selector.Failed(endpoint);
+            }
+
             return (route, attempt < 2 ? TimeSpan.Zero : Retries.DelayOf(attempt));
         }
 

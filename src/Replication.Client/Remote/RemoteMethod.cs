@@ -37,6 +37,11 @@ internal abstract class RemoteMethod(string name, CallKind kind, AccessRule acce
     /// <summary>Gets the group whose replicas serve a request; null if any node does.</summary>
     public string? RoutedGroupOf(object? request) => IsNodeLocal ? null : GroupOf(request);
 
+    /// <summary>Gets the partition with the keys of a request for a whole store; null if no single one can serve it.
+    /// </summary>
+    /// <exception cref="ArgumentException">The request is malformed.</exception>
+    public abstract string? PartitionOf(object request, int count);
+
     /// <summary>Redirects a request for a whole store to its keys' partition. False if no single one can serve it.
     /// </summary>
     /// <exception cref="ArgumentException">The request is malformed.</exception>
@@ -98,7 +103,7 @@ internal sealed class RemoteMethod<TRequest, TResponse>(
 
     public override string? GroupOf(object? request) => group?.Invoke((TRequest)request!);
 
-    public override bool TrySelectPartition(object request, int count)
+    public override string? PartitionOf(object request, int count)
     {
         // Each partition numbers its sessions and revisions, so the same number means something else in another.
         var typed = (TRequest)request;
@@ -106,10 +111,20 @@ internal sealed class RemoteMethod<TRequest, TResponse>(
             || Keys.Of(typed).Select(range => KeyOwnership.PartitionOf(range, count)).Distinct().ToArray()
                 is not [int only])
         {
+            return null;
+        }
+
+        return new Primitives.PartitionName(group!(typed), only, count).ToString();
+    }
+
+    public override bool TrySelectPartition(object request, int count)
+    {
+        if (PartitionOf(request, count) is not { } partition)
+        {
             return false;
         }
 
-        Keys.SetGroup(typed, new Primitives.PartitionName(group!(typed), only, count).ToString());
+        Keys.SetGroup((TRequest)request, partition);
         return true;
     }
 

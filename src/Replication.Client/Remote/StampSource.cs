@@ -19,6 +19,7 @@ internal sealed class StampSource(bool isNode, TimeProvider time)
     private readonly ConcurrentDictionary<string, Group> _groups = new(StringComparer.Ordinal);
     private readonly long _createdAt = time.GetTimestamp();
     private volatile bool _isSupported;
+    private volatile bool _hasSeenOlderNode;
 
     /// <summary>Gets the groups whose basis the next health check should bring.</summary>
     public IEnumerable<string> Wanted => _groups.Where(pair => pair.Value.IsWritten)
@@ -33,16 +34,18 @@ internal sealed class StampSource(bool isNode, TimeProvider time)
     public bool IsStale(Group group) => !group.Learned.IsWithin(FreshFor)
         && (isNode || group.IsWritten || time.GetElapsedTime(_createdAt) >= FreshFor);
 
+    /// <summary>Stamps a write. Near older nodes that takes a basis, because their policy mistakes a stamp for a
+    /// session, and denies it to a reader.</summary>
+    public RequestId? Next(Group? group) =>
+        group?.Next() is { } stamp && (stamp.BasisHistory != 0 || !_hasSeenOlderNode) ? stamp : null;
+
     public void Learn(StatusResponse status)
     {
+        _hasSeenOlderNode = _hasSeenOlderNode || !status.AcceptsStamps;
         _isSupported = _isSupported || status.AcceptsStamps;
         foreach ((string name, StampBasis basis) in status.Bases)
         {
-            // A replica that is still catching up has no basis yet.
-            if (Of(name) is { } group && (basis.History != 0 || !group.HasBasis))
-            {
-                group.Learn(basis.History, basis.Position);
-            }
+            Of(name)?.Learn(basis);
         }
     }
 
@@ -71,7 +74,8 @@ internal sealed class StampSource(bool isNode, TimeProvider time)
 
         public bool IsWritten => Volatile.Read(ref _sequence) > 0;
 
-        public bool HasBasis => _basis is { History: not 0 };
+        /// <summary>Gets or sets the partition count if this is a whole store, which has no basis; else 0.</summary>
+        public int Partitions { get; set; }
 
         /// <summary>Stamps a write; null if the group is known not to deduplicate.</summary>
         public RequestId? Next()
@@ -85,6 +89,15 @@ internal sealed class StampSource(bool isNode, TimeProvider time)
                 BasisHistory = basis?.History ?? 0,
                 BasisPosition = basis?.Position ?? 0,
             };
+        }
+
+        public void Learn(StampBasis basis)
+        {
+            // A replica that is still catching up has no basis yet.
+            if (basis.History != 0 || _basis is not { History: not 0 })
+            {
+                Learn(basis.History, basis.Position);
+            }
         }
 
         public void Learn(long history, long position)

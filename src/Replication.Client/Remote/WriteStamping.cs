@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
+using PartitionName = Replication.Primitives.PartitionName;
 
 namespace Replication.Grpc.Remote;
 
@@ -16,15 +17,22 @@ internal struct WriteStamping(StampSource? source, string? name)
     public RequestId? Stamp { readonly get; private set; }
 
     /// <summary>Gets the group if its basis should be fetched first. That happens once, and after a refusal.</summary>
-    public StampSource.Group? TakeStale()
+    /// <remarks>Ask again after the fetch, which may show that the basis of a partition is needed.</remarks>
+    public StampSource.Group? TakeStale(RemoteMethod method, object request)
     {
         if (source is null || _isBasisChecked)
         {
             return null;
         }
 
-        (_isBasisChecked, _group) = (true, source.Of(name!));
-        return _group is not null && source.IsStale(_group) ? _group : null;
+        StampSource.Group? group = source.Of(name!);
+        if (group?.Partitions is > 0 and int count && method.PartitionOf(request, count) is { } partition)
+        {
+            group = source.Of(partition);
+        }
+
+        (_isBasisChecked, _group) = (group is null || group == _group || !source.IsStale(group), group);
+        return _isBasisChecked ? null : group;
     }
 
     /// <summary>Chooses the stamp of the next attempt, and tells whether it has changed.</summary>
@@ -37,7 +45,7 @@ internal struct WriteStamping(StampSource? source, string? name)
 
         // Until an attempt may have executed, each one is a new write with the latest basis.
         _group ??= source.Of(name!);
-        Stamp = mayHaveExecuted ? new(Stamp!) { Resent = true } : _isUnsupported ? null : _group?.Next();
+        Stamp = mayHaveExecuted ? new(Stamp!) { Resent = true } : _isUnsupported ? null : source.Next(_group);
         return true;
     }
 
@@ -53,14 +61,15 @@ internal struct WriteStamping(StampSource? source, string? name)
             return;
         }
 
-        if (header.Group == name)
+        if (header.Group == _group.Name)
         {
             _group.Learn(header.BasisHistory, header.BasisPosition);
         }
         else
         {
-            // The node chose a partition for the name of a whole store, so there is no single basis to ask for.
-            _group.Learned.Record();
+            // The node chose a partition, or the store was created again with another layout.
+            source!.Of(name!)!.Partitions = PartitionName.TryParse(header.Group, out var chosen) ? chosen.Count : 0;
+            source.Of(header.Group)!.Learn(header.BasisHistory, header.BasisPosition);
         }
     }
 
@@ -73,8 +82,14 @@ internal struct WriteStamping(StampSource? source, string? name)
         {
             // A node that also refuses a new basis, such as a witness, gets the write without a stamp.
             _group?.Forget();
-            (_isUnsupported, _isBasisChecked, _wasRefused) = (_wasRefused, _wasRefused, true);
+            (_isUnsupported, _isBasisChecked, _wasRefused, _group) = (_wasRefused, _wasRefused, true, null);
             return (verdict, CallKind.Write);
+        }
+
+        if (_isUnsupported && verdict.Failure == AttemptFailure.Transient)
+        {
+            // The next attempt may reach a node that takes stamps.
+            (_isUnsupported, _isBasisChecked, _wasRefused, _group) = (false, false, false, null);
         }
 
         _isUnsupported |= verdict.Failure == AttemptFailure.StampRefused;

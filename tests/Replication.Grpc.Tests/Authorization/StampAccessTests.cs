@@ -34,6 +34,25 @@ public sealed class StampAccessTests : GuardedNodeTest
         }
     }
 
+    // A route that dropped its stamp would execute each resend.
+    [Fact]
+    public async Task Every_write_route_checks_its_stamp()
+    {
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(!Local.WriteBasis.IsNone));
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(!Cluster[1].ReplicatedLog("log").WriteBasis.IsNone));
+        await Local.PutAsync("app/a", Card);
+        long lease = (await Local.GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
+
+        await foreach ((string route, RpcException? failure) in
+            Remote.StampedRequests.SendAllAsync(RawChannel().CreateCallInvoker(), "log", lease, Bearer("root")))
+        {
+            Assert.True(
+                failure is not null && Grpc.Api.ErrorDetails.Find(failure)
+                    is { Reason: RejectReason.StampRefused, Outcome: WriteOutcome.Rejected },
+                $"{route}: {failure?.Status}");
+        }
+    }
+
     [Fact]
     public async Task A_stamp_needs_no_write_right()
     {

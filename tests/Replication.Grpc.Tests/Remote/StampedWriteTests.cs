@@ -86,6 +86,48 @@ public sealed class StampedWriteTests
     }
 
     [Fact]
+    public async Task A_write_that_a_witness_could_not_serve_gets_a_stamp_again()
+    {
+        await using PlacedCluster cluster = await StartAsync(1, "kv");
+        using LossyClient client = new(cluster.AddressOf(1));
+        int attempts = 0;
+
+        var result = await client.CallAsync(KeyValueMethods.Append, Append("kv"), send => ++attempts switch
+        {
+            1 or 2 => throw Refusal(RejectReason.StampRefused),
+            3 => throw Refusal(RejectReason.NotLeader),
+            4 => throw LossyClient.Reset(),
+            _ => send(),
+        });
+
+        Assert.NotNull(result.Response);
+        Assert.Equal(1, await LengthAsync(cluster, "kv"));
+    }
+
+    [Fact]
+    public async Task A_lost_request_to_a_whole_partitioned_store_is_resent_in_each_layout()
+    {
+        await using PlacedCluster cluster = await StartAsync(1);
+        using LossyClient client = new(cluster.AddressOf(1));
+        foreach (int? count in new int?[] { 2, 3, null })
+        {
+            string[] groups = count is null ? ["a"] : Primitives.PartitionName.GroupsOf("a", count.Value);
+            await cluster.CreateAsync("a", replicas: 1, count);
+            await Task.WhenAll(groups.Select(group => UntilStampedAsync(cluster, 1, group)));
+            Assert.NotNull((await client.LoseResponseAsync(KeyValueMethods.Append, Append("a"))).Response);
+            int attempts = 0;
+
+            var result = await client.CallAsync(
+                KeyValueMethods.Append, Append("a"), send => ++attempts == 1 ? throw LossyClient.Reset() : send());
+
+            Assert.NotNull(result.Response);
+            Assert.Equal(2, await LengthAsync(cluster, "a"));
+            await cluster[1].DeleteStoreAsync("a");
+            await LoopbackCluster.UntilAsync(() => Task.FromResult(groups.All(at => cluster[1].FindGroup(at) is null)));
+        }
+    }
+
+    [Fact]
     public async Task A_forwarded_write_is_replayed_after_its_replica_has_moved()
     {
         await using PlacedCluster cluster = await StartAsync(2);
@@ -172,6 +214,9 @@ public sealed class StampedWriteTests
         Assert.Equal((true, true), (stamps.IsStale(near), stamps.IsStale(far)));
         stamps.Learn(StatusAt(9));
         Assert.Equal((9, false), (near.Next()!.BasisPosition, stamps.IsStale(near)));
+
+        // The first status was that of an older node.
+        Assert.Equal((9, null), (stamps.Next(near)!.BasisPosition, stamps.Next(far)));
 
         static StatusResponse StatusAt(long position) =>
             new() { AcceptsStamps = true, Bases = { ["a"] = new() { History = 7, Position = position } } };
