@@ -1,9 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.Extensions.Logging;
-using Replication.Errors;
 using Replication.Etcd.Calls;
-using Replication.Storage.Files;
 
 namespace Replication.Etcd.Authentication;
 
@@ -11,7 +9,6 @@ namespace Replication.Etcd.Authentication;
 internal sealed class PasswordFile(string path, ILogger logger)
 {
     private const int MaxChars = 4 << 20;
-    private const int OpenAttempts = 200;
     private const int MaxWaitingLogins = 256;
     private const int MaxRememberedLogins = 4096;
 
@@ -29,24 +26,14 @@ internal sealed class PasswordFile(string path, ILogger logger)
     public string? Problem { get; private set; }
 
     /// <summary>Adds or replaces a user, and keeps the other lines.</summary>
-    public static void Set(string path, PasswordEntry entry)
+    public static void Set(string path, PasswordEntry entry) => SecretFile.Rewrite(path, stream =>
     {
-        // Writing in place keeps the owner, the mode, access lists and a container's mount of the file. The lock keeps
-        // nodes from reading half of it, and two commands from losing a change.
-        FileStreamOptions options =
-            new() { Mode = FileMode.OpenOrCreate, Access = FileAccess.ReadWrite, Share = FileShare.None };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
-        using FileStream stream = Open(path, options);
-        string[] lines = stream.CanSeek ? ReadLines(stream) : throw new IOException("It is not a regular file.");
+        string[] lines = ReadLines(stream);
         IEnumerable<string> changed = Parse(lines, path).ContainsKey(entry.User)
             ? lines.Select(line => PasswordEntry.Parse(line)?.User == entry.User ? entry.ToLine() : line)
             : lines.Append(entry.ToLine());
-        Overwrite(stream, Encoding.UTF8.GetBytes(string.Join('\n', changed) + "\n"));
-    }
+        return Encoding.UTF8.GetBytes(string.Join('\n', changed) + "\n");
+    });
 
     /// <summary>Reads the file again. One call at a time.</summary>
     public void Reload()
@@ -112,49 +99,11 @@ internal sealed class PasswordFile(string path, ILogger logger)
         }
     }
 
-    private static void Overwrite(FileStream stream, byte[] content)
-    {
-        PhysicalFile file = new(stream.Name, stream.SafeFileHandle);
-        int length = (int)file.Length;
-        byte[] padded = new byte[Math.Max(length, content.Length)];
-        Array.Fill(padded, (byte)'\n');
-        try
-        {
-            // Blank lines take the space first, so the file is valid after each step, and on a full disk.
-            file.Write(length, padded.AsSpan(length));
-            file.Sync();
-            content.CopyTo(padded, 0);
-            file.Write(0, padded);
-            file.Sync();
-            file.SetLength(content.Length);
-        }
-        catch (StorageFailedException e)
-        {
-            throw new IOException(e.GetBaseException().Message, e);
-        }
-    }
-
-    private static FileStream Open(string path, FileStreamOptions options)
-    {
-        for (int attempt = 1; ; attempt++)
-        {
-            try
-            {
-                return new(path, options);
-            }
-            catch (IOException e) when (e is not FileNotFoundException && attempt < OpenAttempts && File.Exists(path))
-            {
-                // A node or a command holds the lock.
-                Thread.Sleep(50);
-            }
-        }
-    }
-
     private static string[] ReadLines(string path)
     {
         try
         {
-            using FileStream stream = Open(path, new() { Share = FileShare.ReadWrite | FileShare.Delete });
+            using FileStream stream = SecretFile.OpenRead(path);
             return ReadLines(stream);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

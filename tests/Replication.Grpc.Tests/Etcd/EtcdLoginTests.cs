@@ -128,6 +128,20 @@ public sealed class EtcdLoginTests
     }
 
     [Fact]
+    public void Concurrent_password_changes_are_all_kept()
+    {
+        DirectoryInfo folder = Directory.CreateTempSubdirectory("passwords-");
+        string path = Path.Combine(folder.FullName, "users");
+        PasswordEntry[] entries = [.. Enumerable.Range(0, 6).Select(i => PasswordEntry.Create($"u{i}", "secret", 1))];
+
+        Parallel.ForEach(entries, entry => PasswordFile.Set(path, entry));
+
+        Assert.Equal(entries.Select(entry => entry.ToLine()), File.ReadAllLines(path).Order(StringComparer.Ordinal));
+        Assert.Single(folder.GetFiles());
+        folder.Delete(recursive: true);
+    }
+
+    [Fact]
     public void Entries_round_trip_and_damaged_ones_accept_no_other_password()
     {
         Random random = new(1);

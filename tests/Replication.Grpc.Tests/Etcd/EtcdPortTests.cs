@@ -56,12 +56,16 @@ public sealed class EtcdPortTests
         await cluster.Nodes[2].DisposeAsync();
         await LoopbackCluster.UntilAsync(() => Task.FromResult(cluster.Nodes[1].Status("kv").Raft.Leader.IsNone));
 
-        Assert.StartsWith($"503 {Local}[-]linearizable_read", await GetAsync("readyz"), StringComparison.Ordinal);
+        Assert.Equal("""503 {"health":"false","reason":"RAFT NO LEADER"}""", (await GetAsync("readyz")).Trim());
+        Assert.All(
+            await Task.WhenAll(GetAsync("readyz?exclude=linearizable_read"), GetAsync("readyz?serializable=true")),
+            result => Assert.Equal("""200 {"health":"true","reason":""}""", result.Trim()));
+        Assert.StartsWith($"503 {Local}[-]linearizable", await GetAsync("readyz?verbose"), StringComparison.Ordinal);
         Assert.StartsWith("503 [-]", await GetAsync("readyz/linearizable_read"), StringComparison.Ordinal);
         string[] passing =
         [
             "livez", "livez/serializable_read", "readyz/serializable_read", "readyz/data_corruption",
-            "readyz/non_learner", "readyz?exclude=linearizable_read", "readyz?serializable=true",
+            "readyz/non_learner",
         ];
         Assert.All(await Task.WhenAll(passing.Select(GetAsync)), result => Assert.Equal("200 ok\n", result));
         Assert.Equal("404 ", await GetAsync("readyz/other"));

@@ -248,27 +248,36 @@ public sealed class PhysicalFileSystem : IFileSystem
     {
         try
         {
-            return IsShared || mode == FileMode.Open || (mode == FileMode.OpenOrCreate && File.Exists(full))
-                ? new(full, File.OpenHandle(full, mode, FileAccess.ReadWrite, Sharing))
-                : CreateFile(full, mode);
+            return mode == FileMode.Open || MayReuse() ? OpenAs(FileMode.Open)
+                : IsShared ? OpenAs(mode)
+                : CreateFile(full);
+        }
+        catch (IOException) when (MayReuse())
+        {
+            // Another process has just created it.
+            return OpenAs(FileMode.Open);
         }
         catch (UnauthorizedAccessException) when (Directory.Exists(full))
         {
             throw new IOException("It is a directory.");
         }
+
+        bool MayReuse() => mode == FileMode.OpenOrCreate && Path.Exists(full);
+
+        PhysicalFile OpenAs(FileMode how) => new(full, File.OpenHandle(full, how, FileAccess.ReadWrite, Sharing));
     }
 
-    private PhysicalFile CreateFile(string full, FileMode mode)
+    private PhysicalFile CreateFile(string full)
     {
-        // Only a stream can be created with permissions.
+        // Only a stream can be created with permissions. Only this mode creates nothing behind a symbolic link.
         FileStream stream = PrivateFiles.Open(
-            full, new() { Mode = mode, Access = FileAccess.ReadWrite, Share = Sharing, BufferSize = 0 });
+            full, new() { Mode = FileMode.CreateNew, Access = FileAccess.ReadWrite, Share = Sharing, BufferSize = 0 });
         try
         {
             FileOwners.Inherit(full);
             if (KeepsPermissions && full.EndsWith(AtomicFile.TemporaryEnding, StringComparison.Ordinal))
             {
-                FileOwners.Copy(full[..^AtomicFile.TemporaryEnding.Length], full, stream.SafeFileHandle);
+                _ = FileOwners.Copy(full[..^AtomicFile.TemporaryEnding.Length], stream.SafeFileHandle);
             }
 
             return new(full, stream.SafeFileHandle, stream);

@@ -34,8 +34,14 @@ internal static class PrivateFiles
     public static string? FindExposure(string? directory) =>
         ModeOf(directory) is var mode && mode.HasFlag(UnixFileMode.OtherExecute)
             ? $"The directory '{directory}' is open to other users of this machine (mode "
-                + $"{Convert.ToString((int)mode, 8)}), who may be able to read its data. Run 'chmod o-rwx' on it."
+                + $"{Convert.ToString((int)mode, 8)}), who may be able to read its data. {AdviceFor(mode)}"
             : null;
+
+    // Closing /tmp would break the machine, and closing a share would lock its other writers out.
+    private static string AdviceFor(UnixFileMode mode) =>
+        mode.HasFlag(UnixFileMode.StickyBit) ? "Use a new directory inside it."
+        : mode.HasFlag(UnixFileMode.OtherWrite) ? "Give it a group that all its writers have, and run 'chmod 2770'."
+        : "Run 'chmod o-rwx' on it.";
 
     private static UnixFileMode ModeOf(string? directory) =>
         !OperatingSystem.IsWindows() && !string.IsNullOrEmpty(directory)
