@@ -301,7 +301,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: bad, replication_file_kind: policy}
             exp_annotations:
-              summary: "bad could not start again: its policy file is unusable."
+              summary: "bad would not start again: its policy file is unusable."
               runbook_url: docs/operate/troubleshooting.md#a-file-would-stop-the-next-start
       - alertname: ReplicationEtcdRequestsFailing
         eval_time: 15m

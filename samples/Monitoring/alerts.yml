@@ -174,7 +174,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} could not start again: its {{ $labels.replication_file_kind }} file is unusable."
+          summary: "{{ $labels.instance }} would not start again: its {{ $labels.replication_file_kind }} file is unusable."
           runbook_url: docs/operate/troubleshooting.md#a-file-would-stop-the-next-start
 
       - alert: ReplicationCertificateExpiring

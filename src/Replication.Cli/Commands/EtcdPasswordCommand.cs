@@ -24,9 +24,10 @@ internal static class EtcdPasswordCommand
         string password = Console.IsInputRedirected || !AnsiConsole.Profile.Capabilities.Interactive
             ? ReadLine()
             : AnsiConsole.Prompt(new TextPrompt<string>("Password:").Secret());
+        bool isNewFile = !File.Exists(path), isNewUser;
         try
         {
-            PasswordFile.Set(path, PasswordEntry.Create(user, password));
+            isNewUser = PasswordFile.Set(path, PasswordEntry.Create(user, password));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -35,11 +36,15 @@ internal static class EtcdPasswordCommand
 
         if (parsed.GetValue(CommandLine.Json))
         {
-            ReportLine.Write(new() { ["user"] = user, ["path"] = path });
+            ReportLine.Write(new() { ["user"] = user, ["path"] = path, ["isNewUser"] = isNewUser });
         }
         else
         {
-            Console.WriteLine($"Set the password of '{user}'. Copy {path} to every node.");
+            // A mistyped name must not look like the change of a leaked password.
+            string done = isNewFile ? $"Created the file {path} with the new user"
+                : isNewUser ? "Added the new user"
+                : "Changed the password of";
+            Console.WriteLine($"{done} '{user}'. Copy {path} to every node.");
         }
 
         return ExitCode.Stopped;

@@ -32,7 +32,8 @@ internal static class EncryptionText
 
     public static IEnumerable<string> Problems(SurveyedNode[] nodes) =>
         from node in nodes
-        where node.Report?.Encryption is { Problem: not "" }
+        where node.Report?.Encryption is { Problem: not "" } report
+            && !node.Report.UnusableFiles.Any(file => file.Problem == report.Problem)
         select $"Node {node.Id}: {node.Report!.Encryption.Problem}";
 
     public static JsonObject? ToJson(SurveyedNode node) => node.Report?.Encryption is not { } report ? null : new()

@@ -26,14 +26,21 @@ internal sealed class PasswordFile(string path, ILogger logger)
     public string? Problem { get; private set; }
 
     /// <summary>Adds or replaces a user, and keeps the other lines.</summary>
-    public static void Set(string path, PasswordEntry entry) => SecretFile.Rewrite(path, stream =>
+    /// <returns>Whether the user is new.</returns>
+    public static bool Set(string path, PasswordEntry entry)
     {
-        string[] lines = ReadLines(stream);
-        IEnumerable<string> changed = Parse(lines, path).ContainsKey(entry.User)
-            ? lines.Select(line => PasswordEntry.Parse(line)?.User == entry.User ? entry.ToLine() : line)
-            : lines.Append(entry.ToLine());
-        return Encoding.UTF8.GetBytes(string.Join('\n', changed) + "\n");
-    });
+        bool isNew = false;
+        SecretFile.Rewrite(path, stream =>
+        {
+            string[] lines = ReadLines(stream);
+            isNew = !Parse(lines, path).ContainsKey(entry.User);
+            IEnumerable<string> changed = isNew
+                ? lines.Append(entry.ToLine())
+                : lines.Select(line => PasswordEntry.Parse(line)?.User == entry.User ? entry.ToLine() : line);
+            return Encoding.UTF8.GetBytes(string.Join('\n', changed) + "\n");
+        });
+        return isNew;
+    }
 
     /// <summary>Reads the file again. One call at a time.</summary>
     public void Reload()

@@ -38,7 +38,11 @@ internal sealed class MemberDirectory(EtcdStore store, GrpcTransport transport, 
         }
     }
 
-    public Task CompleteAsync() => IsComplete ? Task.CompletedTask : RefreshAsync();
+    // Without TLS a node has no credentials, so under a policy each attempt would only add a denial to the audit trail.
+    public Task CompleteAsync() =>
+        IsComplete || transport.Resources.Options is { UsesTls: false, Access.HasPolicy: true }
+            ? Task.CompletedTask
+            : RefreshAsync();
 
     public async ValueTask<MemberListResponse> ListAsync(MemberListRequest request, EtcdCall call)
     {

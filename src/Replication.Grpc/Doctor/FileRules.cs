@@ -30,7 +30,7 @@ internal static class FileRules
         {
             yield return new(
                 FindingKind.UnusableStartupFile, Severity.Warning,
-                $"Node {node.Id} could not start again, because its {unusable.Kind} file is unusable. "
+                $"Node {node.Id} would not start again, because its {unusable.Kind} file is unusable. "
                     + (unusable.Problem is "" ? "Its log has the reason." : unusable.Problem),
                 "Do not restart the node, which still uses the previous content. Correct the file or put the previous "
                     + "one back, and let the node's user read it. The node reads it again within 10 s.");

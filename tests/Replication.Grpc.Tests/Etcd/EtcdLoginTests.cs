@@ -134,7 +134,8 @@ public sealed class EtcdLoginTests
         string path = Path.Combine(folder.FullName, "users");
         PasswordEntry[] entries = [.. Enumerable.Range(0, 6).Select(i => PasswordEntry.Create($"u{i}", "secret", 1))];
 
-        Parallel.ForEach(entries, entry => PasswordFile.Set(path, entry));
+        Parallel.ForEach(entries, entry => Assert.True(PasswordFile.Set(path, entry)));
+        Assert.False(PasswordFile.Set(path, entries[0]));
 
         Assert.Equal(entries.Select(entry => entry.ToLine()), File.ReadAllLines(path).Order(StringComparer.Ordinal));
         Assert.Single(folder.GetFiles());
