@@ -28,8 +28,9 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
     public string Columns => string.Join(", ", CsvColumns.MakeDistinct(Names, StringComparer.Ordinal).Take(30)
         .Select(name => name[..Math.Min(name.Length, 40)]));
 
-    /// <summary>Gets whether it starts with a number or date, as the row below does.</summary>
-    private bool LooksLikeData { get; init; }
+    /// <summary>Gets what to do if it is no header. Names can look like data or a comment, so it is not refused.
+    /// </summary>
+    public string? Advice { get; private init; }
 
     private bool FitsRows { get; init; }
 
@@ -63,16 +64,11 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
                 + $"'{second.Separator}'. Choose one with --separator.");
         }
 
-        if (best.LooksLikeData && columns.Length == 0 && settings.HeaderLine is null)
-        {
-            throw new ImportFormatException(best.Line, $"The row looks like data, not like a header: {best.Columns}. "
-                + $"Add --no-header or, if it is the header, --header-line {best.Line}.");
-        }
-
         // Without column names to look for, a row that stands apart could be a title.
         long? rival = best.Rival ?? (columns.Length == 0 && settings.HeaderLine is null ? best.LineAfterGap : null);
         return rival is null ? best : throw new ImportFormatException(
-            best.Line, $"The header could be this line or line {rival}. Choose one with --header-line.");
+            best.Line, $"The header could be this line or line {rival}. Choose one with --header-line. If there is "
+                + "none, add --no-header, which names the columns column1, column2 and so on.");
     }
 
     private static ImportFormatException NotFound(CsvHeader? likely, string[] columns, CsvSettings settings)
@@ -138,8 +134,9 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
     private static CsvHeader? Choose(List<Row> rows, char separator, string[] columns, int? line)
     {
         // A row with one cell is a title, unless the table has only one column, or that and an unnamed index.
+        bool startsWithoutGap = rows is [Row first, Row second, ..] && second.Line == first.Line + 1;
         int index = rows.FindIndex(row => HasColumns(row) && (line is null
-            ? row.Filled > 1 || (row.Cells is ["", _] && row == rows[0])
+            ? row.Filled > 1 || (row.Cells is ["", _] && row == rows[0] && startsWithoutGap)
             : row.Line == line));
         index = index < 0 && line is null ? rows.FindIndex(HasColumns) : index;
         if (index < 0)
@@ -150,14 +147,18 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
         Row header = rows[index];
         Row? below = rows.ElementAtOrDefault(index + 1);
         Row? rival = index > 0 && !IsTitle(rows[index - 1]) ? rows[0]
-            : line is null && below is not null && (columns.Length > 0 ? HasColumns(below) : IsBetter(below)) ? below
+            : line is null && columns.Length > 0 && below is not null && HasColumns(below) ? below
             : null;
         long lastLine = header.Line + header.Cells.Sum(cell => cell.AsSpan().Count('\n'));
         return new(separator, header.Line, [.. header.Cells.Select(NameOf)])
         {
             IsPadded = header.Filled > 1 && header.Cells.Skip(1).All(cell => cell is "" or [' ', ..]),
             HasTitle = index > 0,
-            LooksLikeData = IsNumeric(header.Cells[0]) && IsNumeric((below ?? header).Cells[0]),
+            Advice = line is not null || columns.Length > 0 ? null
+                : below is not null && IsBetter(below) ? $"If that row is a comment, use --header-line {below.Line}."
+                : IsNumeric(header.Cells[0]) ? "That row looks like data, but is not imported without --no-header."
+                : index == 0 ? "If that row is data, import with --no-header."
+                : null,
             FitsRows = (below ?? header).Cells.Length == header.Cells.Length,
             Rival = rival?.Line,
             LineAfterGap = below?.Line > lastLine + 1 ? below.Line : null,

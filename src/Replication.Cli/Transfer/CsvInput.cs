@@ -25,6 +25,7 @@ internal sealed class CsvInput
     private long _spacedKeyLine;
     private long _totalLine;
     private long _repeatedLine;
+    private long _similarLine;
     private int? _unnamedColumn;
     private bool _hasRows;
 
@@ -64,11 +65,12 @@ internal sealed class CsvInput
         {
             import.Warn($"The header is on line {_header.Line}. The lines above it are not imported.");
         }
-        else if (_hasHeader && (key ?? value) is null && settings.HeaderLine is null)
+
+        if (_header.Advice is { } advice)
         {
-            import.Warn($"{_header.Description} If that row is data, import with --no-header.");
+            import.Warn($"{_header.Description} {advice}");
         }
-        else if (_hasHeader)
+        else if (_hasHeader && !_header.HasTitle)
         {
             UnreportedHeader = _header;
         }
@@ -124,8 +126,12 @@ internal sealed class CsvInput
 
         if (_repeatedLine > 0)
         {
-            _import.Warn($"Line {_repeatedLine}: The row repeats the header. "
-                + (_names.Length > 1 ? "Such rows are not imported." : "With one column it may be data, and is kept."));
+            _import.Warn($"Line {_repeatedLine}: The row repeats the header. Such rows are not imported.");
+        }
+
+        if (_similarLine > 0)
+        {
+            _import.Warn($"Line {_similarLine}: The row looks like the header. It may be data, and is kept.");
         }
 
         if (_unnamedColumn is int column)
@@ -239,24 +245,30 @@ internal sealed class CsvInput
                 + $"row, and put cells that contain '{_header.Separator}' in quotes.");
         }
 
-        if (!RepeatsHeader(row))
+        if (!RepeatsHeader(row, ignoresCase: true))
         {
             return true;
         }
 
         // A byte order mark leaves no doubt that another file starts here.
-        bool isNextFile = row.RawRecord.StartsWith(Encoding.UTF8.Preamble);
-        _repeatedLine = _repeatedLine > 0 || isNextFile ? _repeatedLine : line;
-        return _names.Length == 1 && !isNextFile;
+        if (row.RawRecord.StartsWith(Encoding.UTF8.Preamble))
+        {
+            return false;
+        }
+
+        bool isKept = _names.Length == 1 || !RepeatsHeader(row, ignoresCase: false);
+        ref long first = ref isKept ? ref _similarLine : ref _repeatedLine;
+        first = first > 0 ? first : line;
+        return isKept;
     }
 
-    private bool RepeatsHeader(CsvRow row)
+    private bool RepeatsHeader(CsvRow row, bool ignoresCase)
     {
         bool isSame = _hasHeader;
         for (int i = 0; isSame && i < _names.Length; i++)
         {
             ReadOnlySpan<byte> cell = CellOf(row, i).Trim((byte)' ');
-            isSame = cell.SequenceEqual(_names[i]) || Ascii.EqualsIgnoreCase(cell, _names[i]);
+            isSame = cell.SequenceEqual(_names[i]) || (ignoresCase && Ascii.EqualsIgnoreCase(cell, _names[i]));
         }
 
         return isSame;

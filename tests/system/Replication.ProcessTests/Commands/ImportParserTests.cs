@@ -133,7 +133,7 @@ public sealed class ImportParserTests
     [InlineData("Sorted by,id\nid,a\n1,x", 2, """{"id":"1","a":"x"}""")]
     [InlineData("\"\",\"id\"\n\"1\",7", null, """{"column1":"1","id":"7"}""")]
     [InlineData(",id,a,A,a_2\n0,1,x,y,z", null, """{"column1":"0","id":"1","a":"x","a_3":"y","a_2":"z"}""")]
-    [InlineData("id,a\n1,x\nID,A\n\uFEFF\"id\",\"a\"\n", null, """{"id":"1","a":"x"}""")]
+    [InlineData("id,a\n1,x\nid,a\n\uFEFF\"ID\",\"a\"\n", null, """{"id":"1","a":"x"}""")]
     [InlineData("id\ta\n1\t\"Weird Al\" live", null, """{"id":"1","a":"\"Weird Al\" live"}""")]
     public async Task Unusual_tables_are_read(string text, int? headerLine, string value)
     {
@@ -178,13 +178,23 @@ public sealed class ImportParserTests
         Assert.Equal(line, CsvHeader.Find(Encoding.UTF8.GetBytes(text), [], default).Line);
 
     [Theory]
-    [InlineData("1,placed\n2,paid", "--no-header")]
-    [InlineData("2026-01-31T10:00:00Z;placed\n2026-02-01T10:00:00Z;paid", "--no-header")]
-    [InlineData("# exported today, by ada\nid,name\n1,Ada", "or line 2")]
-    [InlineData("Exported,today,\nid,name,city\n1,Ada,London", "or line 2")]
-    public void A_first_row_that_is_probably_no_header_is_refused(string text, string message) => Assert.Contains(
-        message,
-        Assert.Throws<ImportFormatException>(() => CsvHeader.Find(Encoding.UTF8.GetBytes(text), [], default)).Message);
+    [InlineData("2023,2024\n5,6", 1, "looks like data")]
+    [InlineData("2026-01-31;2026-02-28\n5;6", 1, "looks like data")]
+    [InlineData("#id,name\n1,Ada", 1, "--no-header")]
+    [InlineData("# name,city\nAda,London", 1, "--header-line 2")]
+    [InlineData("Exported,today,\nid,name,city\n1,Ada,London", 2, "--header-line 2")]
+    [InlineData(",Report\n\nid,name\n1,Ada", 1, "on line 3")]
+    [InlineData("name,label\ncity,City\nname,Label", 2, "is kept")]
+    public async Task A_doubtful_header_gives_a_warning(string text, int rows, string warning)
+    {
+        List<string> warnings = [];
+        using Collector read = new(new()) { Warn = warnings.Add };
+
+        await ImportCommand.ReadAsync(new MemoryStream(Encoding.UTF8.GetBytes(text)), read, isCsv: true, null, default);
+
+        Assert.Equal(rows, read.Rows.Count);
+        Assert.Contains(warning, string.Concat(warnings));
+    }
 
     [Fact]
     public async Task No_cell_is_lost_whatever_the_columns_are_called()
