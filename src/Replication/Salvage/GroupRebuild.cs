@@ -48,13 +48,22 @@ internal abstract class GroupRebuild(LsmEngine engine, GroupRecord record, Group
         ApplyContext context = new(end, engine.AppliedTimestamp.Next(0));
         engine.Apply(context, []);
         (_applied, _attachment) = (end, GroupRestore.AttachmentOf(members, context.Timestamp));
-        Checkpoint(Finish(context));
+        GroupHead? head = Finish(context);
+        Checkpoint(head);
+        if (head?.Geo.IsRestoring ?? record.Origin is not null)
+        {
+            report.Warnings.Add(
+                $"'{record.Name}' is a restored copy that is not complete, and serves nothing. Delete it, and repeat "
+                + "'replication backup restore-store'.");
+        }
     }
 
     /// <summary>Writes the intact rows as a checkpoint on which the state machine can run.</summary>
     protected abstract void Import(DamagedTables tables);
 
-    protected abstract ICheckpointedStateMachine OpenMachine();
+    protected abstract ICheckpointedStateMachine OpenMachine(bool isRestoredCopy);
+
+    protected abstract bool IsClientWrite(ReadOnlyMemory<byte> command);
 
     /// <summary>Notes that the entries from here on may not apply as they once did.</summary>
     protected abstract void LoseEntries();
@@ -146,10 +155,16 @@ internal abstract class GroupRebuild(LsmEngine engine, GroupRecord record, Group
         }
     }
 
+    // A write proves that a copy was opened. If its restore cannot be replayed, it would refuse that write.
+    private bool HasLostItsRestore(IEnumerable<ReadOnlyMemory<byte>> commands) => commands.Any(IsClientWrite)
+        && !commands.Any(command => LinkCommand.IsOne(command.Span) && LinkCommand.TryRead(command) is { Stamp: 0 });
+
     private void Replay(IEnumerable<LogEntry> tail, long last)
     {
+        bool isCopy = record.Origin is not null && !HasLostItsRestore(tail.Select(each => CommandOf(each, out _)));
+
         // Disposing the machine would close the engine, which the caller owns.
-        SessionedStateMachine machine = new(OpenMachine()) { IdBase = record.IdBase };
+        SessionedStateMachine machine = new(OpenMachine(isCopy)) { IdBase = record.IdBase };
         HashSet<(long, long)> requests = [];
         foreach (LogEntry entry in tail)
         {

@@ -50,8 +50,10 @@ internal sealed class LogRebuild(LsmEngine engine, GroupRecord record, GroupRepo
         Checkpoint(head);
     }
 
-    protected override ICheckpointedStateMachine OpenMachine() =>
-        new LogStateMachine(Engine, Engine.Store.Folder.Files) { IsRestoredCopy = Record.Origin is not null };
+    protected override ICheckpointedStateMachine OpenMachine(bool isRestoredCopy) =>
+        new LogStateMachine(Engine, Engine.Store.Folder.Files) { IsRestoredCopy = isRestoredCopy };
+
+    protected override bool IsClientWrite(ReadOnlyMemory<byte> command) => LogStateMachine.NeedsPrimary(command);
 
     protected override void LoseEntries() => _exactThrough ??= Bounds.Next - 1;
 

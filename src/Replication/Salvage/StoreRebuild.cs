@@ -54,13 +54,15 @@ internal sealed class StoreRebuild(LsmEngine engine, GroupRecord record, GroupRe
         }
     }
 
-    protected override ICheckpointedStateMachine OpenMachine() =>
+    protected override ICheckpointedStateMachine OpenMachine(bool isRestoredCopy) =>
         new KvStateMachine(Engine, Engine.Store.Folder.Files, Record.Partition)
         {
             IdBase = Record.IdBase,
             FirstEpoch = Math.Max(1, Record.Epoch),
-            IsRestoredCopy = Record.Origin is not null,
+            IsRestoredCopy = isRestoredCopy,
         };
+
+    protected override bool IsClientWrite(ReadOnlyMemory<byte> command) => StoreCommand.NeedsPrimary(command);
 
     protected override void LoseEntries()
     {

@@ -46,6 +46,12 @@ public sealed class RestoredCopyTests : IDisposable
         {
             await RefusedAsync(() => copy.GetStringAsync("a"));
             await RefusedAsync(() => copy.GetStringAsync("a", ReadConsistency.Eventual));
+            await RefusedAsync(() => copy.GetStringAsync("a", ReadConsistency.BoundedStaleness(TimeSpan.FromDays(1))));
+            await RefusedAsync(() => copy.GetStringAsync("a", ReadConsistency.Session()));
+            await RefusedAsync(() => copy.GetStringAsync("a", ReadConsistency.Snapshot(1)));
+            await RefusedAsync(async () => await copy.ListLeasesAsync());
+            await RefusedAsync(
+                async () => await copy.CommitAsync(new KeyValueTransaction().Then(TxnOperation.Get("a"u8.ToArray()))));
             await RefusedAsync(() => copy.ReadChangesAsync(new(KeyRange.All)).AsTask());
             await RefusedAsync(() => DescribeAsync(cluster[1].KeyValueStore("c")));
             await RefusedAsync(async () => await copy.PutStringAsync("early", "1"));
@@ -107,6 +113,42 @@ public sealed class RestoredCopyTests : IDisposable
             pages.UnionWith(ShippedChange.Decode(step.Page)!.Select(item => Convert.ToHexString(item.Key.Span)));
             return pages.Count;
         }
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task A_restore_continues_after_a_recovery_unless_that_emptied_a_partition(int replicas)
+    {
+        await using PlacedCluster cluster = await StartAsync(2);
+        await cluster.CreateAsync("shop", replicas, partitions: 2);
+        ReplicationClient client = cluster.Connect(1);
+        var shop = await client.OpenPartitionedStoreAsync("shop");
+        await shop.Partitions[KeyOwnership.PartitionOf("k"u8, 2)].PutStringAsync("k", "v");
+        string[][] expected = await Task.WhenAll(shop.Partitions.Select(DescribeAsync));
+        await BackUpAsync(client);
+        RestoreOptions options = new() { Groups = ["shop"] };
+        await Assert.ThrowsAsync<IOException>(
+            () => RestoreAsync(client, options, (step, send) => step.Opens ? throw new IOException() : send()));
+        await cluster[2].DisposeAsync();
+
+        string id = cluster.ClusterId.ToString();
+        var plan = await client.Recovery.RecoverAsync(new() { LostNodes = { 2 }, AcceptDataLoss = id }, default);
+
+        string[] lost = [.. plan.Groups.Where(group => group.SourceNode == 0).Select(group => group.Name)];
+        if (lost.Any(name => PartitionName.StoreOf(name) == "c"))
+        {
+            await client.Recovery.RecoverAsync(new() { Empty = { lost }, AcceptDataLoss = id }, default);
+            BackupException error = await Assert.ThrowsAsync<BackupException>(() => RestoreAsync(client, options));
+            Assert.Contains("has emptied", error.Message, StringComparison.Ordinal);
+            return;
+        }
+
+        Assert.Equal(2, replicas);
+        await RefusedAsync(() => DescribeAsync(client.KeyValueStore("c#0/2")));
+        await RestoreAsync(client, options);
+        var copy = await client.OpenPartitionedStoreAsync("c");
+        Assert.Equal(expected, await Task.WhenAll(copy.Partitions.Select(DescribeAsync)));
     }
 
     [Theory]

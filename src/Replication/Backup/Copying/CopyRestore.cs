@@ -19,7 +19,7 @@ internal sealed record CopyResult(int Backup, bool WasComplete, IReadOnlyList<st
 /// <param name="token">Interrupts the run, which leaves the copy unreadable.</param>
 internal sealed class CopyRestore(IRestoreCluster cluster, string name, CancellationToken token)
 {
-    /// <summary>Gets whether the copy exists, and may not serve yet.</summary>
+    /// <summary>Gets whether the copy exists, and another run can complete it.</summary>
     public bool IsUnfinished { get; private set; }
 
     /// <param name="storage">The location.</param>
@@ -107,6 +107,18 @@ internal sealed class CopyRestore(IRestoreCluster cluster, string name, Cancella
     private string GroupOf(CopyPart part) =>
         part.Base.Last.Partition is { } partition ? (partition with { Store = name }).ToString() : name;
 
-    private Task<RestoreStatus> SendAsync(CopyPart part, RestoreStep step) =>
-        cluster.RunAsync(GroupOf(part), step, token);
+    private async Task<RestoreStatus> SendAsync(CopyPart part, RestoreStep step)
+    {
+        RestoreStatus status = await cluster.RunAsync(GroupOf(part), step, token).ConfigureAwait(false);
+        if (status.Phase != RestorePhase.Replaced)
+        {
+            return status;
+        }
+
+        IsUnfinished = false;
+        throw new BackupException(
+            BackupError.Invalid,
+            $"A recovery has emptied or filled '{GroupOf(part)}', and a restore never overwrites data. Choose another "
+            + $"name, or delete '{name}' first.");
+    }
 }

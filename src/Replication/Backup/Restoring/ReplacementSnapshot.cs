@@ -18,7 +18,7 @@ namespace Replication.Backup.Restoring;
 internal sealed class ReplacementSnapshot(DataDirectory directory, GroupRecord group, Membership members)
 {
     // Versions and session ids are log indexes. Those of the lost group, or of an earlier replacement, must not return.
-    private const long IndexGap = 1L << 41;
+    private const long IndexGap = RecoveryTerms.ReplacementGap;
 
     private readonly IFileSystem _files = directory.View;
     private readonly SnapshotFolder _folder = new(directory.View, DirectoryLayout.SnapshotsOf(group.Id));

@@ -1,4 +1,5 @@
 using Replication.Geo.State;
+using Replication.Raft.Primitives;
 
 namespace Replication.Geo.Shell;
 
@@ -18,6 +19,11 @@ internal sealed class RestoreTarget(LinkedReplica replica)
         }
 
         var status = RestoreStatus.Of(head);
+        if (status.Phase == RestorePhase.Open && RecoveryTerms.FollowsReplacement(replica.Group.Status.Raft.LastLogId))
+        {
+            return new(RestorePhase.Replaced);
+        }
+
         CopyPipeline pipeline = new(replica, head);
         try
         {

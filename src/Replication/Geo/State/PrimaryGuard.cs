@@ -29,10 +29,10 @@ internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<b
         $"'{PartitionName.StoreOf(group)}' is being restored from a backup, and serves nothing until that is complete. "
         + "If 'replication backup restore-store' was interrupted, repeat it.";
 
-    /// <summary>Gets the state of a head that is created in a term. A copy that a recovery has emptied serves.
+    /// <summary>Gets the state of a head that is created by an entry. A copy that a recovery has emptied serves.
     /// </summary>
-    public GeoState FirstStateIn(Term term) =>
-        IsRestoredCopy && RecoveryTerms.NumberOf(term) == 0 ? GeoState.Restoring : GeoState.None;
+    public GeoState FirstStateAt(LogId id) =>
+        IsRestoredCopy && !RecoveryTerms.FollowsReplacement(id) ? GeoState.Restoring : GeoState.None;
 
     /// <summary>Refuses a read of an unfinished copy, which would look empty.</summary>
     public void RequireRestored(string group)

@@ -9,6 +9,9 @@ internal enum RestorePhase
     Loaded = 2,
 
     Open = 3,
+
+    /// <summary>A recovery has emptied or filled the group, so it serves other content.</summary>
+    Replaced = 4,
 }
 
 /// <summary>A request to a restored copy, which is harmless to repeat. An empty one only reads the status.</summary>

@@ -50,9 +50,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
         };
         LsmEngine.Load(Engine, () => _state = AppliedBounds());
         LinkEngine = engine as IRevisionEngine;
-        Guard = LinkEngine is null
-            ? null
-            : new(LinkEngine, command => command.Span is [LogCommandCodec.Version, ..] || IsForStreams(command.Span));
+        Guard = LinkEngine is null ? null : new(LinkEngine, NeedsPrimary);
         if (LinkEngine is { CheckpointMetadata.IsEmpty: false })
         {
             _head = LogHead.Decode(LinkEngine.CheckpointMetadata);
@@ -266,6 +264,9 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     private bool IsForLinks(ReadOnlySpan<byte> command) =>
         LinkEngine is not null && (LinkCommand.IsOne(command) || LogUpkeep.TryRead(command) is not null);
 
+    internal static bool NeedsPrimary(ReadOnlyMemory<byte> command) =>
+        command.Span is [LogCommandCodec.Version, ..] || LogStreamMachine.Handles(command.Span);
+
     private bool IsForStreams(ReadOnlySpan<byte> command) =>
         LinkEngine is not null && LogStreamMachine.Handles(command);
 
@@ -293,7 +294,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
             {
                 _head ??= LogHead.Create(_state, context.Timestamp, upkeep.Incarnation, upkeep.Random) with
                 {
-                    Geo = Guard!.FirstStateIn(context.Id.Term),
+                    Geo = Guard!.FirstStateAt(context.Id),
                 };
                 (_head.IsUpgraded, _head.Size) = (true, LogSize.Uncounted(_state));
             }
