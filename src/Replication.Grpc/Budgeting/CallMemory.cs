@@ -94,7 +94,9 @@ internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, 
     }
 
     /// <summary>Decides whether a refused request is read to its end first.</summary>
-    public bool MustDiscardBody() => !CallTraits.IsDuplex(Path) && !connection.TryAbandonStream();
+    /// <remarks>A response that overtakes its upload can make Kestrel close the whole connection with STREAM_CLOSED.
+    /// </remarks>
+    public bool MustDiscardBody() => !CallTraits.IsDuplex(Path);
 
     /// <summary>Adds to the fixed cost of this call.</summary>
     public bool TryCharge(long bytes, CallPriority priority)

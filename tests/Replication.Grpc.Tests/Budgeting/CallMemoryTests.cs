@@ -156,7 +156,7 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
         {
             // The request is still open when the node decides.
             using var call = _channel.CreateCallInvoker().AsyncClientStreamingCall(put, null, default);
-            await Record.ExceptionAsync(() => call.RequestStream.WriteAsync(request, token));
+            await call.RequestStream.WriteAsync(request, token);
             await Task.WhenAny(call.ResponseAsync, Task.Delay(100, token));
             await call.RequestStream.CompleteAsync();
             await RejectedAsync(RejectReason.Overloaded, call.ResponseAsync);
