@@ -23,6 +23,9 @@ internal static class BackupPruneCommands
     private static readonly Option<bool> DropMissing = CommandLine.Flag(
         "--drop-missing-groups", "do not keep the last copy of a group that the last good backup lacks");
 
+    private static readonly Option<bool> DropKeys = CommandLine.Flag(
+        "--drop-other-keys", "let backups displace earlier ones that their key file could not open");
+
     private static readonly Option<int?> DropLineage = CommandLine.Option<int?>(
         "--drop-lineage", "NUMBER", "also delete the backups of this lineage", text => Quantities.Count(text));
 
@@ -30,9 +33,10 @@ internal static class BackupPruneCommands
         new Command("list", "List the backups in a location, and the keys that they need.") { BackupCommands.Location }
             .Runs(ListAsync);
 
-    public static Command Prune() =>
-        new Command("prune", "Delete old backups.") { BackupCommands.Location, Keep, DryRun, DropMissing, DropLineage }
-            .Runs(PruneAsync);
+    public static Command Prune() => new Command("prune", "Delete old backups.")
+    {
+        BackupCommands.Location, Keep, DryRun, DropMissing, DropKeys, DropLineage,
+    }.Runs(PruneAsync);
 
     private static async Task<ExitCode> ListAsync(ParseResult parsed)
     {
@@ -66,6 +70,7 @@ internal static class BackupPruneCommands
         {
             DryRun = parsed.GetValue(DryRun),
             DropMissingGroups = parsed.GetValue(DropMissing),
+            DropOtherKeys = parsed.GetValue(DropKeys),
             DropLineage = parsed.GetValue(DropLineage),
         };
         IReadOnlyList<PruneDecision> plan = await BackupCommands.RunAsync(

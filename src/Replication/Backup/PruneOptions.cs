@@ -10,6 +10,10 @@ public sealed class PruneOptions
     /// The default is false.</summary>
     public bool DropMissingGroups { get; set; }
 
+    /// <summary>Gets or sets whether backups may displace earlier ones that their keys could not open. The default is
+    /// false: the rules apply to each such key separately, because one may have been used by mistake.</summary>
+    public bool DropOtherKeys { get; set; }
+
     /// <summary>Gets or sets a lineage whose backups are deleted whatever the rules, such as that of a trial restore.
     /// It must be neither the owner nor the source of a default restore. The default is none.</summary>
     public int? DropLineage { get; set; }

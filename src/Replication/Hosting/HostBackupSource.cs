@@ -49,6 +49,12 @@ internal sealed class HostBackupSource(
         };
     }
 
+    public static Guid[] DirectoriesOf(DataDirectory directory) =>
+    [
+        .. directory.KnownIds().Select(peer => directory.Known(peer)?.DirectoryId).OfType<Guid>()
+            .Prepend(directory.Identity.DirectoryId).Except([Guid.Empty]),
+    ];
+
     public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken) =>
         Task.FromResult<IReadOnlyList<string>>(
         [
@@ -114,6 +120,7 @@ internal sealed class HostBackupSource(
                 ? await ExportMachineAsync(group, request, read, output, cancellationToken).ConfigureAwait(false)
                 : await ExportEngineAsync(group, request, output, cancellationToken).ConfigureAwait(false);
             state = state with { Layout = layout, IsRecorded = placement.View.Placement.HasRecord };
+            state = request.IncludesFloors ? state with { Directories = DirectoriesOf(directory) } : state;
             return request.IncludesFloors && ReadFloors() is { Count: > 0 } floors
                 ? state with { Floors = floors }
                 : state;

@@ -34,10 +34,11 @@ internal sealed class ScheduledNode(
         get
         {
             Dictionary<string, GroupState> states = [];
+            Guid[] directories = HostBackupSource.DirectoriesOf(definition.Directory);
             IEnumerable<GroupState> placed = PlacedIn(placement.View).SelectMany(StatesOf);
             foreach (GroupState state in Unplaced.Select(Describe).Concat(placed))
             {
-                states[state.Name] = state;
+                states[state.Name] = state with { Directories = directories };
             }
 
             // Backups leave out an unfinished restore, and it does not make this cluster a standby.

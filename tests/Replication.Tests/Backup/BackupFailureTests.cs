@@ -42,13 +42,15 @@ public sealed class BackupFailureTests : BackupTestBase
         }
     }
 
-    [Fact]
-    public async Task Incomplete_backups_of_a_schedule_are_skipped_but_damaged_ones_are_not()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(2)]
+    public async Task Incomplete_backups_of_a_schedule_are_skipped_but_damaged_ones_are_not(int byHand)
     {
         for (int number = 1; number <= 4; number++)
         {
             await Store.PutAsync("k", $"{number}");
-            await Source.BackupAsync(Location, new() { ScheduledBy = Guid.Empty });
+            await Source.BackupAsync(Location, new() { ScheduledBy = number == byHand ? null : Guid.Empty });
         }
 
         File.Delete(Path.Combine(Folder, "backup-000003.manifest.json"));

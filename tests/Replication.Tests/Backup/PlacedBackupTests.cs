@@ -208,18 +208,32 @@ public sealed class PlacedBackupTests
         await cluster.CreatePlacedAsync("items", 3, 1);
         await cluster.CreatePlacedAsync("scratch", 1);
         await HostCluster.UntilAsync(() => cluster.Hosts.All(host => host.Placement.View.Placement.HasRecord));
-        await cluster.StopNodeAsync(cluster.HostsOf("scratch")[0]);
+        (ReplicaHost doomed, Clock clock) = (cluster.HostsOf("scratch")[0], new());
         BackupScheduler scheduler =
-            new(cluster.Hosts.First().NodeFor(new()), _storage, new(), new Clock(), NullLogger.Instance);
+            new(cluster.Hosts.First(h => h != doomed).NodeFor(new()), _storage, new(), clock, NullLogger.Instance);
+        await StepUntilAsync(() => scheduler.Status is { LastBackup: not null, Error: null });
+        int? whole = scheduler.Status.LastBackup;
+        await cluster.StopNodeAsync(doomed);
 
-        // An attempt during an election leaves nothing.
-        for (int attempt = 0; attempt < 10 && _storage.Files.IsEmpty; attempt++)
+        // The outage is a failure only once a backup is due.
+        await scheduler.StepAsync(isLeader: true, default);
+        Assert.Null(scheduler.Status.Error);
+        clock.Now += TimeSpan.FromHours(1);
+        await StepUntilAsync(() => scheduler.Status.Error?.Contains("is partial", StringComparison.Ordinal) == true);
+
+        Assert.Contains("scratch", (await BackupArchive.ListAsync(_storage))[^1].Info!.MissingGroups);
+        Assert.Equal(whole, scheduler.Status.LastBackup);
+
+        // An attempt during an election fails.
+        async Task StepUntilAsync(Func<bool> isDone)
         {
-            await scheduler.StepAsync(isLeader: true, default);
-        }
+            for (int attempt = 0; attempt < 10 && !isDone(); attempt++)
+            {
+                await scheduler.StepAsync(isLeader: true, default);
+            }
 
-        Assert.Matches("is partial: it lacks scratch", scheduler.Status.Error);
-        Assert.Equal((null, "1:Partial"), (scheduler.Status.LastBackup, await _storage.DescribeAsync()));
+            Assert.True(isDone(), $"{scheduler.Status}");
+        }
     }
 
     [Fact]

@@ -122,6 +122,7 @@ internal sealed class BackupWriter(
             warnings = await _ranking.WarningsForAsync(manifest).ConfigureAwait(false);
             warnings.AddRange(
                 await UnrelatedCopies.ForBackupAsync(location, manifest).ToListAsync(token).ConfigureAwait(false));
+            manifest = manifest with { OtherKeys = await FindOtherKeysAsync(newest).ConfigureAwait(false) };
             isPreferred = better is null && !await location.HasUnrankedAsync(manifest.CreatedAt).ConfigureAwait(false);
             await RequireFilesAsync(manifest.Parent, token).ConfigureAwait(false);
             token.ThrowIfCancellationRequested();
@@ -140,9 +141,14 @@ internal sealed class BackupWriter(
         await ReleaseAsync(better is null ? previous : null).ConfigureAwait(false);
         await ReleaseAsync(newest?.Number != previous?.Number ? newest : null).ConfigureAwait(false);
         warnings.AddRange(better is null ? HoldWarnings(manifest, options.HoldDuration) : [better]);
-        if (await CompareKeysAsync(newest).ConfigureAwait(false) is { } changed)
+        if (newest?.Encryption is { KeyId: var before } && manifest.OtherKeys?.Contains(before) == true)
         {
-            warnings.Add(changed);
+            warnings.Add(codec.Cipher is null
+                ? $"This backup is not encrypted, although backup {newest.Number} is. With a key, verify and restore "
+                    + "refuse it and later plain backups, unless you select one by its number (--backup)."
+                : $"The keys of this backup do not open backup {newest.Number}, which needs the master key "
+                    + $"'{before}'. Check that the key file is the right one. 'backup prune' keeps backups under both "
+                    + "keys, unless you add --drop-other-keys.");
         }
 
         if (manifest.IsSeparate)
@@ -191,26 +197,23 @@ internal sealed class BackupWriter(
             ? (newest, await _ranking.ListPreferredAsync(newest).FirstOrDefaultAsync().ConfigureAwait(false))
             : default;
 
-    private async Task<string?> CompareKeysAsync(Manifest? newest)
+    private async Task<string[]?> FindOtherKeysAsync(Manifest? newest)
     {
-        if (newest?.Encryption is not { KeyId: var before } || before == codec.Cipher?.Header.KeyId)
+        string? own = codec.Cipher?.Header.KeyId;
+        List<string> others = [.. (newest?.OtherKeys ?? []).Where(key => key != own)];
+        if (newest?.Encryption is { KeyId: var before } && before != own)
         {
-            return null;
+            try
+            {
+                await location.UnlockAsync(newest.Number).ConfigureAwait(false);
+            }
+            catch (ReplicationException)
+            {
+                others.Add(before);
+            }
         }
 
-        try
-        {
-            await location.UnlockAsync(newest.Number).ConfigureAwait(false);
-            return null;
-        }
-        catch (ReplicationException)
-        {
-            return codec.Cipher is null
-                ? $"This backup is not encrypted, although backup {newest.Number} is. With a key, verify and restore "
-                    + "refuse it and later plain backups, unless you select one by its number (--backup)."
-                : $"The keys of this backup do not open backup {newest.Number}, which needs the master key "
-                    + $"'{before}'. Check that the key file is the right one before you prune.";
-        }
+        return others.Count > 0 ? [.. others] : null;
     }
 
     // The keys that write an increment must be able to restore it, and must protect all of its chain.
@@ -271,9 +274,13 @@ internal sealed class BackupWriter(
     // A restore takes the newest backup, so one from the wrong cluster would hide the right ones.
     private void RequireSameSource(Manifest? previous, Manifest backup)
     {
+        if (previous is null || previous.Directories.Intersect(backup.Directories).Any())
+        {
+            return;
+        }
+
         // The missing stores may be the only ones that would show a wrong cluster, such as a standby without data.
-        if (backup.Missing is not null && previous is not null
-            && (backup.ScheduledBy is null || backup.ScheduledBy != previous.ScheduledBy)
+        if (backup.Missing is not null && (backup.ScheduledBy is null || backup.ScheduledBy != previous.ScheduledBy)
             && !Array.Exists(backup.Groups, copy => previous.Find(copy.State.Name)?.State is { } before
                 && HistoryIds.LineageOf(before.History) == HistoryIds.LineageOf(copy.State.History)))
         {
@@ -283,7 +290,7 @@ internal sealed class BackupWriter(
         bool[] matches =
         [
             .. from copy in backup.Groups
-               let before = previous?.Find(copy.State.Name)?.State.HistoryId ?? 0
+               let before = previous.Find(copy.State.Name)?.State.HistoryId ?? 0
                where before != 0 && copy.State.HistoryId != 0
                select HistoryIds.LineageOf(before) == HistoryIds.LineageOf(copy.State.HistoryId),
         ];
@@ -291,9 +298,8 @@ internal sealed class BackupWriter(
         {
             throw new BackupException(
                 BackupError.Invalid,
-                $"Backup {previous!.Number} in '{storage}' holds unrelated stores with the same names. Check the "
-                + "endpoints, or use a new location for this cluster. Stores that were deleted and created again "
-                + "also need a new location (--to, or --backup-to for a schedule).");
+                $"Backup {previous.Number} in '{storage}' holds unrelated stores with the same names. Check the "
+                + "endpoints, or use a new location for this cluster (--to, or --backup-to for a schedule).");
         }
     }
 

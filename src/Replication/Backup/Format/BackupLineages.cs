@@ -23,10 +23,15 @@ internal static class BackupLineages
     public static async Task<int> FindLineageAsync(this BackupLocation location, IEnumerable<GroupState> groups)
     {
         Dictionary<string, GroupState> states = groups.ToDictionary(state => state.Name);
+        HashSet<Guid> directories = [.. states.Values.SelectMany(state => state.Directories ?? [])];
+        HashSet<int?> seen = [];
         (int? found, bool hasBranched) = (null, false);
         await foreach (Manifest backup in location.ReadBeforeAsync(int.MaxValue).ConfigureAwait(false))
         {
-            bool? continues = Continues(states, backup);
+            // The cluster that took a lineage's newest backup continues it, whatever happened to its stores since.
+            bool isSame = directories.Overlaps(backup.Directories);
+            bool isOther = !isSame && directories.Count > 0 && backup.Directories.Any();
+            bool? continues = seen.Add(backup.Lineage) && isSame ? true : Continues(states, backup, isOther);
             hasBranched |= continues == false;
             found ??= continues == true ? backup.Lineage : null;
 
@@ -64,6 +69,19 @@ internal static class BackupLineages
             .Aggregate(chosen, (best, newest) => best is null || newest.Lineage > best.Number ? newest : best);
     }
 
+    /// <summary>Finds the default backup, and fails if a manifest that could change the choice is unreadable.</summary>
+    public static async Task<Manifest?> RequireDefaultAsync(this BackupLocation location)
+    {
+        Manifest? chosen = await location.FindDefaultAsync().ConfigureAwait(false);
+        int first = chosen?.Lineage == location.Owner ? chosen.Number : chosen?.Lineage ?? 0;
+        foreach (int number in location.Complete.Where(number => number > first))
+        {
+            await location.ReadManifestAsync(number).ConfigureAwait(false);
+        }
+
+        return chosen;
+    }
+
     /// <summary>Reads a backup and the earlier ones of its lineage, and then those that it took over from.</summary>
     public static async IAsyncEnumerable<Manifest> ReadPastAsync(this BackupLocation location, Manifest newest)
     {
@@ -95,7 +113,7 @@ internal static class BackupLineages
     }
 
     // Null means that the two have nothing to compare.
-    private static bool? Continues(Dictionary<string, GroupState> states, Manifest backup)
+    private static bool? Continues(Dictionary<string, GroupState> states, Manifest backup, bool isOtherCluster)
     {
         bool[] related =
         [
@@ -113,8 +131,9 @@ internal static class BackupLineages
 
         // Groups without a common history cannot have failed over, so the incarnation decides. A recovery adds one.
         int? incarnation = states.Values.Max(state => (int?)state.Incarnation);
-        return incarnation - backup.Groups.Max(copy => (int?)copy.State.Incarnation) is 0 or 1 ? true
-            : incarnation >= MinRestoredIncarnation ? false
+        bool isNext = incarnation - backup.Groups.Max(copy => (int?)copy.State.Incarnation) is 0 or 1;
+        return incarnation >= MinRestoredIncarnation ? isNext
+            : isNext && !isOtherCluster ? true
             : null;
     }
 }

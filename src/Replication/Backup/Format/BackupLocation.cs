@@ -19,6 +19,9 @@ internal sealed partial class BackupLocation(
     /// notices that before it writes its manifest.</summary>
     public static readonly TimeSpan MaxWriteTime = TimeSpan.FromDays(1);
 
+    // A location without a scheduled backup for longer than the longest interval has no schedule.
+    private static readonly TimeSpan MaxScheduleGap = TimeSpan.FromDays(31);
+
     private readonly Dictionary<int, Manifest> _manifests = [];
     private readonly Dictionary<string, CopyOrigin> _origins = [];
     private readonly Dictionary<int, (byte[] BodyHash, byte[] Hmac)> _signatures = [];
@@ -191,8 +194,10 @@ internal sealed partial class BackupLocation(
     /// it. That is routine, whereas a verified backup that lost its manifest is damage.</summary>
     public async Task<int> FindNewestAsync() => !names.Contains(ManifestName(LastNumber))
         && await ReadBeforeAsync(LastNumber).FirstOrDefaultAsync(cancellationToken).ConfigureAwait(false)
-            is { ScheduledBy: not null, Number: int finished }
+            is { Number: int finished } last
         && finished == Complete.Max()
+        && await ReadBeforeAsync(LastNumber).TakeWhile(backup => last.CreatedAt - backup.CreatedAt <= MaxScheduleGap)
+            .AnyAsync(backup => backup.ScheduledBy is not null, cancellationToken).ConfigureAwait(false)
         && !names.Any(name => name.Split('-', '.') is ["backup", var digits, _, "verified"]
             && int.TryParse(digits, CultureInfo.InvariantCulture, out int marked) && marked > finished)
             ? finished

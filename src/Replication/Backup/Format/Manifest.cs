@@ -44,6 +44,11 @@ internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, P
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public BackupEncryption? Encryption { get; init; }
 
+    /// <summary>Gets the master keys of earlier backups in its lineage that a later writer lacked. Either side may be
+    /// a stray key, so pruning does not let one displace the other.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string[]? OtherKeys { get; init; }
+
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsCompressed { get; init; }
 
@@ -65,6 +70,9 @@ internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, P
         Array.FindLast(Groups, copy => copy.State is { IsHeld: true, Origin.IsCurrent: true }) is { } held
             ? DateTimeOffset.FromUnixTimeMilliseconds(new HybridTimestamp(held.State.Timestamp).UnixMilliseconds)
             : null;
+
+    /// <summary>Gets the data directories of its cluster; empty if the release did not record them.</summary>
+    internal IEnumerable<Guid> Directories => Groups.SelectMany(copy => copy.State.Directories ?? []);
 
     public bool Lacks(string store) => Missing is not null && Missing.Contains(store);
 
@@ -144,6 +152,11 @@ internal sealed record GroupState(
     /// the first group of a backup has them.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public Dictionary<string, int>? Floors { get; init; }
+
+    /// <summary>Gets the ids of the data directories of the node and its peers. Unlike the cluster id, no other cluster
+    /// has them. Only the first group of a backup has them.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public Guid[]? Directories { get; init; }
 
     /// <summary>Gets the layout of a placed group; null for others.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]

@@ -27,7 +27,14 @@ internal sealed class PrunePlan
 
         foreach (IEnumerable<BackupEntry> lineage in own.GroupBy(entry => entry.Manifest!.Lineage))
         {
-            ApplyRules([.. lineage]);
+            string[] apart = policy.SeparatesKeys && lineage.FirstOrDefault(entry => entry.IsGood)?.Manifest
+                is { Encryption: not null, OtherKeys: { } others } ? others : [];
+            foreach (IGrouping<string?, BackupEntry> set in
+                lineage.GroupBy(entry => Array.Find(apart, key => key == entry.Manifest!.Encryption?.KeyId)))
+            {
+                Keep(set.Where(entry => set.Key is not null && entry.IsGood).Take(1), $"last under key {set.Key}");
+                ApplyRules([.. set]);
+            }
         }
 
         Keep(_newestFirst.Where(entry => entry.Manifest is { } backup && !policy.IsOwn(backup)), "another owner");
@@ -82,7 +89,7 @@ internal sealed class PrunePlan
         BackupEntry[] good = Array.FindAll(ranked, entry => entry.IsGood);
         if (good is not [BackupEntry last, ..])
         {
-            Keep(ranked, "its lineage has no good backup");
+            Keep(ranked, "its lineage or key has no good backup");
             return;
         }
 

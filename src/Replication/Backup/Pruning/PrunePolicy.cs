@@ -16,6 +16,10 @@ internal sealed record PrunePolicy(BackupRetention Keep, DateTimeOffset Now)
     /// </summary>
     public TimeSpan? MaxGap { get; init; }
 
+    /// <summary>Gets whether the rules apply separately to each of the last good backup's
+    /// <see cref="Manifest.OtherKeys"/>. A schedule has no need for it, because it checks its key.</summary>
+    public bool SeparatesKeys { get; init; }
+
     /// <summary>Gets a lineage to which no rule applies.</summary>
     public int? DropLineage { get; init; }
 }

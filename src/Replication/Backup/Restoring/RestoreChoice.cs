@@ -18,9 +18,7 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
         int start = number;
         if (options.Backup is null && location.Complete.Contains(number))
         {
-            // An unreadable manifest could belong to any lineage, so it is an error.
-            await location.ReadManifestAsync(number).ConfigureAwait(false);
-            start = (await location.FindDefaultAsync().ConfigureAwait(false))!.Number;
+            start = (await location.RequireDefaultAsync().ConfigureAwait(false))!.Number;
         }
 
         Manifest newest = (await location.ReadChainAsync(start).ConfigureAwait(false))[^1];
@@ -224,10 +222,11 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
     }
 
     // A restore or failover after the wanted time may have dropped writes from before it. A backup of the history that
-    // was live at that time still has them.
+    // was live at that time still has them. A later epoch in another lineage is no predecessor, but a trial restore.
     private bool YieldsTo(Manifest older, RestoreOptions options) =>
         Array.TrueForAll(Plans, plan => older.Find(plan.Last.Name) is not null)
         && Array.Exists(Plans, plan => older.Find(plan.Last.Name)!.State is { HistoryId: not 0 } state
             && state.HistoryId != plan.Last.HistoryId && state.Origin?.IsCurrent != false
+            && (older.Lineage == Backup.Lineage || state.Position.Epoch <= plan.Last.Position.Epoch)
             && state.Timestamp >= options.Timestamp?.Value);
 }

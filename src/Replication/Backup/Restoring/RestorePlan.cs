@@ -120,7 +120,7 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
             throw OutOfRange(
                 $"Store '{first.Name}' cannot be restored to {wanted}. This backup covers revisions {first.Revision} "
                 + $"to {Last.Revision} ({Format(first.Timestamp)} to {Format(Last.Timestamp)}). Choose a point in "
-                + "that range, or select another backup by its number.");
+                + "that range, or select another backup by its number. For a later point, first take a backup.");
         }
 
         if (options.Epoch <= Last.Position.Epoch || options.Epoch > EpochFloors.Max)

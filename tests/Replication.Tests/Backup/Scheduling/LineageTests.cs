@@ -115,6 +115,52 @@ public sealed class LineageTests : ScheduleTestBase
         Assert.Equal("real", await (await RestoreAsync(options)).KeyValueStore("kv").GetStringAsync("k"));
     }
 
+    [Fact]
+    public async Task A_restore_to_a_time_ignores_the_later_epoch_that_a_takeover_displaced()
+    {
+        await StartRecoverableAsync();
+        await Store.PutAsync("k", "early");
+        ReplicaHost drill = await RecoverCopyAsync();
+        RestoreOptions options =
+            new() { Groups = ["kv"], Timestamp = (await Store.PutAsync("k", "real")).Position.Timestamp };
+        await drill.BackupAsync(Location);
+        await Source.BackupAsync(Location, new() { TakeOver = true });
+
+        Assert.Equal("real", await (await RestoreAsync(options)).KeyValueStore("kv").GetStringAsync("k"));
+    }
+
+    [Fact]
+    public async Task An_unreadable_backup_of_the_owner_does_not_make_a_drill_the_default()
+    {
+        await Store.PutAsync("k", "v");
+        await TakeAsync(Source);
+        ReplicaHost drill = await StartAsync(await RestoreDiskAsync());
+        await TakeAsync(drill);
+        await TakeAsync(Source);
+        await TakeAsync(drill);
+
+        Storage.Files[BackupLocation.ManifestName(3)][^9] ^= 1;
+
+        await FailsAsync(BackupError.Damaged, BackupLocation.ManifestName(3), PlanAsync());
+    }
+
+    [Fact]
+    public async Task A_schedule_goes_on_after_its_only_store_is_created_again_and_keeps_the_old_copy()
+    {
+        (Options.Groups, Options.Keep, Options.FullInterval) = ("only", "1", TimeSpan.Zero);
+        for (int round = 0; round < 2; round++)
+        {
+            await Source.CreateStoreAsync("only");
+            await Source.KeyValueStore("only").PutAsync("k", "v");
+            await RunAsync(2);
+            await Source.DeleteStoreAsync("only");
+        }
+
+        Assert.Equal(
+            [(2, true), (4, true)], (await BackupArchive.ListAsync(Storage)).Select(b => (b.Number, b.IsOwner)));
+        Assert.Matches("Backup 2 has an unrelated 'only'", string.Concat((await PlanAsync()).Warnings));
+    }
+
     private async Task<(int Lineage, bool IsOwner)> TakeAsync(ReplicaHost host, bool takesOver = false)
     {
         BackupInfo taken = await host.BackupAsync(Storage, new() { TakeOver = takesOver });

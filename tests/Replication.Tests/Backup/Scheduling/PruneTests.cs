@@ -132,6 +132,24 @@ public sealed class PruneTests : ScheduleTestBase
     }
 
     [Fact]
+    public async Task Backups_under_a_stray_key_displace_the_others_only_on_request()
+    {
+        var real = KeyFile.Create(Path.Combine(Folder, "real"));
+        var stray = KeyFile.Create(Path.Combine(Folder, "stray"));
+        await PassGateAsync();
+        (KeyFile, string)[] nights = [(real, "1"), (real, "2"), (stray, "2 3"), (stray, "2 4"), (real, "4 5")];
+        foreach ((KeyFile keys, string left) in nights)
+        {
+            await Source.BackupAsync(Storage, new() { KeyWrapper = keys });
+            await BackupArchive.PruneAsync(Storage, One);
+            Assert.Equal(left, await Storage.DescribeAsync());
+        }
+
+        await BackupArchive.PruneAsync(Storage, One, new() { DropOtherKeys = true });
+        Assert.Equal("5", await Storage.DescribeAsync());
+    }
+
+    [Fact]
     public async Task A_later_epoch_outranks_backups_that_overtook_it()
     {
         await StartRecoverableAsync();
