@@ -316,9 +316,15 @@ internal sealed class BackupWriter(
         GroupSelection selection, Manifest? basis, BackupOptions options, List<string> started, CancellationToken token)
     {
         List<GroupCopy> groups = [];
+        IReadOnlyList<string> retried = options.Attempt?.First ?? [];
+
+        // A retry fails early. Stores precede logs, because an outbox moves its events from a store to a log.
         foreach (IGrouping<string, string> store in selection.Names
             .GroupBy(name => selection.MayBeAbsent(name) ? PartitionName.StoreOf(name) : name)
-            .OrderBy(store => options.Attempt?.First.Contains(store.Key) != true))
+            .OrderByDescending(store =>
+                retried.Contains(store.Key) && options.Attempt!.Unavailable.ContainsKey(store.Key))
+            .ThenByDescending(store => selection.Listed?.GetValueOrDefault(store.First()) is { IsStore: true })
+            .ThenByDescending(store => retried.Contains(store.Key)))
         {
             (int files, int copies) = (_files.Count, groups.Count);
             started.AddRange(store);

@@ -28,6 +28,8 @@ internal interface IBackupSource
 internal sealed record ListedGroup(string Name, bool IsPlaced)
 {
     public bool IsRestoredCopy { get; init; }
+
+    public bool IsStore { get; init; }
 }
 
 /// <summary>Asks for the changes after a revision, or for the whole state if the history id is 0.</summary>

@@ -19,6 +19,7 @@ internal static class StoreListing
             store => store.Partitions is int count ? PartitionName.GroupsOf(store.Name, count) : [store.Name],
             (store, group) => new ListedGroup(group, IsPlaced: store.Replicas is not null)
             {
+                IsStore = store.Kind == GroupKind.KeyValueStore,
                 IsRestoredCopy = store.Origin is not null,
             }),
     ];

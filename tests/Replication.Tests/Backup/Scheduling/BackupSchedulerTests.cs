@@ -97,6 +97,27 @@ public sealed class BackupSchedulerTests : ScheduleTestBase
     }
 
     [Fact]
+    public async Task An_event_that_moves_from_a_store_to_a_log_during_a_backup_is_not_lost()
+    {
+        Options.Groups = "log,outbox";
+        await Source.CreateStoreAsync("outbox");
+        await Source.KeyValueStore("outbox").PutAsync("event", "e");
+        Storage.Before = async (call, _) =>
+        {
+            if (call == $"create {BackupLocation.DataName(1, 1)}")
+            {
+                await Source.ReplicatedLog("log").AppendStringAsync("e", cancellationToken: CancellationToken.None);
+                await Source.KeyValueStore("outbox").DeleteAsync("event", cancellationToken: CancellationToken.None);
+            }
+        };
+
+        await RunAsync(1);
+
+        var restored = await StartAsync(await RestoreDiskAsync());
+        Assert.Equal(1, await restored.ReplicatedLog("log").ReadAsync(1).CountAsync());
+    }
+
+    [Fact]
     public void A_chain_is_bounded()
     {
         BackupTimetable timetable = new(Options.Interval, Options.FullInterval, default);
