@@ -1,5 +1,3 @@
-using Replication.Backup.Format;
-
 namespace Replication.Backup.Pruning;
 
 /// <summary>Carries out a <see cref="PrunePlan"/>, after reading the backups that it relies on.</summary>
