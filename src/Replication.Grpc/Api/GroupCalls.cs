@@ -162,12 +162,17 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
 
     /// <summary>Returns the header of an executed write. Ends the call if it was rejected or indeterminate.</summary>
     public ResponseHeader ConfirmWrite(
-        string group, Primitives.WriteOutcome outcome, Primitives.RejectReason reason, LogId id, NodeId leader)
+        string group, Primitives.WriteOutcome outcome, Primitives.RejectReason reason, LogId id, NodeId leader,
+        RequestId? stamp = null)
     {
         if (outcome is Primitives.WriteOutcome.Committed or Primitives.WriteOutcome.ConditionFailed)
         {
             ResponseHeader header = HeaderOf(group, id, ReadLevel.Linearizable, leader);
-            (header.BasisHistory, header.BasisPosition) = Host?.BasisOf(group) ?? default;
+
+            // A stamped write executes only in the history that it names, so its own entry is a basis.
+            (header.BasisHistory, header.BasisPosition) = stamp is { BasisHistory: not 0 }
+                ? new WriteBasis(stamp.BasisHistory, id.Index.Value)
+                : Host?.BasisOf(group) ?? default;
             return header;
         }
 

@@ -57,8 +57,34 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
 
     /// <summary>Answers a call out of a stream of calls.</summary>
     /// <exception cref="RpcException">The status with which the call alone would have ended.</exception>
+    public ValueTask<PipelinedAnswer> AnswerAsync(PipelinedCall call, CancellationToken cancellationToken) =>
+        call.Put is { } put ? AnswerPutAsync(put, cancellationToken) : AnswerOtherAsync(call, cancellationToken);
+
+    // A stream has hundreds of puts in flight, and each async method in their path allocates its state.
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<PipelinedAnswer> AnswerAsync(PipelinedCall call, CancellationToken cancellationToken)
+    private async ValueTask<PipelinedAnswer> AnswerPutAsync(PutRequest put, CancellationToken cancellationToken)
+    {
+        IServedStore store = Calls.StoreOf(put.Group, WriteOutcome.Rejected);
+        try
+        {
+            KeyValueWriteResult result = await store
+                .WriteAsync(BatchOf(put), put.Request.ToStore(), put.Acknowledgement.ToStore(), cancellationToken)
+                .ConfigureAwait(false);
+            return new() { Write = ResponseOf(put.Group, result, ResultForm.None, put.Request) };
+        }
+        catch (ArgumentException)
+        {
+            ThrowIfInvalid(put.Group, BatchOf(put), put.Request, put.Acknowledgement, store.Limits);
+            throw;
+        }
+        catch (Exception e) when (errors.Explain(e, put.Group, WriteOutcome.Rejected) is { } explained)
+        {
+            throw explained;
+        }
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<PipelinedAnswer> AnswerOtherAsync(PipelinedCall call, CancellationToken cancellationToken)
     {
         CallLimits limits = new(call.Timeout, cancellationToken);
         switch (call.RequestCase)
@@ -74,7 +100,6 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
 
         ValueTask<WriteResponse> write = call.RequestCase switch
         {
-            PipelinedCall.RequestOneofCase.Put => PutAsync(call.Put, cancellationToken),
             PipelinedCall.RequestOneofCase.Delete => DeleteAsync(call.Delete, cancellationToken),
             PipelinedCall.RequestOneofCase.CompareAndSet => CompareAndSetAsync(call.CompareAndSet, cancellationToken),
             PipelinedCall.RequestOneofCase.Append => AppendAsync(call.Append, cancellationToken),
@@ -86,7 +111,7 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
     }
 
     public ValueTask<WriteResponse> PutAsync(PutRequest request, CancellationToken cancellationToken) =>
-        WriteAsync(request.Group, new KeyValueBatch().Put(request.Key.Memory, request.Value.Memory), request.Request,
+        WriteAsync(request.Group, BatchOf(request), request.Request,
             request.Acknowledgement, ResultForm.None, cancellationToken);
 
     public ValueTask<WriteResponse> DeleteAsync(DeleteRequest request, CancellationToken cancellationToken) =>
@@ -128,10 +153,12 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
             };
             return store.CommitBatchAsync(BatchOf(batch), options, token);
         }).ConfigureAwait(false);
-        return ResponseOf(batch.Group, result, FormOf(batch));
+        return ResponseOf(batch.Group, result, FormOf(batch), batch.Request);
     }
 
     private static ResultForm FormOf(BatchRequest request) => request.TrimResults ? ResultForm.Trimmed : ResultForm.All;
+
+    private static KeyValueBatch BatchOf(PutRequest put) => new KeyValueBatch().Put(put.Key.Memory, put.Value.Memory);
 
     private KeyValueBatch BatchOf(BatchRequest request)
     {
@@ -148,11 +175,11 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
         return batch;
     }
 
-    private WriteResponse ResponseOf(string group, in KeyValueWriteResult result, ResultForm results)
+    private WriteResponse ResponseOf(string group, in KeyValueWriteResult result, ResultForm results, RequestId? stamp)
     {
         WriteResponse response = new()
         {
-            Header = Calls.ConfirmWrite(group, result.Outcome, result.Reason, result.Id, result.Leader)
+            Header = Calls.ConfirmWrite(group, result.Outcome, result.Reason, result.Id, result.Leader, stamp)
                 .At(result.Position),
             Outcome = (WriteOutcome)result.Outcome,
             Position = result.Id.ToApi(),
@@ -179,7 +206,7 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
             KeyValueWriteResult result = await store
                 .WriteAsync(batch, request.ToStore(), acknowledgement.ToStore(), cancellationToken)
                 .ConfigureAwait(false);
-            return ResponseOf(group, result, results);
+            return ResponseOf(group, result, results, request);
         }
         catch (ArgumentException)
         {

@@ -195,7 +195,9 @@ internal sealed class ServedPipeline
         {
             CancellationToken deadline = _deadlines.After(rest[0].TimeoutMs);
             int count = _api.SharesGets ? CountAlike(rest) : 1;
-            _ = count == 1 ? AnswerAsync(rest[0], deadline) : AnswerGetsAsync([.. rest[..count]], null, deadline);
+            _ = count > 1 ? AnswerGetsAsync([.. rest[..count]], null, deadline)
+                : IsPlainPut(rest[0]) ? AnswerPutAsync(rest[0], deadline)
+                : AnswerAsync(rest[0], deadline);
             rest = rest[count..];
         }
     }
@@ -216,6 +218,26 @@ internal sealed class ServedPipeline
         one.Get is { } first && other.Get is { } second
         && KeyValueReads.CanShare(first, second) && one.TimeoutMs == other.TimeoutMs
         && !ServerTracing.IsSampled(one) && !ServerTracing.IsSampled(other);
+
+    private static bool IsPlainPut(PipelinedCall call) =>
+        call is { Put: not null, Trace: null } && !PipelineMemory.IsLarge(call);
+
+    // It needs no span, no turn and no reservation.
+    private async Task AnswerPutAsync(PipelinedCall call, CancellationToken cancellationToken)
+    {
+        PipelinedAnswer answer;
+        try
+        {
+            answer = await ApiOf(call).AnswerAsync(call, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception e)
+        {
+            answer = new PipelinedAnswer { Failure = FailureOf(e, cancellationToken) };
+        }
+
+        answer.Id = call.Id;
+        Answer([call], [answer], memory: null);
+    }
 
     private async Task AnswerAsync(PipelinedCall call, CancellationToken cancellationToken)
     {
