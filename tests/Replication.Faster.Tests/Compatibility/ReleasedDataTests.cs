@@ -191,7 +191,9 @@ public sealed class ReleasedDataTests : IDisposable
         {
             KeyValueReadResult start = default;
             await UntilAsync(async () => (start = await store.GetAsync(Key(200))).Revision > 0);
-            Assert.Equal(start.AppliedId.Index.Value, start.Revision);
+
+            // Revisions start at the index of the upgrade entry. The entry for a later format may follow at once.
+            Assert.InRange(start.Revision, start.Version.Value + 1, start.AppliedId.Index.Value);
             Assert.Equal(start.Revision + 1, (await store.PutAsync(Key(200), Key(0))).Revision);
             foreach (KeyValueStore replica in cluster.Hosts.Select(host => host.KeyValueStore(store.Name)))
             {

@@ -2,6 +2,7 @@ using Replication.Groups.Resources;
 using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Log;
+using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
@@ -95,7 +96,7 @@ public sealed class MemoryBudgetTests
         await UntilAsync(async () =>
         {
             await log.AppendAsync(new byte[20]);
-            return cluster.Hosts.All(host => host.Status("audit").LogBytes < 30_000 * 20);
+            return cluster.Hosts.All(host => host.Status("audit").LogBytes < 30_000 * (20 + StampHeader.SingleBytes));
         });
         long committed = leader.Status("audit").Raft.CommitIndex.Value;
         absent = await cluster.StartNodeAsync(absent.NodeId.Value);
