@@ -120,7 +120,9 @@ internal static class ApiConversions
         ? null
         : new CopyRule
         {
-            DataCopiesMin = rule.DataCopiesMin, RegionsMin = rule.RegionsMin, Regions = { rule.Regions },
+            DataCopiesMin = rule.DataCopiesMin,
+            RegionsMin = rule.RegionsMin,
+            Regions = { rule.Regions },
         };
 
     /// <summary>Converts the levels that every kind of group serves; null for others.</summary>
