@@ -18,6 +18,11 @@ internal sealed partial class PortMemory(ILogger logger)
     public static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(500);
 
     private const long MinBufferLimitBytes = 64 << 20;
+    private const long NarrowBudgetBytes = 256 << 20;
+    private const int MaxWindowBytes = 8 << 20;
+
+    // Just below the limit of HTTP/2.
+    private const int MaxConnectionWindowBytes = 2047 << 20;
 
     private readonly ConcurrentDictionary<ConnectionMemory, bool> _connections = new();
     private readonly ConcurrentDictionary<CallMemory, bool> _calls = new();
@@ -42,11 +47,22 @@ internal sealed partial class PortMemory(ILogger logger)
     /// <summary>Gets the most that may be buffered. Calls reserve about half of it at most.</summary>
     public long MaxBufferedBytes => Math.Max(MinBufferLimitBytes, Requests.LimitBytes);
 
-    public static void SetWindows(Http2Limits limits)
+    /// <summary>Gets what a client may send on a stream before the node reads it.</summary>
+    /// <remarks>Kestrel neither widens a window by itself, nor reopens it before half is used. So a stream can count on
+    /// half a window for each round trip. The queue for memory holds at least 16 full windows above the minimum.
+    /// </remarks>
+    public int WindowBytes =>
+        (int)Math.Clamp((Requests.LimitBytes - NarrowBudgetBytes) / 128, StreamWindow.Bytes, MaxWindowBytes);
+
+    /// <summary>Sets the narrowest windows, for a port whose request streams carry little data.</summary>
+    public static void SetWindows(Http2Limits limits) => SetWindows(limits, StreamWindow.Bytes);
+
+    /// <summary>Sets the windows of later connections.</summary>
+    public static void SetWindows(Http2Limits limits, int streamBytes)
     {
         // Requests that wait for memory must not use up the window that the other calls of their connection need.
-        limits.InitialStreamWindowSize = StreamWindow.Bytes;
-        limits.InitialConnectionWindowSize = 512 * StreamWindow.Bytes;
+        limits.InitialStreamWindowSize = streamBytes;
+        limits.InitialConnectionWindowSize = (int)Math.Min(512L * streamBytes, MaxConnectionWindowBytes);
     }
 
     public static void SetBuffers(SocketTransportOptions sockets) => sockets.MaxReadBufferSize = StreamWindow.Bytes / 2;

@@ -126,7 +126,7 @@ internal sealed class RequestReader(CallMemory call, RequestCosts costs) : PipeR
         {
             if (read.Buffer.Length < HeaderBytes + length)
             {
-                long window = Math.Min(length, StreamWindow.Bytes);
+                long window = Math.Min(length, call.Port.WindowBytes);
                 await ReserveAsync(memory, RequestCosts.OfBytes(length), window, token).ConfigureAwait(false);
                 read = await ReceiveAsync(read, HeaderBytes + length, token).ConfigureAwait(false);
             }

@@ -76,7 +76,12 @@ internal sealed class GrpcListener : IAsyncDisposable
                 listen.Use(next => CertificateExpiry.Enforce(next, time ?? TimeProvider.System));
                 listen.Use(next => connection =>
                     LingeringClose.RunAsync(connection, next, stopGrace / 2, _stopping.Token));
-                listen.Use(next => connection => memory.ServeAsync(connection, next, _stopping.Token));
+                listen.Use(next => connection =>
+                {
+                    // The port opens before the host tells it the budget.
+                    PortMemory.SetWindows(options.Limits.Http2, memory.WindowBytes);
+                    return memory.ServeAsync(connection, next, _stopping.Token);
+                });
             });
         });
 
@@ -150,7 +155,6 @@ internal sealed class GrpcListener : IAsyncDisposable
         // Most clients have one connection, and what they may not send can't share a flush. The server keeps only 100
         // idle streams for reuse and makes others anew (22 KB each), which costs less than that.
         limits.Http2.MaxStreamsPerConnection = 256;
-        PortMemory.SetWindows(limits.Http2);
 
         // A dead peer is noticed though nobody writes.
         limits.Http2.KeepAlivePingDelay = TimeSpan.FromSeconds(5);
