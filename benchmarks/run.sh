@@ -25,12 +25,26 @@ run() {
     exec dotnet "benchmarks/Replication.$1/bin/Release/net10.0/Replication.$1.dll" "${@:2}"
 }
 
+release=4b21e51e
+baseline=$PWD/artifacts/native-$release
+
+build_baseline() (
+    source=$(mktemp -d)
+    trap 'rm -rf "$source"' EXIT
+    git archive $release | tar -x -C "$source"
+    dotnet publish "$source/src/Replication.Cli" "${build[@]}" -r linux-x64 -p:Native=true -o "$baseline"
+)
+
 case ${1:-} in
     page)
         need etcd:etcd-server etcdctl:etcd-client nats-server:nats-server time:time
         if [[ $* != *--native* && $* != *--help* ]]; then
             dotnet publish src/Replication.Cli "${build[@]}" -r linux-x64 -p:Native=true -o artifacts/native
             set -- "$@" --native artifacts/native
+        fi
+        if [[ $* != *--baseline* && $* != *--help* ]]; then
+            [[ -x $baseline/replication ]] || build_baseline
+            set -- "$@" --baseline "$baseline"
         fi
         run Load "$@"
         ;;

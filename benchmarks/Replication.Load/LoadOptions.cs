@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Replication.Load.Delays;
 using Replication.Load.Measuring;
 using Replication.Tooling;
 
@@ -51,6 +52,8 @@ internal sealed record LoadOptions
 
     public string? Output { get; private init; }
 
+    public InjectedDelays Delays { get; init; }
+
     public ulong Seed { get; } = 1;
 
     public static RootCommand Define() => new(Description)
@@ -77,6 +80,10 @@ internal sealed record LoadOptions
         Symbols.Number("--connections", "Connections shared by single calls.", 1, 64, 2),
         Symbols.Number("--failovers", "Kills of each system's leader after the passes.", 0, 100, 10),
         Symbols.Number("--failover-clients", "Clients that put during each kill.", 0, 4096, 256),
+        InjectedDelays.Option("--peer-delay", "a round trip between nodes"),
+        InjectedDelays.Option("--client-delay", "a round trip between a client and a node"),
+        InjectedDelays.Option("--flush-delay", "each fsync and fdatasync of a node"),
+        InjectedDelays.Option("--read-delay", "each pread of a node"),
         Symbols.Text("--output", "directory", "Receives the results as JSON and Markdown (default: only printed)."),
     };
 
@@ -104,6 +111,7 @@ internal sealed record LoadOptions
         Failovers = line.GetValue<int>("--failovers"),
         FailoverClients = line.GetValue<int>("--failover-clients"),
         Watchers = line.GetValue<int>("--watchers"),
+        Delays = InjectedDelays.From(line),
         Output = line.GetValue<string>("--output"),
     }.Checked();
 

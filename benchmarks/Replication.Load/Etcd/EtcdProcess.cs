@@ -1,18 +1,20 @@
 using System.Diagnostics;
+using Replication.Load.Delays;
 using Replication.Load.Etcd.Api;
 using Replication.Load.Systems;
 
 namespace Replication.Load.Etcd;
 
 /// <summary>One etcd node with durable storage and default timing.</summary>
-internal sealed class EtcdProcess(int number, int peerPort, int clientPort, string directory) : IDisposable
+internal sealed class EtcdProcess(int number, int peerPort, int clientPort, string directory, DelayInjector injector)
+    : IDisposable
 {
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(1);
     private Process? _process;
 
     public string Name => $"n{number}";
 
-    public string PeerAddress => $"http://127.0.0.1:{peerPort}";
+    public string PeerAddress => injector.ForPeers(new Uri(PeerListener)).GetLeftPart(UriPartial.Authority);
 
     public Uri ClientAddress { get; } = new($"http://127.0.0.1:{clientPort}");
 
@@ -24,18 +26,20 @@ internal sealed class EtcdProcess(int number, int peerPort, int clientPort, stri
 
     public TimeSpan ProcessorTime => ServerProcess.TimeOf(_process!);
 
+    private string PeerListener => $"http://127.0.0.1:{peerPort}";
+
     public void Start(string cluster, string state = "new")
     {
         _process?.Dispose();
-        _process = Process.Start("etcd",
+        _process = injector.Start(new ProcessStartInfo("etcd",
         [
             "--name", Name, "--data-dir", DataDirectory,
-            "--listen-peer-urls", PeerAddress, "--initial-advertise-peer-urls", PeerAddress,
+            "--listen-peer-urls", PeerListener, "--initial-advertise-peer-urls", PeerAddress,
             "--listen-client-urls", ClientAddress.GetLeftPart(UriPartial.Authority),
             "--advertise-client-urls", ClientAddress.GetLeftPart(UriPartial.Authority),
             "--initial-cluster", cluster, "--initial-cluster-state", state, "--logger", "zap", "--log-level", "error",
             "--log-outputs", Path.Combine(directory, Name + ".log"),
-        ]);
+        ]));
     }
 
     /// <summary>Ends it with SIGKILL and waits until it is gone.</summary>

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Google.Protobuf;
 using KvProcesses.Processes;
+using Replication.Load.Delays;
 using Replication.Load.Etcd.Api;
 using Replication.Load.Measuring;
 using Replication.Load.Systems;
@@ -12,6 +13,7 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
     private readonly List<EtcdProcess> _nodes = [];
+    private readonly DelayInjector _injector = new(options.Delays);
     private GrpcUnary[] _targets = [];
     private EtcdProcess? _leader;
     private EtcdProcess? _killed;
@@ -39,7 +41,7 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
         IReadOnlyList<int> ports = FreePorts.Take(6);
         for (int i = 0; i < 3; i++)
         {
-            _nodes.Add(new EtcdProcess(i + 1, ports[2 * i], ports[(2 * i) + 1], directory));
+            _nodes.Add(new EtcdProcess(i + 1, ports[2 * i], ports[(2 * i) + 1], directory, _injector));
         }
 
         foreach (EtcdProcess node in _nodes)
@@ -88,9 +90,10 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
         EtcdProcess leader = await WaitForLeaderAsync();
         _leader = leader;
         EtcdProcess target = load.IsAtFollower ? _nodes.First(n => n.IsRunning && n != leader) : leader;
-        EtcdCalls calls = new(load, target.ClientAddress);
+        Uri address = _injector.ForClients(target.ClientAddress);
+        EtcdCalls calls = new(load, address);
         int connections = GrpcClients.ConnectionsOf(load.Clients, options.Connections);
-        GrpcClients clients = new([target.ClientAddress], connections, calls.WriteAsync, calls.ReadAsync)
+        GrpcClients clients = new([address], connections, calls.WriteAsync, calls.ReadAsync)
         {
             Batch = PutAllAsync,
         };
@@ -133,7 +136,8 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
         ulong target = (await leader.TryStatusAsync())?.RaftIndex
             ?? throw new InvalidOperationException("The leader of etcd did not report its index.");
         IReadOnlyList<int> ports = FreePorts.Take(2);
-        EtcdProcess added = new(_nodes.Count + 1, ports[0], ports[1], Path.GetDirectoryName(leader.DataDirectory)!);
+        EtcdProcess added =
+            new(_nodes.Count + 1, ports[0], ports[1], Path.GetDirectoryName(leader.DataDirectory)!, _injector);
         MemberAddRequest request = new() { PeerUrls = { added.PeerAddress }, IsLearner = true };
         await _targets[0].CallAsync("etcdserverpb.Cluster/MemberAdd", request, MemberAddResponse.Parser, limit);
         _nodes.Add(added);
@@ -148,6 +152,7 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
     {
         Target([]);
         _nodes.ForEach(n => n.Dispose());
+        _injector.Dispose();
         return ValueTask.CompletedTask;
     }
 

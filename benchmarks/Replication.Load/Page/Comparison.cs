@@ -5,14 +5,33 @@ namespace Replication.Load.Page;
 /// <param name="IsTime">Whether less is better. The ratio is then inverted, so above 1 always means faster.</param>
 internal sealed record Comparison(string Label, string Figure, string Other, double Target = 0, bool IsTime = false)
 {
+    public static Comparison[] Distant { get; } =
+    [
+        WithBaseline("Keys scanned/s", "distant-scan", 3),
+        WithBaseline("Appends/s of one producer", "distant-append", 3),
+        WithBaseline("Records replayed/s", "distant-replay", 0),
+        WithBaseline("Lag of a watcher of 1% of the keys, ms", "distant-watch", 0) with { IsTime = true },
+    ];
+
+    public static Comparison[] Release { get; } =
+    [
+        WithBaseline("Unary gets/s, 256 clients", "release-get", 0.9),
+        WithBaseline("Unary puts/s, 256 clients", "release-put", 0.9),
+        WithBaseline("Pipelined puts/s, 256 in flight", "release-256", 1.4),
+        WithBaseline("Pipelined puts/s, 4,096 in flight", "release-4096", 2),
+        WithBaseline("Overwrites/s with data ten times the cache and 0.5 ms injected into each read", "cold", 6),
+        WithBaseline("Overwrites/s of 3,000,000 keys", "large-put", 0.9),
+        WithBaseline("Peak memory of a node after those, MiB", "write-memory", 0) with { IsTime = true },
+    ];
+
     public static Comparison[] Etcd { get; } =
     [
         WithEtcd("Puts/s, 1 client", "put-1", 1.8),
         WithEtcd("Puts/s, 256 clients", "put-256", 4.5),
         WithEtcd("Puts/s, pipelined", "put-4x64", 10),
         WithEtcd("Gets/s, 256 clients", "get", 7),
-        WithEtcd("100-key scans/s, 256 clients", "scan", 3),
-        WithEtcd("Puts/s of one writer, each delivered to 1,000 watchers", "watch", 2),
+        WithEtcd("100-key scans/s, 256 clients", "scan", 2),
+        WithEtcd("Puts/s of one writer, each delivered to 1,000 watchers", "watch", 1.5),
         WithEtcd("Puts/s in the fifth second after start", "start", 3.5),
         WithEtcd("A `get` from the shell, ms", "shell", 1) with { IsTime = true },
         WithEtcd("Write pause when the leader is killed, ms", "failover", 0) with { IsTime = true },
@@ -24,7 +43,7 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
         WithEtcd("`Range` calls/s for one key, 256 clients", "api-get", 3),
         WithEtcd("Kubernetes updates/s, 256 clients", "api-update", 3),
         WithEtcd("Keys listed/s: 100,000 in pages of 500", "list-100000-500", 0),
-        WithEtcd("Keys listed/s: 100,000 in pages of 10,000", "list-100000-10000", 0),
+        WithEtcd("Keys listed/s: 100,000 in pages of 10,000", "list-100000-10000", 1.5),
         WithEtcd("Keys listed/s: 1,000,000 in pages of 10,000", "list-1000000-10000", 0),
     ];
 
@@ -38,7 +57,7 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
     public static Comparison[] Variants { get; } =
     [
         new("Mutual TLS for clients and peers", "variant/tls", "variant/plain"),
-        new("10,000 watchers on other keys", "variant/watchers", "variant/plain", 0.9),
+        new("10,000 watchers on other keys", "variant/watchers", "variant/plain", 0.95),
         new("The portable build, once warm", "variant/portable", "variant/plain"),
     ];
 
@@ -63,6 +82,9 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
 
     public double[] Ratios(PageResults results) =>
         IsTime ? results.Ratios(Other, Figure) : results.Ratios(Figure, Other);
+
+    private static Comparison WithBaseline(string label, string figure, double target) =>
+        new(label, $"{figure}/replication", $"{figure}/baseline", target);
 
     private static Comparison WithEtcd(string label, string figure, double target) =>
         new(label, $"{figure}/replication", $"{figure}/etcd", target);

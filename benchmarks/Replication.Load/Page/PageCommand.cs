@@ -17,11 +17,12 @@ internal static class PageCommand
         Command command = new("page", "Measures the figures of the performance page. Exits with 1 if a part fails.")
         {
             Symbols.Required(Symbols.Text("--native", "path", "The native replication of this commit, or its folder.")),
+            Symbols.Text("--baseline", "path", "The native replication of release 0.3, or its folder."),
             Symbols.Text("--parts", "names", "Comma-separated, or none. Other parts keep their stored results.",
                 string.Join(',', PartProcess.Parts.Keys)),
             Symbols.Flag("--trial", $"Writes to {TrialFolder}. --native may then be Replication.Cli.dll."),
             Symbols.Flag("--smoke", "A trial with tiny loads, whose figures mean nothing."),
-            Symbols.Number("--minutes", "Time limit of the run. One part may use a quarter of it.", 1, 600, 32),
+            Symbols.Number("--minutes", "Time limit of the run. One part may use a quarter of it.", 1, 600, 48),
         };
         command.SetAction(line => RunAsync(line));
         return command;
@@ -32,6 +33,7 @@ internal static class PageCommand
         bool isSmoke = line.GetValue<bool>("--smoke");
         bool isTrial = isSmoke || line.GetValue<bool>("--trial");
         string tool = ServerProcess.Find(line.GetRequiredValue<string>("--native"));
+        string baseline = line.GetValue<string>("--baseline") is { } path ? ServerProcess.Find(path) : "";
         string[] names = [.. line.GetRequiredValue<string>("--parts").Split(',').Except(["none"])
             .Select(name => Symbols.ToChoice("--parts", name, PartProcess.Parts.Keys))];
         if (!isTrial && tool.EndsWith(".dll", StringComparison.Ordinal))
@@ -57,7 +59,7 @@ internal static class PageCommand
             Stopwatch clock = Stopwatch.StartNew();
             using var partStop = CancellationTokenSource.CreateLinkedTokenSource(stop.Token);
             partStop.CancelAfter(limit / 4);
-            if (await PartProcess.RunAsync(name, tool, isSmoke, partStop.Token) is { } result)
+            if (await PartProcess.RunAsync(name, tool, baseline, isSmoke, partStop.Token) is { } result)
             {
                 results.Parts[name] = result with { Source = source };
                 missing.Remove(name);

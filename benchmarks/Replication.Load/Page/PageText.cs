@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Replication.Load.Parts;
 
 namespace Replication.Load.Page;
 
@@ -13,6 +14,7 @@ internal static partial class PageText
     public static string Targets(PageResults results) => Table("Figure | Ratio | Target | Result",
         from row in Comparison.Etcd.Concat([.. Comparison.Variants, .. Comparison.Streams, .. Comparison.Embedded])
             .Concat([.. Comparison.Encryption, .. Comparison.EtcdApi, .. Comparison.Lists])
+            .Concat([.. Comparison.Distant, .. Comparison.Release])
         let ratio = PageResults.Median(row.Ratios(results))
         where row.Target > 0 && !double.IsNaN(ratio)
         select $"{row.Label} | {ratio:N2} | {row.Target} | {(ratio >= row.Target ? "met" : "MISSED")}");
@@ -20,6 +22,9 @@ internal static partial class PageText
     private static string Generate(string block, PageResults results) => block switch
     {
         "source" => results.Parts.Count == 0 ? "No results are stored." : Source(results),
+        "latency" => results.Parts.ContainsKey(block) ? Latency(results) : Missing,
+        "distant" => Compare("From 60 ms away | Replication | Release 0.3", Comparison.Distant, results),
+        "release" => Compare("Workload | Replication | Release 0.3", Comparison.Release, results),
         "etcd" => Compare("Workload | Replication | etcd", Comparison.Etcd, results)
             + Chart(results, "puts", "Throughput against p99 latency", Charts.LatencyFile),
         "etcd-api" => Compare("Workload | Replication | etcd", Comparison.EtcdApi, results) + "\n\n"
@@ -50,6 +55,19 @@ internal static partial class PageText
             ? $"{row.Label} | {results[row.Figure]:N0} | {results[row.Other]:N0} | {PageResults.Median(ratios):N2} "
                 + $"| {ratios.Min():N2} to {ratios.Max():N2}"
             : $"{row.Label} | {Missing} | | |"));
+
+    private static string Latency(PageResults results)
+    {
+        return Table("Nodes, injected round trip | Call | Replication | etcd | Release 0.3",
+            from distance in LatencyPart.Distances
+            from load in LatencyPart.Loads
+            let figure = $"{distance.Name}-{load.Name}"
+            select $"{(load == LatencyPart.Loads[0] ? $"{distance.Label}, {distance.RoundTrip} ms" : "")} "
+                + $"| {load.Label} | {Cell(figure + "/replication")} | {Cell(figure + "/etcd")} "
+                + $"| {Cell(figure + "/baseline")}");
+
+        string Cell(string figure) => $"{results[figure + "/p50"]:N1} ({results[figure + "/p99"]:N1})";
+    }
 
     private static string Sizes(PageResults results) => Table(
         "Keys | CPU per put, µs | CPU per get, µs | Peak memory, MiB | Disk, MiB",

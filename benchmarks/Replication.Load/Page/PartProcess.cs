@@ -14,6 +14,13 @@ internal static class PartProcess
 
     public static OrderedDictionary<string, Func<PartRun, Task>> Parts { get; } = new()
     {
+        ["latency"] = LatencyPart.RunAsync,
+        ["distant-scan"] = DistantClientParts.ScanAsync,
+        ["distant-producer"] = DistantClientParts.ProducerAsync,
+        ["distant-watch"] = DistantClientParts.WatchAsync,
+        ["cold"] = BaselineParts.ColdAsync,
+        ["write-memory"] = BaselineParts.WriteMemoryAsync,
+        ["release"] = BaselineParts.LoopbackAsync,
         ["puts"] = StoreParts.PutsAsync,
         ["reads"] = StoreParts.ReadsAsync,
         ["watches"] = StoreParts.WatchesAsync,
@@ -35,21 +42,23 @@ internal static class PartProcess
     {
         Argument<string> name = new("name");
         Argument<string> tool = new("tool");
+        Argument<string> baseline = new("baseline");
         Argument<string> folder = new("folder");
         Argument<bool> smoke = new("smoke");
-        Command command = new("part") { name, tool, folder, smoke };
+        Command command = new("part") { name, tool, baseline, folder, smoke };
         command.Hidden = true;
-        command.SetAction(line => MeasureAsync(line.GetRequiredValue(name),
-            new PartRun(line.GetRequiredValue(tool), line.GetRequiredValue(folder), line.GetValue(smoke))));
+        command.SetAction(line => MeasureAsync(line.GetRequiredValue(name), new PartRun(line.GetRequiredValue(tool),
+            line.GetRequiredValue(baseline), line.GetRequiredValue(folder), line.GetValue(smoke))));
         return command;
     }
 
     /// <returns>Null if the part failed, or was stopped.</returns>
-    public static async Task<PartResult?> RunAsync(string name, string tool, bool isSmoke, CancellationToken stop)
+    public static async Task<PartResult?> RunAsync(
+        string name, string tool, string baseline, bool isSmoke, CancellationToken stop)
     {
         using TemporaryDirectory folder = new("replication-page");
         using Process part = Process.Start(
-            "dotnet", [typeof(PartProcess).Assembly.Location, "part", name, tool, folder.Path, $"{isSmoke}"]);
+            "dotnet", [typeof(PartProcess).Assembly.Location, "part", name, tool, baseline, folder.Path, $"{isSmoke}"]);
         await part.WaitForExitAsync(stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!part.HasExited)
         {

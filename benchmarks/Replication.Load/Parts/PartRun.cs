@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Replication.Load.Etcd;
 using Replication.Load.Measuring;
 using Replication.Load.Systems;
@@ -8,11 +9,15 @@ namespace Replication.Load.Parts;
 internal sealed record Subject(string Figure, ILoadedSystem System, Workload Load);
 
 /// <summary>The servers and samples of one part of the performance page.</summary>
-internal sealed class PartRun(string tool, string folder, bool isSmoke)
+internal sealed class PartRun(string tool, string baseline, string folder, bool isSmoke)
 {
     private readonly List<(ILoadedSystem System, string Folder)> _systems = [];
 
     public string Tool => tool;
+
+    /// <summary>Gets the server of the last release.</summary>
+    public string Baseline => baseline.Length > 0 ? baseline
+        : throw new InvalidOperationException("This part compares with the last release. Add --baseline.");
 
     public string Folder => folder;
 
@@ -55,6 +60,7 @@ internal sealed class PartRun(string tool, string folder, bool isSmoke)
     public void Record(string figure, ThroughputResult result)
     {
         Record(figure, result.PerSecond);
+        Record(figure + "/p50", result.P50Milliseconds);
         Record(figure + "/p99", result.P99Milliseconds);
         Record(figure + "/cpu", result.ServerMicroseconds);
         Record(figure + "/client-cpu", result.ClientMicroseconds);
@@ -66,6 +72,13 @@ internal sealed class PartRun(string tool, string folder, bool isSmoke)
 
     public Task<ReplicationSystem> StartReplicationAsync(params string[] nodeOptions) =>
         StartAsync(new ReplicationSystem(Options, tool) { NodeOptions = nodeOptions });
+
+    /// <summary>Starts a cluster of this commit and one of the last release.</summary>
+    public async Task<(string Name, ReplicationSystem System)[]> StartWithBaselineAsync(params string[] nodeOptions) =>
+    [
+        ("replication", await StartReplicationAsync(nodeOptions)),
+        ("baseline", await StartAsync(new ReplicationSystem(Options, Baseline) { NodeOptions = nodeOptions })),
+    ];
 
     public async Task<EtcdSystem> StartEtcdAsync()
     {
@@ -112,6 +125,17 @@ internal sealed class PartRun(string tool, string folder, bool isSmoke)
 
         Array.ForEach(subjects, subject => Require(
             SystemReport.Median(Samples[subject.Figure]) > 0, $"{subject.Figure}: most passes completed no call."));
+    }
+
+    /// <summary>Records the rate of an amount of work.</summary>
+    public async Task MeasureAsync(string figure, double amount, Func<Task> work)
+    {
+        await SettleAsync();
+        TimeSpan before = Environment.CpuUsage.TotalTime;
+        Stopwatch clock = Stopwatch.StartNew();
+        await work();
+        Record(figure, amount / clock.Elapsed.TotalSeconds);
+        Record(figure + "/client-cpu", (Environment.CpuUsage.TotalTime - before).TotalMicroseconds / amount);
     }
 
     public Task<ThroughputResult> LoadAsync(Subject subject, TimeSpan warmUp, TimeSpan duration) =>

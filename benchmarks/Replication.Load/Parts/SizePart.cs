@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using KvProcesses.Processes;
 using Replication.Load.Scenarios;
@@ -26,16 +25,10 @@ internal static class SizePart
             // One long pass includes the checkpoints that a median of short ones could leave out.
             await run.CompareAsync(passes: 1, seconds: 7, new Subject($"{keys}/put", system, StoreParts.Puts));
             run.Record("keys", keys);
-            run.Record($"{keys}/memory", system.Nodes.Max(node => PeakMiB(node.ProcessId)));
+            run.Record($"{keys}/memory", system.Nodes.Max(node => ServerProcess.PeakMiB(node.ProcessId)));
             run.Record($"{keys}/disk", (await Task.WhenAll(system.Nodes.Select(n => DiskMiBAsync(n.Directory)))).Max());
             stored = keys;
         }
-    }
-
-    private static long PeakMiB(int processId)
-    {
-        using Process process = Process.GetProcessById(processId);
-        return process.PeakWorkingSet64 >> 20;
     }
 
     // File lengths would count the holes of sparse files. du still prints a total if a file vanishes meanwhile.

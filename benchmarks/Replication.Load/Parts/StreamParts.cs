@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Microsoft.Win32.SafeHandles;
 using Replication.Grpc;
 using Replication.Load.Streams;
@@ -29,12 +28,12 @@ internal static class StreamParts
 
         foreach (EventStream stream in run.InTurn(3, streams))
         {
-            await MeasureAsync(run, $"append/{stream.Name}", count, () => stream.AppendAsync(count));
+            await run.MeasureAsync($"append/{stream.Name}", count, () => stream.AppendAsync(count));
         }
 
         foreach (EventStream stream in run.InTurn(3, streams))
         {
-            await MeasureAsync(run, $"replay/{stream.Name}", stream.Count, stream.ReplayAsync);
+            await run.MeasureAsync($"replay/{stream.Name}", stream.Count, stream.ReplayAsync);
         }
     }
 
@@ -50,7 +49,7 @@ internal static class StreamParts
         await AppendAsync(run.Count(100));
         foreach (bool isLog in run.InTurn(3, true, false))
         {
-            await MeasureAsync(run, isLog ? "large/replication" : "large/files", megabytes, () => isLog
+            await run.MeasureAsync(isLog ? "large/replication" : "large/files", megabytes, () => isLog
                 ? AppendAsync(batches)
                 : Task.WhenAll(Enumerable.Range(0, 3).Select(_ =>
                     Task.Factory.StartNew(WriteFile, TaskCreationOptions.LongRunning))));
@@ -88,14 +87,4 @@ internal static class StreamParts
         Endpoints = { await (await run.StartReplicationAsync("--logs", LogName)).LeaderAsync() },
         CallTimeout = TimeSpan.FromMinutes(1),
     });
-
-    private static async Task MeasureAsync(PartRun run, string figure, double amount, Func<Task> work)
-    {
-        await run.SettleAsync();
-        TimeSpan before = Environment.CpuUsage.TotalTime;
-        Stopwatch clock = Stopwatch.StartNew();
-        await work();
-        run.Record(figure, amount / clock.Elapsed.TotalSeconds);
-        run.Record(figure + "/client-cpu", (Environment.CpuUsage.TotalTime - before).TotalMicroseconds / amount);
-    }
 }

@@ -8,6 +8,9 @@ internal abstract class EventStream(string name)
 
     public string Name => name;
 
+    /// <summary>Gets how many appends may wait for their acknowledgement.</summary>
+    public int MaxPending { get; init; } = InFlight;
+
     public long Count { get; private set; }
 
     /// <summary>Appends records and waits for the acknowledgement of each.</summary>
@@ -19,10 +22,10 @@ internal abstract class EventStream(string name)
     protected async Task PipelineAsync<T>(
         int count, Func<ReadOnlyMemory<byte>, ValueTask<T>> send, Func<T, ValueTask> confirm)
     {
-        Queue<T> pending = new(InFlight);
+        Queue<T> pending = new(MaxPending);
         for (long end = Count + count; Count < end; Count++)
         {
-            while (pending.Count < Math.Min(InFlight, end - Count))
+            while (pending.Count < Math.Min(MaxPending, end - Count))
             {
                 pending.Enqueue(await send(Records.At(Count + pending.Count + 1, RecordBytes)));
             }

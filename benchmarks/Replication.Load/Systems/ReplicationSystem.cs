@@ -1,6 +1,7 @@
 using KvProcesses.Clients;
 using KvProcesses.Processes;
 using Replication.Kv;
+using Replication.Load.Delays;
 using Replication.Load.Measuring;
 using Replication.Primitives;
 
@@ -33,6 +34,8 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
 
     public bool ServesEtcd { get; init; }
 
+    public DelayInjector Injector { get; } = new(options.Delays);
+
     private string Assembly => build is null ? KvNodeProgram.Assembly : ServerProcess.Find(build);
 
     // The first one is that of the clients that look for the leader.
@@ -51,6 +54,8 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
             ],
             OptionsOf = node => ServesEtcd ? ["--etcd", $"127.0.0.1:{_etcdPorts[node - 1]}"] : [],
             Assembly = Assembly,
+            Advertise = Injector.ForPeers,
+            StartProcess = Injector.Start,
         });
         await _cluster.StartAllAsync();
         _client = new ClusterClient(_cluster);
@@ -59,13 +64,20 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
 
     public async Task<Uri> LeaderAsync() => _cluster!.Addresses[await _client!.WaitForLeaderAsync(Patience)];
 
+    public async Task<Uri> LeaderAsync(string group)
+    {
+        _leader = await _client!.WaitForLeaderAsync(Patience);
+        return await TargetAsync(group, isAtFollower: false);
+    }
+
     public async Task<Uri> EtcdLeaderAsync() =>
         new($"http://127.0.0.1:{_etcdPorts[await _client!.WaitForLeaderAsync(Patience) - 1]}");
 
     public async Task<IClients> ConnectAsync(Workload load)
     {
         _leader = await _client!.WaitForLeaderAsync(Patience);
-        Uri[] targets = await Task.WhenAll(Stores.Select(store => TargetAsync(store, load.IsAtFollower)));
+        Uri[] targets = await Task.WhenAll(
+            Stores.Select(async store => Injector.ForClients(await TargetAsync(store, load.IsAtFollower))));
         ReadConsistency consistency = load.Operation switch
         {
             StoreCall.LocalGet => ReadConsistency.ConsistentPrefix,
@@ -78,7 +90,7 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
 
         // ReplicationClient takes linearizable reads to the leader.
         IClients clients = load.Clients.IsPipelined && load.Operation != StoreCall.FollowerGet
-            ? new StoreClients([.. Stores.Zip(targets)], load, consistency)
+            ? new StoreClients([.. Stores.Zip(targets)], load, consistency, discovers: options.Delays == default)
             : new GrpcClients(targets, connections, calls.WriteAsync, calls.ReadAsync);
         return await WatchedClients.AddAsync(clients, load, options.Watchers, calls.WatchAsync);
     }
@@ -165,6 +177,8 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
         {
             await _cluster.DisposeAsync();
         }
+
+        Injector.Dispose();
     }
 
     /// <summary>Finds the node that leads a store, or the first that doesn't.</summary>

@@ -26,6 +26,12 @@ internal static class ServerProcess
         process.Dispose();
     }
 
+    public static long PeakMiB(int processId)
+    {
+        using Process process = Process.GetProcessById(processId);
+        return process.PeakWorkingSet64 >> 20;
+    }
+
     /// <summary>Gets the processor time that it has used.</summary>
     public static TimeSpan TimeOf(Process process)
     {

@@ -17,14 +17,16 @@ internal sealed class StoreClients : IClients
     /// <summary>Creates the clients; they take turns at the stores.</summary>
     /// <param name="stores">The stores and the node that is asked for each.</param>
     /// <param name="load">What they do.</param>
-    public StoreClients(IReadOnlyList<(string Name, Uri Target)> stores, Workload load, ReadConsistency consistency)
+    /// <param name="discovers">Whether they may use the addresses that nodes advertise.</param>
+    public StoreClients(
+        IReadOnlyList<(string Name, Uri Target)> stores, Workload load, ReadConsistency consistency, bool discovers)
     {
         _clients = stores.Select(store => store.Target).Distinct().ToDictionary(
             target => target,
             target => new ReplicationClient(new ReplicationClientOptions
             {
                 Endpoints = { target }, ConnectionsPerNode = load.Clients.Connections,
-                DiscoverMembers = !load.IsAtFollower,
+                DiscoverMembers = discovers && !load.IsAtFollower,
             }));
         _stores = [.. stores.Select(store => _clients[store.Target].KeyValueStore(store.Name))];
         (_consistency, _operation) = (consistency, load.Operation);

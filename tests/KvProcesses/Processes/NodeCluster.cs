@@ -96,6 +96,7 @@ public sealed class NodeCluster : IAsyncDisposable
         LogFile = LogFile(nodeId),
         Listen = Addresses[nodeId],
         Assembly = _options.Assembly,
+        StartProcess = _options.StartProcess,
         Wrapper = _options.Wrapper,
         Options = [.. _options.Options, .. _options.OptionsOf(nodeId)],
     };
@@ -189,7 +190,7 @@ public sealed class NodeCluster : IAsyncDisposable
                 DataDirectory(nodeId), "--join", $"{joins}"];
         foreach ((int id, Uri address) in Addresses)
         {
-            arguments.AddRange(["--member", $"{id}={address.GetLeftPart(UriPartial.Authority)}"]);
+            arguments.AddRange(["--member", $"{id}={_options.Advertise(address).GetLeftPart(UriPartial.Authority)}"]);
         }
 
         ProgramResult result =

@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace KvProcesses.Processes;
 
 /// <summary>What a cluster of node processes is made of.</summary>
@@ -22,6 +24,12 @@ public sealed record NodeClusterOptions
     /// <summary>Gets the assembly of the program.</summary>
     /// <value>The default value is the one beside the running program.</value>
     public string Assembly { get; init; } = KvNodeProgram.Assembly;
+
+    /// <summary>Gets what starts a node's process on this machine.</summary>
+    public Func<ProcessStartInfo, Process> StartProcess { get; init; } = KvNodeProgram.Start;
+
+    /// <summary>Gets the address at which the others reach a node, from the one at which it listens.</summary>
+    public Func<Uri, Uri> Advertise { get; init; } = static address => address;
 
     /// <summary>Gets <c>http</c> or <c>https</c>.</summary>
     public string Scheme { get; init; } = "http";

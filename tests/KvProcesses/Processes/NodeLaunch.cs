@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace KvProcesses.Processes;
 
 /// <summary>What a node process is started with.</summary>
@@ -26,6 +28,9 @@ public sealed record NodeLaunch
 
     /// <summary>Gets the function that runs the node's command line; null to run it as a child process.</summary>
     public Func<string[], Task<IRunningProgram>>? Launcher { get; init; }
+
+    /// <summary>Gets what starts a node's process on this machine.</summary>
+    public Func<ProcessStartInfo, Process> StartProcess { get; init; } = KvNodeProgram.Start;
 
     /// <summary>Gets the assembly of the program.</summary>
     /// <value>The default value is the one beside the running program.</value>

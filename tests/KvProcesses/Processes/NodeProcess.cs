@@ -59,7 +59,7 @@ public sealed class NodeProcess : IAsyncDisposable
         ProcessStartInfo start = KvNodeProgram.Prepare(launch.RunArguments(), launch.Wrapper, launch.Assembly);
         IRunningProgram program = launch.Launcher is { } launcher
             ? await launcher([start.FileName, .. start.ArgumentList]).ConfigureAwait(false)
-            : new ChildProgram(KvNodeProgram.Start(start));
+            : new ChildProgram(launch.StartProcess(start));
         NodeProcess node = new(launch, program, log);
         try
         {
