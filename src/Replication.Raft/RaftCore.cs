@@ -178,6 +178,9 @@ public sealed class RaftCore
             case ReadRequested read:
                 OnReadRequested(read.ReadId);
                 break;
+            case CommitsAwaited when _state.Role == RaftRole.Follower && !_state.Leader.IsNone:
+                _follower.OnCommitsAwaited();
+                break;
             case EntriesSent sent when _state.Role == RaftRole.Leader:
                 _leader.OnEntriesSent(sent);
                 break;
@@ -282,6 +285,9 @@ public sealed class RaftCore
                 break;
             case RequestVoteReply reply:
                 _candidate.OnVoteReply(reply);
+                break;
+            case ReadIndexRequest { ReadId: ReadIndexRequest.NoRead } when isLeader:
+                _leader.OnNoticesRequested(peer!);
                 break;
             case ReadIndexRequest read when isLeader:
                 _leader.OnReadRequested(read.ReadId, read.From);

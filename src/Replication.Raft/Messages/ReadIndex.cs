@@ -5,6 +5,9 @@ namespace Replication.Raft.Messages;
 /// <summary>A follower asks its leader for a read index (thesis §6.4).</summary>
 public sealed record ReadIndexRequest : RaftMessage
 {
+    /// <summary>The id that no read has. It marks <see cref="Roles.CommitNotices"/> and requests for them.</summary>
+    internal const long NoRead = 0;
+
     /// <summary>
     /// Gets the follower's number for the read: made by its core, not the driver's, and not used again after a
     /// restart.

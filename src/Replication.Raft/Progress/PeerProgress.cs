@@ -75,6 +75,9 @@ internal sealed class PeerProgress(NodeId id, RaftConfig config)
     /// <summary>Gets the highest commit index that it was told and can use.</summary>
     public LogIndex CommitTold { get; set; }
 
+    /// <summary>Gets or sets how many further commits it is told of at once.</summary>
+    public int NoticesLeft { get; set; }
+
     /// <summary>Gets the highest confirmation round that it answered.</summary>
     public long RoundAnswered { get; set; }
 
@@ -120,6 +123,7 @@ internal sealed class PeerProgress(NodeId id, RaftConfig config)
         MovedAt = now;
         LacksSince = now;
         CommitTold = LogIndex.Zero;
+        NoticesLeft = 0;
         RoundAnswered = 0;
         PromisesFrom = NoPromise;
         Inflight.Clear();

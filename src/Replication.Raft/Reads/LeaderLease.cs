@@ -13,7 +13,7 @@ namespace Replication.Raft.Reads;
 internal sealed class LeaderLease(RaftState state)
 {
     // While no majority answers, later rounds aren't remembered: the lease is over by then anyway.
-    private const int SentMax = 64;
+    private const int SentMax = ReadIndexQueue.MaxRounds;
     private readonly Ring<SentRound> _sent = new();
     private LogIndex _noOp;
     private LogIndex _membershipIndex;

@@ -9,6 +9,9 @@ namespace Replication.Raft.Roles;
 /// <summary>How a node follows the leader of its term (paper fig. 2 AppendEntries; thesis §6.4 reads).</summary>
 internal sealed class FollowerRules(RaftState state, CandidateRules candidate)
 {
+    // The commit index in the last ReadIndex reply, which may have overtaken its entries.
+    private (Term Term, LogIndex Index) _announced;
+
     /// <summary>Takes entries over, or refuses them.</summary>
     /// <param name="message">A message of the current term.</param>
     public void OnAppendEntries(AppendEntries message)
@@ -24,6 +27,7 @@ internal sealed class FollowerRules(RaftState state, CandidateRules candidate)
         LogIndex match = message.PrevLogId.Index + message.Entries.Length;
         TakeOver(message);
         state.CommitTo(LogIndex.Min(message.CommitIndex, match));
+        CommitAnnounced();
         state.RaiseFloor(message.CompactionFloor);
 
         // The leader counts this node's disk by this answer, so everything up to the match must be durable first.
@@ -136,22 +140,43 @@ internal sealed class FollowerRules(RaftState state, CandidateRules candidate)
             return;
         }
 
-        state.Outbox.Send(new OutgoingMessage(OutgoingKind.ReadIndexRequest)
-        {
-            From = state.Self,
-            To = state.Leader,
-            Term = state.CurrentTerm,
-            ReadId = wireId,
-        });
+        AskLeader(wireId);
     }
+
+    /// <summary>Asks the leader for <see cref="CommitNotices"/>.</summary>
+    public void OnCommitsAwaited() => AskLeader(ReadIndexRequest.NoRead);
 
     /// <summary>Passes a leader's answer on to the reader that waits for it.</summary>
     /// <param name="message">A message of the current term.</param>
     public void OnReadIndexReply(ReadIndexReply message)
     {
+        if (message.Confirmed)
+        {
+            _announced = (message.Term, message.Index);
+            CommitAnnounced();
+        }
+
         if (state.Forwarded.TryTake(message.ReadId) is { } readId)
         {
             state.AnswerOwnRead(readId, message.Confirmed, message.Confirmed ? message.Index : LogIndex.Zero);
+        }
+    }
+
+    private void AskLeader(long wireId) => state.Outbox.Send(new OutgoingMessage(OutgoingKind.ReadIndexRequest)
+    {
+        From = state.Self,
+        To = state.Leader,
+        Term = state.CurrentTerm,
+        ReadId = wireId,
+    });
+
+    // A log that ends in a leader's term is a prefix of that leader's log (Log Matching). Any other log may hold
+    // different entries at the committed indexes.
+    private void CommitAnnounced()
+    {
+        if (_announced.Index > state.CommitIndex && _announced.Term == state.Log.Last.Term)
+        {
+            state.CommitTo(LogIndex.Min(_announced.Index, state.Log.LastIndex));
         }
     }
 

@@ -10,11 +10,26 @@ internal sealed class LeaderReads(RaftState state)
 {
     private readonly LeaderLease _lease = new(state);
     private long _round;
+    private long _readRound;
+    private Instant _readRoundAt;
     private LogIndex _noOp;
 
-    /// <summary>Gets whether a read waits for a round that wasn't sent yet, and none is on its way.</summary>
-    public bool NeedsRound =>
-        state.Reads.NewestRound > _round && state.Peers.RoundOfMajority(_round) == _round;
+    /// <summary>Gets when the round that a read waits for may be sent; never if none is needed or allowed.</summary>
+    public Instant NextRoundAt
+    {
+        get
+        {
+            if (state.Reads.NewestRound <= _round)
+            {
+                return Instant.Never;
+            }
+
+            long answered = state.Peers.RoundOfMajority(_round);
+            return _round - answered >= ReadIndexQueue.MaxRounds ? Instant.Never
+                : answered >= _readRound ? state.Now
+                : _readRoundAt + ReadIndexQueue.RoundSpacing;
+        }
+    }
 
     /// <summary>Gets until when reads need no confirmation; zero without a lease.</summary>
     public Instant LeaseUntil => _lease.Until;
@@ -24,6 +39,7 @@ internal sealed class LeaderReads(RaftState state)
     public void Begin(LogIndex noOp)
     {
         _round = 0;
+        _readRound = 0;
         _noOp = noOp;
         _lease.Begin(noOp);
     }
@@ -84,6 +100,11 @@ internal sealed class LeaderReads(RaftState state)
     public void SendRound(TimeSpan pause)
     {
         _round++;
+        if (state.Reads.NewestRound == _round)
+        {
+            (_readRound, _readRoundAt) = (_round, state.Now);
+        }
+
         _lease.RoundBegins(_round);
         foreach (PeerProgress peer in state.Peers.All)
         {
@@ -100,7 +121,7 @@ internal sealed class LeaderReads(RaftState state)
         if (state.Peers.Find(read.From) is { } reader
             && reader.CommitTold < LogIndex.Min(read.Index, reader.MatchIndex))
         {
-            // The reader can't serve before it knows of the commit; the next heartbeat may be far.
+            // A follower of release 0.3 does not take the commit index from the reply.
             TellCommit(reader);
         }
 

@@ -12,6 +12,7 @@ internal sealed class LeaderRules(RaftState state)
 {
     private readonly Replicator _replicator = new(state);
     private readonly LeaderReads _reads = new(state);
+    private readonly CommitNotices _notices = new(state);
     private readonly HandOver _handOver = new(state);
     private readonly DiskTrial _diskTrial = new(state);
     private readonly QuorumCheck _quorumCheck = new(state);
@@ -25,7 +26,9 @@ internal sealed class LeaderRules(RaftState state)
     /// <summary>Gets when the leader has something to do by the clock.</summary>
     public Instant Deadline => Instant.Min(
         Instant.Min(Instant.Min(_heartbeatAt, _quorumCheck.Deadline), Instant.Min(_tellCommitAt, _resignAt)),
-        Instant.Min(Instant.Min(state.Transfer.Deadline, _diskTrial.Deadline), state.Reads.Deadline));
+        Instant.Min(
+            Instant.Min(state.Transfer.Deadline, _diskTrial.Deadline),
+            Instant.Min(state.Reads.Deadline, _reads.NextRoundAt)));
 
     /// <summary>Gets until when this leader may serve reads without asking; zero without a lease.</summary>
     public Instant LeaseUntil => _reads.LeaseUntil;
@@ -155,6 +158,8 @@ internal sealed class LeaderRules(RaftState state)
         ServeReads();
     }
 
+    public void OnNoticesRequested(PeerProgress peer) => _notices.OnRequested(peer);
+
     /// <summary>Begins to hand leadership over.</summary>
     /// <param name="target">The node; none picks the most up-to-date voter.</param>
     public void OnTransferLeadership(NodeId target)
@@ -257,6 +262,8 @@ internal sealed class LeaderRules(RaftState state)
             state.Peers.ForgetRemoved(state.Now);
             _handOver.PreferHigherPriority(_noOp);
         }
+
+        ServeReads();
     }
 
     private void SendHeartbeats()
@@ -268,7 +275,7 @@ internal sealed class LeaderRules(RaftState state)
 
     private void ServeReads()
     {
-        if (_reads.NeedsRound)
+        if (_reads.NextRoundAt <= state.Now)
         {
             // It puts no heartbeat off: more is done when one is due.
             _reads.SendRound(_quiescence.Pause);
@@ -293,6 +300,7 @@ internal sealed class LeaderRules(RaftState state)
         state.Log.ForgetSizesTo(everywhere);
         if (rose)
         {
+            _notices.OnCommitted();
             TellCommitSoon();
             ServeReads();
             FollowChange();

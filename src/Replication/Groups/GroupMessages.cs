@@ -31,6 +31,13 @@ internal static class GroupMessages
                 AcknowledgedLog.Check(group.Name, admitted, group.Raft);
                 group.Proposals.Forwarder.Observe(raft.Message);
                 group.Step(new MessageReceived(admitted), raft.EntrySpan);
+                if (!raft.EntrySpan.IsEmpty && from == group.Raft.Leader
+                    && group.Reads.Waiters.TryBeginRequest(group.Raft.CurrentTerm))
+                {
+                    // The request leaves before the acknowledgement, so it already covers these entries.
+                    group.Step(CommitsAwaited.Instance);
+                }
+
                 break;
             case RepairReport or RepairEntries or DropMessage:
                 group.Repair?.Received(from, message);

@@ -200,7 +200,7 @@ public sealed class ReplicaHostOptions
     /// <value>The default value is false.</value>
     public bool DirectLogWrites { get; set; }
 
-    /// <summary>Gets or sets how many flushes of the write-ahead log may be under way at once, while each takes 3 ms
+    /// <summary>Gets or sets how many flushes of the write-ahead log may be under way at once, while each takes 1 ms
     /// or more: a write then need not wait for the flush before its own. Writes still count in order, and only when all
     /// before them are durable.</summary>
     /// <remarks>More than one takes as many threads, and a system that tells a failed write to each handle of a file:

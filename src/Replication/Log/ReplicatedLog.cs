@@ -55,6 +55,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         _inspector = new LogInspector(group, machine);
         _links = links;
         Barrier = new LogReadBarrier(group, machine, links);
+        group.AwaitCommitsWhile(() => _published.HasWaiters);
         machine.Published = _published.Raise;
         machine.Published += links is null ? null : links.Published;
     }

@@ -2,6 +2,7 @@ using Replication.Raft.Inputs;
 using Replication.Raft.Members;
 using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
+using Replication.Raft.Reads;
 using Replication.Raft.Tests.Clusters;
 using static Replication.Raft.Tests.Clusters.SingleCore;
 
@@ -71,6 +72,64 @@ public class ReadPaperTests
         long second = output.Sent.OfType<Heartbeat>().First().Round;
 
         Assert.Equal([2, 3], core.Receive(BeatReply(2, term: 1, second)).Reads.Select(read => read.ReadId));
+    }
+
+    [Fact]
+    public void Rounds_overlap_and_each_confirms_only_the_reads_before_it()
+    {
+        SingleCore core = SettledLeader();
+        long first = core.Step(new ReadRequested(1)).Sent.OfType<Heartbeat>().First().Round;
+        Assert.Equal(core.Now + ReadIndexQueue.RoundSpacing, core.Step(new ReadRequested(2)).NextDeadline);
+        Assert.NotEmpty(core.WaitForDeadline().Sent);
+        core.Pass(1);
+        Assert.NotEmpty(core.Step(new ReadRequested(3)).Sent);
+
+        Assert.Equal([1, 2], core.Receive(BeatReply(2, term: 1, first + 1)).Reads.Select(read => read.ReadId));
+        Assert.Empty(core.Receive(BeatReply(3, term: 1, first)).Reads);
+        Assert.Equal([3], core.Receive(BeatReply(3, term: 1, first + 2)).Reads.Select(read => read.ReadId));
+    }
+
+    [Fact]
+    public void Unconfirmed_rounds_are_bounded()
+    {
+        SingleCore core = SettledLeader();
+        int rounds = 0;
+        for (int read = 1; read < ReadIndexQueue.MaxRounds + 10; read++)
+        {
+            rounds += core.Step(new ReadRequested(read)).Messages.Count / 2;
+            core.Pass(ReadIndexQueue.RoundSpacing.TotalMilliseconds);
+        }
+
+        Assert.Equal(ReadIndexQueue.MaxRounds, rounds);
+    }
+
+    [Fact]
+    public void A_read_index_commits_only_entries_from_its_leader_even_if_they_arrive_later()
+    {
+        SingleCore core = Follower(log: [1, 1]);
+        core.Receive(Beat(from: 2, term: 2));
+
+        core.Receive(Reply(ReadIndexRequest.NoRead, index: 3) with { Term = new Term(2) });
+        Assert.Equal(0, core.Status.CommitIndex.Value);
+
+        core.Receive(Append(from: 2, term: 2, Id(1, 1), [2]));
+        Assert.Equal(2, core.Status.CommitIndex.Value);
+
+        core.Receive(Append(from: 2, term: 2, Id(2, 2), [2, 2]));
+        Assert.Equal(3, core.Status.CommitIndex.Value);
+    }
+
+    [Theory]
+    [InlineData(2, true)]
+    [InlineData(3, false)]
+    [InlineData(4, false)]
+    public void During_a_change_a_request_needs_no_round_only_from_a_voter_of_both_sides(int from, bool isConfirmed)
+    {
+        SingleCore core = LeaderWithLearner();
+        core.Change(Group([1, 2, 4]));
+        Assert.True(core.Status.Membership.IsJoint);
+
+        Assert.Equal(isConfirmed, core.Receive(Request(from, readId: 44)).Sent.OfType<ReadIndexReply>().Any());
     }
 
     // Thesis §6.4: a follower asks the leader for the read index, and the leader confirms as for its own reads.

@@ -16,15 +16,23 @@ internal sealed class SteppedCluster
 {
     public const long UtcOrigin = 1_700_000_000_000;
     public const long DiskReserveBytes = 16 << 20;
-    private static readonly TimeSpan Latency = TimeSpan.FromMilliseconds(0.5);
     private readonly List<Flight> _flights = [];
     private readonly HashSet<(NodeId From, NodeId To)> _cuts = [];
 
     public SteppedCluster(
         ulong seed = 1, int nodes = 3, Func<int, GroupSettings>? settings = null, Func<NodeId, InMemoryFileSystem,
             IFileSystem>? disks = null, int joiners = 0, Func<int, RaftMember>? founders = null,
-        int appendBytesMax = 64 * 1024, bool isPlaced = false, SessionLimits? sessions = null)
+        int appendBytesMax = 64 * 1024, bool isPlaced = false, SessionLimits? sessions = null, int overlappingFlushes = 0)
     {
+        LogOptions = new()
+        {
+            Directory = "wal",
+            PageSizeBits = 16,
+            MemorySizeBits = 18,
+            SegmentSizeBits = 17,
+            SectorBytes = 512,
+            BegunFlushesMax = overlappingFlushes,
+        };
         Sessions = sessions;
         IsPlaced = isPlaced;
         AppendBytesMax = appendBytesMax;
@@ -67,14 +75,7 @@ internal sealed class SteppedCluster
 
     public int AppendBytesMax { get; }
 
-    public RecordLogOptions LogOptions { get; } = new()
-    {
-        Directory = "wal",
-        PageSizeBits = 16,
-        MemorySizeBits = 18,
-        SegmentSizeBits = 17,
-        SectorBytes = 512,
-    };
+    public RecordLogOptions LogOptions { get; }
 
     public Instant Now { get; private set; }
 
@@ -83,6 +84,9 @@ internal sealed class SteppedCluster
 
     /// <summary>Gets or sets what decides whether a message is lost; it may also send copies.</summary>
     public Func<NodeId, NodeId, PeerMessage, bool> Loses { get; set; } = (_, _, _) => false;
+
+    /// <summary>Gets or sets the one-way delay between two nodes.</summary>
+    public Func<NodeId, NodeId, TimeSpan> Latency { get; set; } = (_, _) => TimeSpan.FromMilliseconds(0.5);
 
     public SteppedNode Leader => Nodes.Where(node => node.IsLeader).MaxBy(node => node.Status.Raft.CurrentTerm.Value)!;
 
@@ -95,7 +99,7 @@ internal sealed class SteppedCluster
         Lines.Add(string.Create(CultureInfo.InvariantCulture, $"{Now}: {from} -> {to} {Describe(message)}"));
         if (!Loses(from, to, message) && !_cuts.Contains((from, to)))
         {
-            Deliver(from, to, message, Latency);
+            Deliver(from, to, message, Latency(from, to));
         }
     }
 

@@ -25,6 +25,8 @@ internal sealed class SteppedNode : ITransport
 {
     private readonly SteppedCluster _cluster;
     private readonly ReplicationMetrics _metrics = new();
+    private readonly SteppedInbox _syncer = new();
+    private readonly Queue<(Instant EndsAt, LogSync Sync)> _syncs = new();
     private MachineDisk _machineDisk = new();
     private SteppedInbox _inbox = new();
     private SteppedInbox _logInbox = new();
@@ -88,7 +90,9 @@ internal sealed class SteppedNode : ITransport
     /// <summary>Gets when something is to be done here; the past if at once.</summary>
     public Instant NextEvent => !IsAlive ? Instant.Never
         : !_inbox.IsEmpty || (!_background.IsEmpty && !IsBackgroundStalled) || !_logInbox.IsEmpty ? default
-        : Instant.Min(Fault is null ? Executor.NextDeadline : Instant.Never, IsFlushStalled ? Instant.Never : FlushAt);
+        : Instant.Min(Fault is null ? Executor.NextDeadline : Instant.Never, IsFlushStalled ? Instant.Never : DiskAt);
+
+    private Instant DiskAt => _syncs.Count > 0 ? _syncs.Peek().EndsAt : FlushAt;
 
     public TestProposal Propose(string text)
     {
@@ -146,7 +150,11 @@ internal sealed class SteppedNode : ITransport
             BackgroundWorker.Run(_background.TakeAll());
         }
 
-        if (!_logInbox.IsEmpty)
+        if (Executor.FlushesOverlap)
+        {
+            RunOverlappingFlushes(now);
+        }
+        else if (!_logInbox.IsEmpty)
         {
             _writer.Append(_logInbox.TakeAll());
             FlushAt = Instant.Min(FlushAt, now + FlushTime);
@@ -184,7 +192,8 @@ internal sealed class SteppedNode : ITransport
         _background = new SteppedInbox();
         Files = _cluster.WrapDisk(Id, Disk);
         _log = WriteAheadLog.Open(new SegmentRecordLogFactory(), Files, _cluster.LogOptions);
-        _writer = new WalWriter(_log);
+        _writer = new WalWriter(_log, _logInbox, [.. Enumerable.Repeat(_syncer, _cluster.LogOptions.BegunFlushesMax)]);
+        _syncs.Clear();
         Machine = new RecordingMachine(_machineDisk, Files);
         TurnContext turn = new()
         {
@@ -203,7 +212,10 @@ internal sealed class SteppedNode : ITransport
                 RecentWrites = new(1 << 20),
             },
         };
-        Executor = new GroupExecutor(turn, _logInbox, _log, Files, SteppedCluster.DiskReserveBytes);
+        Executor = new GroupExecutor(turn, _logInbox, _log, Files, SteppedCluster.DiskReserveBytes)
+        {
+            FlushesMax = Math.Max(1, _cluster.LogOptions.BegunFlushesMax),
+        };
         GroupOrigin origin = Origin();
         origin.FinishInstallation(_log);
         Group = new ReplicaGroup(origin, _cluster.Settings(_boots), turn, _log.Read);
@@ -229,6 +241,21 @@ internal sealed class SteppedNode : ITransport
         ValueTask.CompletedTask;
 
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
+
+    private void RunOverlappingFlushes(Instant now)
+    {
+        while (_syncs.Count > 0 && _syncs.Peek().EndsAt <= now && !IsFlushStalled)
+        {
+            _syncs.Dequeue().Sync.Run();
+        }
+
+        _writer.Append(_logInbox.TakeAll());
+        _writer.Flush();
+        if (_syncer.TakeAll() is LogSync begun)
+        {
+            _syncs.Enqueue((now + FlushTime, begun));
+        }
+    }
 
     private void RunTurn(Instant now)
     {

@@ -64,6 +64,9 @@ internal sealed class GroupReplica
         CheckpointId = machine.CheckpointId;
         InstalledAtStart = origin.Recovered == Recovered ? null : origin.Recovered.Base;
         Group = new ReplicaGroup(origin, Settings(config, node.Boots), process.Executor.Turn, process.Log.Read);
+
+        // Simulated watchers poll, so the seed decides whether followers ask for commit notices.
+        Group.Reads.Waiters.Add(() => config.Seed % 3 == 2);
         node.Cluster.Repairs.Watch(this);
     }
 

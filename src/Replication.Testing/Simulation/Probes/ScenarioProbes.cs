@@ -49,7 +49,7 @@ internal sealed class ScenarioProbes(SimulatedCluster cluster, SimulatedGroup gr
             case HeartbeatReply reply:
                 _reads.RoundAnswered(receiver, reply);
                 break;
-            case ReadIndexReply reply:
+            case ReadIndexReply { ReadId: not ReadIndexRequest.NoRead } reply:
                 _reads.IndexAnswered(receiver, reply);
                 break;
             default:

@@ -22,6 +22,7 @@ internal sealed class LinkedGroup
     public LinkedGroup(LinkedReplica replica, CancellationToken stop)
     {
         (_replica, _stop) = (replica, stop);
+        replica.Group.AwaitCommitsWhile(() => replica.Published.HasWaiters);
         _contacts = new LinkContacts(replica);
         ArbiterLease arbiter = new(replica, _contacts);
         RoleChanges roles = new(replica, _contacts, arbiter);

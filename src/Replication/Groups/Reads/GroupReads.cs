@@ -11,6 +11,8 @@ internal sealed class GroupReads(GroupContext group)
 {
     private readonly ReadRounds _rounds = new();
 
+    public CommitWaiters Waiters { get; } = new();
+
     public bool IsEmpty => _rounds.IsEmpty;
 
     /// <summary>Gets when the next round or timeout is due.</summary>

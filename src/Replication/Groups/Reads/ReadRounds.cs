@@ -4,19 +4,24 @@ using Replication.Groups.Shell;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
+using Replication.Raft.Reads;
 
 namespace Replication.Groups.Reads;
 
 /// <summary>The linearizable reads of a group: gathered, confirmed together by one round, then held until their index
 /// is applied.</summary>
 /// <remarks>
-/// At most <see cref="RoundsMax"/> rounds are under way; what arrives meanwhile shares the next one (thesis §6.4).
+/// A read needs a round that began after it arrived (thesis §6.4). Rounds overlap, so that it takes one round trip.
 /// Behind a round of many the next one waits a little for about as many. A round that no leader confirmed is asked
 /// again until each read's time runs out.
 /// </remarks>
 internal sealed class ReadRounds
 {
-    private const int RoundsMax = 2;
+    public const int MaxRounds = 128;
+
+    // Further rounds keep a distance that grows with their number, so that MaxRounds span a round trip of 280 ms.
+    private const int UnspacedRounds = 2;
+    private const int RoundsPerSpacing = 16;
 
     // Each turn looks at every confirmed round. While the state machine is this far behind, further reads share one.
     private const int MaxConfirmed = 256;
@@ -33,9 +38,10 @@ internal sealed class ReadRounds
     // Who comes so much later is not one of the last round's callers.
     private static readonly TimeSpan ExpectedFor = TimeSpan.FromMilliseconds(100);
 
-    private readonly Round[] _asked = new Round[RoundsMax];
+    private readonly Queue<Round> _asked = new();
     private readonly Queue<Round> _confirmed = new();
     private ItemList<ReadRequest> _waiting;
+    private Instant _askedAt;
     private Instant _askAgainAt;
     private Instant _expiryAt = Instant.Never;
     private long _lastReadId;
@@ -43,17 +49,18 @@ internal sealed class ReadRounds
     private bool _mayUseLease;
     private Instant _expectedUntil;
 
-    public bool IsEmpty => _waiting.IsEmpty && _confirmed.Count == 0 && !IsAsking;
-
-    private bool IsAsking => !_asked[0].Reads.IsEmpty || !_asked[1].Reads.IsEmpty;
+    public bool IsEmpty => _waiting.IsEmpty && _confirmed.Count == 0 && _asked.Count == 0;
 
     /// <summary>Gets when this wants to be looked at again.</summary>
     public Instant Deadline => CanAsk ? Instant.Min(AskAt, _expiryAt) : _expiryAt;
 
-    private bool CanAsk =>
-        !_waiting.IsEmpty && _confirmed.Count < MaxConfirmed && (_asked[0].Reads.IsEmpty || _asked[1].Reads.IsEmpty);
+    private bool CanAsk => !_waiting.IsEmpty && _confirmed.Count < MaxConfirmed && _asked.Count < MaxRounds;
 
-    private Instant AskAt => IsFewOfExpected && GatherEnd > _askAgainAt ? GatherEnd : _askAgainAt;
+    private Instant AskAt => Instant.Max(Instant.Max(_askAgainAt, SpacingEnd), IsFewOfExpected ? GatherEnd : default);
+
+    private Instant SpacingEnd => _asked.Count < UnspacedRounds
+        ? default
+        : _askedAt + (ReadIndexQueue.RoundSpacing * (1 + (_asked.Count / RoundsPerSpacing)));
 
     private bool IsFewOfExpected =>
         _expected >= ExpectedMin && _waiting.Count * 8 < _expected * 7 && _waiting.First!.ArrivedAt < _expectedUntil;
@@ -108,42 +115,44 @@ internal sealed class ReadRounds
             return false;
         }
 
-        ref Round round = ref _asked[0].Reads.IsEmpty ? ref _asked[0] : ref _asked[1];
-        round = new Round { ReadId = ++_lastReadId, Reads = _waiting };
+        readId = ++_lastReadId;
+        _asked.Enqueue(new Round { ReadId = readId, Reads = _waiting });
+        _askedAt = now;
         _expected = Math.Min(_waiting.Count, ExpectedMax);
         _expectedUntil = now + ExpectedFor;
         _waiting = default;
-        readId = round.ReadId;
         return true;
     }
 
-    /// <summary>Takes the core's answer.</summary>
+    /// <summary>Takes the core's answer. It also ends earlier rounds, whose messages may be lost: their reads arrived
+    /// before this round began.</summary>
     /// <param name="result">The answer.</param>
     /// <param name="askAgainAt">When an unconfirmed round may be asked again.</param>
     public void Answer(in ReadIndexResult result, Instant askAgainAt)
     {
-        for (int i = 0; i < RoundsMax; i++)
+        ItemList<ReadRequest> reads = default;
+        while (_asked.TryPeek(out Round round) && round.ReadId <= result.ReadId)
         {
-            ref Round round = ref _asked[i];
-            if (round.Reads.IsEmpty || round.ReadId != result.ReadId)
-            {
-                continue;
-            }
+            _asked.Dequeue();
+            reads.AddAll(ref round.Reads);
+        }
 
-            if (result.Confirmed)
-            {
-                _confirmed.Enqueue(new Round { Index = result.Index, Reads = round.Reads });
-                _askAgainAt = default;
-            }
-            else
-            {
-                round.Reads.AddAll(ref _waiting);
-                _waiting = round.Reads;
-                _askAgainAt = askAgainAt;
-                _mayUseLease = true;
-            }
+        if (reads.IsEmpty)
+        {
+            return;
+        }
 
-            round = default;
+        if (result.Confirmed)
+        {
+            _confirmed.Enqueue(new Round { Index = result.Index, Reads = reads });
+            _askAgainAt = default;
+        }
+        else
+        {
+            reads.AddAll(ref _waiting);
+            _waiting = reads;
+            _askAgainAt = askAgainAt;
+            _mayUseLease = true;
         }
     }
 
@@ -191,21 +200,7 @@ internal sealed class ReadRounds
         _expiryAt = Instant.Never;
         Expiry expiry = new(now, timeout, group, leader);
         Expire(ref _waiting, expiry);
-        Expire(ref _asked[0].Reads, expiry);
-        Expire(ref _asked[1].Reads, expiry);
-        int left = _waiting.Count + _asked[0].Reads.Count + _asked[1].Reads.Count;
-        int count = _confirmed.Count;
-        for (int i = 0; i < count; i++)
-        {
-            Round round = _confirmed.Dequeue();
-            Expire(ref round.Reads, expiry);
-            if (!round.Reads.IsEmpty)
-            {
-                _confirmed.Enqueue(round);
-                left += round.Reads.Count;
-            }
-        }
-
+        int left = _waiting.Count + Expire(_asked, expiry) + Expire(_confirmed, expiry);
         if (left > MaxExactExpiries)
         {
             _expiryAt = Instant.Max(_expiryAt, now + (timeout / ExpirySteps));
@@ -216,9 +211,7 @@ internal sealed class ReadRounds
     /// <param name="error">The error.</param>
     public void Fail(Exception error)
     {
-        _waiting.AddAll(ref _asked[0].Reads);
-        _waiting.AddAll(ref _asked[1].Reads);
-        while (_confirmed.TryDequeue(out Round round))
+        while (_asked.TryDequeue(out Round round) || _confirmed.TryDequeue(out round))
         {
             _waiting.AddAll(ref round.Reads);
         }
@@ -229,6 +222,24 @@ internal sealed class ReadRounds
         }
 
         _expiryAt = Instant.Never;
+    }
+
+    // Returns the number of reads that are left.
+    private int Expire(Queue<Round> rounds, in Expiry expiry)
+    {
+        int left = 0;
+        for (int count = rounds.Count; count > 0; count--)
+        {
+            Round round = rounds.Dequeue();
+            Expire(ref round.Reads, expiry);
+            if (!round.Reads.IsEmpty)
+            {
+                rounds.Enqueue(round);
+                left += round.Reads.Count;
+            }
+        }
+
+        return left;
     }
 
     private void Expire(ref ItemList<ReadRequest> reads, in Expiry expiry)

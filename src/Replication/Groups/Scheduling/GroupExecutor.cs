@@ -153,7 +153,8 @@ internal sealed class GroupExecutor
     /// <summary>Gets whether another batch of this executor would have to wait for a flush under way.</summary>
     public bool IsFlushing => _batchesUnderWay >= (FlushesOverlap ? FlushesMax : 1);
 
-    private bool FlushesOverlap => FlushesMax > 1 && _flushPace.IsVerySlow;
+    /// <summary>Gets whether a batch gets its own flush while others are under way.</summary>
+    public bool FlushesOverlap => FlushesMax > 1 && _flushPace.IsSlow;
 
     /// <summary>Gets or sets the group that proposed last.</summary>
     public GroupSlot? Proposer { get; set; }

@@ -70,6 +70,12 @@ internal abstract class GroupClient
     public virtual void ConfirmTime(long unixMilliseconds) =>
         throw new NotSupportedException($"{GetType().Name} has no clock.");
 
+    /// <summary>Has a follower learn of commits at once while a test for waiters holds. The test runs on the
+    /// executor and must not block.</summary>
+    public virtual void AwaitCommitsWhile(Func<bool> hasWaiters)
+    {
+    }
+
     /// <summary>Pauses between two attempts. May end early.</summary>
     public virtual Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) => Task.CompletedTask;
 

@@ -65,6 +65,8 @@ internal sealed class HostedGroupClient : GroupClient
     public override void ConfirmTime(long unixMilliseconds) =>
         _group.Clock.Trust(Math.Min(unixMilliseconds, _clock.UtcUnixMilliseconds), Now);
 
+    public override void AwaitCommitsWhile(Func<bool> hasWaiters) => _group.Reads.Waiters.Add(hasWaiters);
+
     public override Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
         Task.Delay(delay, cancellationToken);
 

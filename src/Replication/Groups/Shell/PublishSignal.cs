@@ -11,6 +11,8 @@ internal sealed class PublishSignal
     private TaskCompletionSource? _waiters;
     private Exception? _end;
 
+    public bool HasWaiters => Volatile.Read(ref _waiters) is not null;
+
     /// <summary>Wakes all that wait. Called on the executor; they run elsewhere.</summary>
     public void Raise() => Interlocked.Exchange(ref _waiters, null)?.TrySetResult();
 
