@@ -67,6 +67,7 @@ internal static partial class RunCommand
             return ExitCode.Stopped;
         }
 
+        CollectorLog.Write(logger);
         return await RunAsync(host, etcd, settings, signals, logger);
     }
 
