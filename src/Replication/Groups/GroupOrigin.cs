@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Groups.Applying;
+using Replication.Groups.Prefetching;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Snapshots;
 using Replication.Primitives;
@@ -58,6 +59,9 @@ internal sealed class GroupOrigin
     /// <summary>Gets the serial queue for state machine calls that may block; null to make them on the
     /// executor.</summary>
     public IInbox? MachineQueue { get; init; }
+
+    /// <summary>Gets what fetches rows before their entries are applied; null for nothing.</summary>
+    public GroupPrefetcher? Prefetcher { get; init; }
 
     /// <summary>Gets whether the application supplied the machine or its engine, so that any call may block.</summary>
     public bool IsUserCode { get; init; }

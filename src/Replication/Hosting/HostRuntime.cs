@@ -42,6 +42,7 @@ internal sealed class HostRuntime : IAsyncDisposable
     private readonly QueuedLogger _logger;
     private readonly WorkerPool _workers = new();
     private readonly IInbox _transfers;
+    private readonly HostPrefetch _prefetch;
     private readonly ThreadPoolWatch _threadPool;
     private readonly HostLinks _links;
     private readonly DiskHealth _disk = new();
@@ -64,6 +65,7 @@ internal sealed class HostRuntime : IAsyncDisposable
         _memory = parts.Memory.CreateAccount();
         _logger = new QueuedLogger(parts.LoggerFactory.CreateLogger("Replication"));
         _transfers = _workers.CreateQueue();
+        _prefetch = new HostPrefetch(_workers, parts);
         _threadPool = new ThreadPoolWatch(_logger);
         _links = new HostLinks(parts, _logger, () => _places.Values.Select(place => place.Hosted));
         _clock = new MonotonicClock(parts.TimeProvider);
@@ -444,6 +446,7 @@ internal sealed class HostRuntime : IAsyncDisposable
         Duties = (IGroupDuties?)group.Duties ?? group.LogDuties,
         Guard = group.Guard,
         MachineQueue = _workers.CreateQueue(),
+        Prefetcher = _prefetch.For(group),
         IsUserCode = group.IsUserCode,
         Background = group.IsUserCode ? _workers.CreateQueue() : null,
         Transfers = group.IsUserCode ? null : _transfers,

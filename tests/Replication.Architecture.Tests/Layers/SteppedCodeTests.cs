@@ -39,6 +39,7 @@ public sealed class SteppedCodeTests
         "Replication.Storage.Engine.Snapshots.StatePublisher", "Replication.Storage.Scrubbing.Scrubber",
         "Replication.Kv.Leases.RenewalTimes", "Replication.Kv.History.HistoryCacheBudget",
         "Replication.Groups.Resources.MemoryQueue", "Replication.Groups.Resources.PeerWindows",
+        "Replication.Groups.Prefetching.PrefetchPool",
     ];
 
     private static readonly string[] BannedTypes =

@@ -99,9 +99,14 @@ internal sealed class ApplyScheduler(GroupContext group, GroupLog log, GroupAppl
         }
     }
 
-    /// <summary>Hands the next entries to the worker, if applying them may block.</summary>
+    /// <summary>Prefetches for the next entries, and hands them to the worker if applying them may block.</summary>
     public void StartBatch()
     {
+        if (applier is { IsHalted: false, IsInstalling: false })
+        {
+            applier.Prefetcher?.Advance(log, applier.AppliedId.Index, group.Raft.Status.CurrentTerm, group.Turn.Home);
+        }
+
         if (HasMoreToApply && applier.NeedsWorker && _memory?.TryStartBatch() != false)
         {
             _timer.Start(group.Turn.Metrics);

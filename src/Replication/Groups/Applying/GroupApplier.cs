@@ -3,6 +3,7 @@ using System.Runtime.InteropServices;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups.Persistence;
+using Replication.Groups.Prefetching;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
@@ -108,6 +109,9 @@ internal sealed class GroupApplier
     /// <summary>Gets what bounds the memory of an entry; null without the built-in engine.</summary>
     public ApplyLimiter? Limiter { get; private set; }
 
+    /// <inheritdoc cref="GroupOrigin.Prefetcher"/>
+    public GroupPrefetcher? Prefetcher { get; private set; }
+
     /// <summary>Gets whether the next entry must be applied in a batch.</summary>
     public bool NeedsWorker => _isNextReadingDisk || _batch.HasRemainder || !Worker.IsInline;
 
@@ -127,6 +131,7 @@ internal sealed class GroupApplier
             ? new(origin.Name, machine, origin.Recovered.Base)
             : new(origin.Name, machine, new MachineWorker(machine, origin.MachineQueue, home, origin.IsUserCode));
         applier.Repairable = origin.Repairable;
+        applier.Prefetcher = origin.Prefetcher;
         applier.Limiter = origin.Engine?.Limiter;
         applier.Limiter?.HasExecutor = applier.Worker.CanOffload;
         if (applier.CheckpointId == LogId.Zero)
@@ -224,6 +229,7 @@ internal sealed class GroupApplier
     {
         _answers.TrimExcess();
         _batch.TrimExcess();
+        Prefetcher?.TrimExcess();
     }
 
     /// <summary>Goes on, on a witness, behind an entry that was committed.</summary>
@@ -275,6 +281,7 @@ internal sealed class GroupApplier
     public void Halt()
     {
         IsHalted = true;
+        Prefetcher?.Clear();
         _batch.Interrupt();
         foreach (Answer answer in _answers)
         {
@@ -343,6 +350,7 @@ internal sealed class GroupApplier
         HasDiskWork = true;
         IsInstalling = true;
         _batch.DropRemainder();
+        Prefetcher?.Clear();
         return Worker.Capture(() => _machine.CaptureInstall(path));
     }
 
@@ -369,7 +377,9 @@ internal sealed class GroupApplier
     private void RunBatch()
     {
         _resultBytes = 0;
-        _batch.Run(ExecuteOnWorker, () => IsTorn || IsBatchFull);
+        _batch.Run(
+            ExecuteOnWorker,
+            () => IsTorn || IsBatchFull || Prefetcher?.NeedsRefillAfter(_batch.Executed[^1].Id.Index) == true);
         _machine.Publish();
     }
 

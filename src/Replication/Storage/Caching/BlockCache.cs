@@ -7,12 +7,13 @@ internal sealed class BlockCache
     private const int MaxSlabBytes = 256 << 10;
     private const int MinSlabs = 2;
     private const int HashIndexShare = 16;
+    private const long MaxWriteBytes = 256 << 20;
 
     private readonly CacheShard[] _shards = new CacheShard[1 << ShardBits];
     private long _lastFileId;
     private long _reservedBytes;
 
-    public BlockCache(long capacityBytes, int maxOpenFiles = 512)
+    public BlockCache(long capacityBytes, int maxOpenFiles = 512, long maxWriteBytes = MaxWriteBytes)
     {
         CapacityBytes = capacityBytes;
         OpenFiles = new OpenFiles(maxOpenFiles);
@@ -20,13 +21,17 @@ internal sealed class BlockCache
         int slabBytes = (int)Math.Clamp(shardBytes / MinSlabs, 1, MaxSlabBytes);
         for (int i = 0; i < _shards.Length; i++)
         {
-            _shards[i] = new CacheShard(slabBytes, Math.Max(MinSlabs, shardBytes / slabBytes));
+            _shards[i] = new(slabBytes, Math.Max(MinSlabs, shardBytes / slabBytes), maxWriteBytes >> ShardBits);
         }
     }
 
     public long CapacityBytes { get; }
 
     public OpenFiles OpenFiles { get; }
+
+    public ReadLatency Latency { get; } = new();
+
+    public BlockLoads Loads { get; } = new();
 
     /// <summary>Gets or sets a further limit for new inline tables, which stay in memory outside the cache.</summary>
     public long MaxInlineBytes { get; set; } = long.MaxValue;
@@ -40,7 +45,7 @@ internal sealed class BlockCache
     public long Evictions => _shards.Sum(shard => shard.Evictions);
 
     /// <summary>Tells whether a tree of this size should stay in the cache, with its overwritten rows.</summary>
-    public bool CanHold(long liveBytes) => liveBytes <= CapacityBytes / 4;
+    public bool CanHold(long liveBytes) => liveBytes <= Math.Min(CapacityBytes / 4, MaxWriteBytes / 2);
 
     public CachedFile Register() => new(this, Interlocked.Increment(ref _lastFileId));
 
@@ -56,9 +61,10 @@ internal sealed class BlockCache
 
     public BlockLease Find(CachedFile file, int offset) => ShardOf(file, offset, out long key).Find(key);
 
-    /// <summary>Copies a block into the cache, unless it is too large.</summary>
-    public void Add(CachedFile file, int offset, ReadOnlySpan<byte> block) =>
-        ShardOf(file, offset, out long key).Add(key, file, block);
+    /// <summary>Copies a block into the cache, unless it is too large. Rows and values that no reader has asked
+    /// for make the cache grow only up to a limit of their own.</summary>
+    public void Add(CachedFile file, int offset, ReadOnlySpan<byte> block, bool isForWrite = false) =>
+        ShardOf(file, offset, out long key).Add(key, file, block, isForWrite);
 
     private CacheShard ShardOf(CachedFile file, int offset, out long key)
     {

@@ -5,7 +5,7 @@ namespace Replication.Storage.Caching;
 
 /// <summary>One part of the block cache: a ring of slabs with second-chance eviction. Blocks are copied into slabs
 /// that are reused, so the garbage collector has nothing to move or free.</summary>
-internal sealed class CacheShard(int slabBytes, long maxSlabs)
+internal sealed class CacheShard(int slabBytes, long maxSlabs, long maxWriteBytes)
 {
     // Charged for each block's bookkeeping.
     private const int EntryBytes = 64;
@@ -14,6 +14,7 @@ internal sealed class CacheShard(int slabBytes, long maxSlabs)
     private readonly Dictionary<long, Place> _places = [];
     private readonly Queue<Slab> _ring = new();
     private Slab? _filling;
+    private long _writeBytes;
 
     public long AllocatedBytes => (long)_ring.Count * slabBytes;
 
@@ -39,7 +40,7 @@ internal sealed class CacheShard(int slabBytes, long maxSlabs)
         return new BlockLease(place.Bytes.AsSpan(place.Offset, place.Length), _lock, null);
     }
 
-    public void Add(long key, CachedFile file, ReadOnlySpan<byte> block)
+    public void Add(long key, CachedFile file, ReadOnlySpan<byte> block, bool isForWrite)
     {
         int needed = block.Length + EntryBytes;
         if (needed > slabBytes)
@@ -61,19 +62,26 @@ internal sealed class CacheShard(int slabBytes, long maxSlabs)
             }
 
             _places.Add(key, _filling.Append(block));
-            _filling.Blocks.Add((key, file));
+            _filling.Blocks.Add((key, file, isForWrite));
+            CountWriteBytes(_filling, isForWrite ? needed : 0);
         }
     }
 
     private Slab NextSlab()
     {
         bool isFull = _ring.Count >= maxSlabs;
+        bool evictsWrites = !isFull && _writeBytes > maxWriteBytes;
+        while (evictsWrites && _ring.Peek().WriteBytes == 0)
+        {
+            _ring.Enqueue(_ring.Dequeue());
+        }
+
         if (_ring.TryDequeue(out Slab? oldest))
         {
             // Reusing the space of deleted files keeps the cache of a small store small.
-            if (isFull || 2 * oldest.Blocks.Count(block => block.File.IsClosed) > oldest.Blocks.Count)
+            if (isFull || evictsWrites || 2 * oldest.Blocks.Count(block => block.File.IsClosed) > oldest.Blocks.Count)
             {
-                Sweep(oldest, evictsUnused: isFull);
+                Sweep(oldest, evictsUnused: isFull, evictsWrites);
                 return oldest;
             }
 
@@ -83,35 +91,44 @@ internal sealed class CacheShard(int slabBytes, long maxSlabs)
         return new Slab(GC.AllocateUninitializedArray<byte>(slabBytes, pinned: slabBytes > ushort.MaxValue));
     }
 
-    private void Sweep(Slab slab, bool evictsUnused)
+    private void Sweep(Slab slab, bool evictsUnused, bool evictsWrites)
     {
         int kept = 0;
         slab.Used = 0;
         for (int i = 0; i < slab.Blocks.Count; i++)
         {
-            (long key, CachedFile file) = slab.Blocks[i];
+            (long key, CachedFile file, bool isForWrite) = slab.Blocks[i];
             ref Place place = ref CollectionsMarshal.GetValueRefOrNullRef(_places, key);
-            if (file.IsClosed || (evictsUnused && !place.WasUsed))
+            if (file.IsClosed || (!place.WasUsed && (evictsUnused || (evictsWrites && isForWrite))))
             {
+                CountWriteBytes(slab, isForWrite ? -(place.Length + EntryBytes) : 0);
                 _places.Remove(key);
                 Evictions += file.IsClosed ? 0 : 1;
                 continue;
             }
 
             place = slab.Append(place.Bytes.AsSpan(place.Offset, place.Length));
-            slab.Blocks[kept++] = (key, file);
+            slab.Blocks[kept++] = slab.Blocks[i];
         }
 
         CollectionsMarshal.SetCount(slab.Blocks, kept);
+    }
+
+    private void CountWriteBytes(Slab slab, int change)
+    {
+        slab.WriteBytes += change;
+        _writeBytes += change;
     }
 
     private record struct Place(byte[] Bytes, int Offset, int Length, bool WasUsed);
 
     private sealed class Slab(byte[] bytes)
     {
-        public List<(long Key, CachedFile File)> Blocks { get; } = [];
+        public List<(long Key, CachedFile File, bool IsForWrite)> Blocks { get; } = [];
 
         public int Used { get; set; }
+
+        public int WriteBytes { get; set; }
 
         public Place Append(ReadOnlySpan<byte> block)
         {

@@ -99,7 +99,7 @@ internal sealed class AppliedRows
         bool isNew = false;
         if (tree != Manifest.UncountedTree)
         {
-            isNew = Find(space, key, hash, ReadMode.Cached, out Row old) == Lookup.Absent;
+            isNew = Find(space, key, hash, ReadMode.ForWrite, out Row old) == Lookup.Absent;
             if (isNew && mutation.IsDelete)
             {
                 return;

@@ -150,7 +150,7 @@ internal sealed class LsmEngine : IRevisionEngine
 
     public Row? Find(KeySpace space, ReadOnlySpan<byte> key)
     {
-        Lookup lookup = _rows.Find(space, key, ReadMode.Cached, out Row row);
+        Lookup lookup = _rows.Find(space, key, ReadMode.ForWrite, out Row row);
         Limiter.Use(key.Length + row.Stored.Length);
         return lookup == Lookup.Found ? row : null;
     }
@@ -167,7 +167,7 @@ internal sealed class LsmEngine : IRevisionEngine
     public ReadOnlyMemory<byte> BorrowValue(in Row row)
     {
         Limiter.Use(row.HasAddress ? row.ValueBytes : 0);
-        return State.ValueOf(row, ReadMode.Cached);
+        return State.ValueOf(row, ReadMode.ForWrite);
     }
 
     public void Write(KeySpace space, in KeyValueMutation mutation, in KeyRevisions revisions)
@@ -197,14 +197,14 @@ internal sealed class LsmEngine : IRevisionEngine
     public EngineSnapshot CaptureApplied()
     {
         State.Tables.Retain();
-        return new EngineSnapshot(State.Copy());
+        return new EngineSnapshot(State.Copy(), ReadMode.ForWrite);
     }
 
     public bool TryGetApplied(ReadOnlySpan<byte> key, out KeyValueRecord record)
     {
         Row? row = Find(KeySpace.User, key);
         Limiter.Use(row?.ValueBytes ?? 0);
-        record = row is null ? default : State.RecordOf(row.Value, ReadMode.Cached);
+        record = row is null ? default : State.RecordOf(row.Value, ReadMode.ForWrite);
         return row is not null;
     }
 

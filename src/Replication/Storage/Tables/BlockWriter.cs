@@ -52,6 +52,8 @@ internal sealed class BlockWriter : IDisposable
             _buffer = BlockBuffers.Rent(plainBytes);
         }
 
+        // Only rows and values are offered for compression.
+        bool isData = compress;
         compress = compress && _folder.Sizes.Compresses && _pause-- <= 0;
         BlockHandle handle = new(
             Length, TableFormat.Encode(content, _buffer.AsSpan(_buffered), Number, Length, compress));
@@ -59,7 +61,7 @@ internal sealed class BlockWriter : IDisposable
         _buffered += handle.Length;
         if (cache)
         {
-            _folder.Cache.Add(_cached, handle.Offset, content);
+            _folder.Cache.Add(_cached, handle.Offset, content, isForWrite: isData);
         }
 
         return handle;

@@ -8,10 +8,12 @@ internal sealed class RunWriter(TableFolder folder, long generation) : IDisposab
 {
     // Bounds the filter and the time to rewrite a table that compresses very well.
     private const int MaxCompression = 2;
+    private const int MaxReadAheads = 16;
 
     private readonly List<Table> _tables = [];
     private readonly List<Table> _valueFiles = [];
     private readonly List<ulong> _hashes = [];
+    private readonly List<(Table File, ReadAhead Ahead)> _sources = [];
     private TableBuilder? _table;
     private BlockWriter? _values;
 
@@ -53,7 +55,8 @@ internal sealed class RunWriter(TableFolder folder, long generation) : IDisposab
     /// <summary>Adds a row whose large value is copied from the file where it is now.</summary>
     public void AddMoved(ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload, Table source)
     {
-        using BlockLease value = source.Read(ValueAddress.AtEndOf(payload).Block, ReadMode.Uncached);
+        using BlockLease value =
+            source.Read(ValueAddress.AtEndOf(payload).Block, ReadMode.Uncached, ahead: ReadAheadOf(source));
         AddApart(key, payload[..^ValueAddress.Bytes], value.Bytes);
     }
 
@@ -73,6 +76,20 @@ internal sealed class RunWriter(TableFolder folder, long generation) : IDisposab
         _values?.Dispose();
         _tables.ForEach(table => table.Discard());
         _valueFiles.ForEach(table => table.Discard());
+        _sources.ForEach(source => source.Ahead.Dispose());
+    }
+
+    // The values of each file are in key order, but those of several files interleave.
+    private ReadAhead? ReadAheadOf(Table file)
+    {
+        ReadAhead? ahead = _sources.Find(source => source.File == file).Ahead;
+        if (ahead is null && _sources.Count < MaxReadAheads)
+        {
+            ahead = new(ReadAhead.BulkBytes);
+            _sources.Add((file, ahead));
+        }
+
+        return ahead;
     }
 
     private void AddApart(ReadOnlySpan<byte> key, ReadOnlySpan<byte> fields, ReadOnlySpan<byte> value)

@@ -23,6 +23,9 @@ internal enum ReadMode : byte
 
     /// <summary>Bypasses the cache, for data that is read once.</summary>
     Uncached,
+
+    /// <summary>Like <see cref="Cached"/>, but rows and values count against the cache's limit for writes.</summary>
+    ForWrite,
 }
 
 /// <summary>Reads an immutable file of sorted rows, and verifies each block that it reads. Thread-safe.</summary>
@@ -64,7 +67,7 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
             : run[at].Find(key, hash, mode, ref entry);
     }
 
-    public BlockLease Read(BlockHandle handle, ReadMode mode, BlockKind kind = BlockKind.Value)
+    public BlockLease Read(BlockHandle handle, ReadMode mode, BlockKind kind = BlockKind.Value, ReadAhead? ahead = null)
     {
         if (handle.Offset < 0 || handle.Length is < TableFormat.TrailerBytes or > TableFormat.MaxBlockBytes
             || handle.Length > info.Length - handle.Offset)
@@ -80,25 +83,39 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
             return block;
         }
 
-        byte[] rented = BlockBuffers.Rent(handle.Length);
-        ReadUnverified(handle.Offset, rented.AsSpan(0, handle.Length));
-        block = TableFormat.Decode(rented, info.Number, handle);
-        if (block.IsMissing)
+        if (mode != ReadMode.ForWrite || info.IsInline || !folder.Cache.Latency.IsSlow)
         {
-            throw Damaged(handle.Offset, "a block does not match its checksum");
+            return Load(handle, slot, mode, kind, ahead);
         }
 
-        if (Content != TableContent.Trusted && !BlockCheck.IsValid(block.Bytes, kind, Content, info))
+        // Prefetching threads and the applier often need the same block at once.
+        if (!folder.Cache.Loads.BeginOrWait(file, slot))
         {
-            throw Damaged(handle.Offset, "a block is malformed");
+            block = folder.Cache.Find(file, slot);
+            return block.IsMissing ? Load(handle, slot, mode, kind, ahead) : block;
         }
 
-        if (mode != ReadMode.Uncached)
+        try
         {
-            folder.Cache.Add(file, slot, block.Bytes);
+            return Load(handle, slot, mode, kind, ahead);
         }
+        finally
+        {
+            folder.Cache.Loads.End(file, slot);
+        }
+    }
 
-        return block;
+    /// <summary>Reads bytes of its file that may not be needed, so an error in them must not fail the caller.</summary>
+    public bool TryReadUnverified(int offset, Span<byte> destination)
+    {
+        try
+        {
+            return folder.Cache.OpenFiles.Read(file, _open ??= Open, offset, destination) == destination.Length;
+        }
+        catch (ReplicationException error) when (error is StorageFailedException or StorageCorruptedException)
+        {
+            return false;
+        }
     }
 
     public void ReadUnverified(int offset, Span<byte> destination)
@@ -182,6 +199,50 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
 
             next = block.ChildAt(block.Floor(key));
         }
+    }
+
+    private BlockLease Load(BlockHandle handle, int slot, ReadMode mode, BlockKind kind, ReadAhead? ahead)
+    {
+        byte[] rented = BlockBuffers.Rent(handle.Length);
+        ReadBlock(handle, rented.AsSpan(0, handle.Length), mode, ahead);
+        BlockLease block = TableFormat.Decode(rented, info.Number, handle);
+        if (block.IsMissing)
+        {
+            throw Damaged(handle.Offset, "a block does not match its checksum");
+        }
+
+        if (Content != TableContent.Trusted && !BlockCheck.IsValid(block.Bytes, kind, Content, info))
+        {
+            throw Damaged(handle.Offset, "a block is malformed");
+        }
+
+        if (mode != ReadMode.Uncached)
+        {
+            bool isForWrite = mode == ReadMode.ForWrite && kind is BlockKind.Data or BlockKind.Value;
+            folder.Cache.Add(file, slot, block.Bytes, isForWrite);
+        }
+
+        return block;
+    }
+
+    private void ReadBlock(BlockHandle handle, Span<byte> destination, ReadMode mode, ReadAhead? ahead)
+    {
+        if (!info.IsInline && ahead?.TryRead(this, handle, destination) == true)
+        {
+            return;
+        }
+
+        if (info.IsInline || mode != ReadMode.ForWrite)
+        {
+            ReadUnverified(handle.Offset, destination);
+            return;
+        }
+
+        ReadLatency latency = folder.Cache.Latency;
+        TimeSpan start = latency.Now;
+        ReadUnverified(handle.Offset, destination);
+        latency.Record(latency.Now - start, handle.Length);
+        folder.CountReadForWrite();
     }
 
     private int ReadFile(int offset, Span<byte> destination)

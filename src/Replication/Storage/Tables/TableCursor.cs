@@ -11,6 +11,8 @@ internal sealed class TableCursor(Table[] run, bool reverse, ReadMode mode) : Cu
 
     private readonly Level[] _path = new Level[DataDepth + 1];
     private readonly int _step = reverse ? -1 : 1;
+    private readonly ReadAhead _ahead =
+        new(mode == ReadMode.Uncached ? ReadAhead.BulkBytes : ReadAhead.ScanBytes, reverse);
     private byte[] _data = [];
     private int _table;
     private int _keyAt;
@@ -50,6 +52,7 @@ internal sealed class TableCursor(Table[] run, bool reverse, ReadMode mode) : Cu
             level = default;
         }
 
+        _ahead.Dispose();
         base.Dispose();
     }
 
@@ -105,7 +108,7 @@ internal sealed class TableCursor(Table[] run, bool reverse, ReadMode mode) : Cu
 
     private Block Copy(Table table, BlockHandle handle, int depth)
     {
-        using BlockLease lease = table.Read(handle, mode, KindAt(depth));
+        using BlockLease lease = table.Read(handle, mode, KindAt(depth), depth == DataDepth ? _ahead : null);
         ref Level level = ref _path[depth];
         if (level.Bytes is null || level.Bytes.Length < lease.Bytes.Length)
         {

@@ -16,6 +16,7 @@ internal sealed class TableFolder(IFileSystem files, string directory, BlockCach
     private readonly Queue<(CachedFile File, string Path)> _unused = new();
     private StorageCorruptedException? _damage;
     private long _lastNumber;
+    private long _readsForWrites;
 
     /// <summary>Occurs for the first damage, on the thread that found it.</summary>
     public event Action<StorageCorruptedException>? Damaged;
@@ -38,6 +39,11 @@ internal sealed class TableFolder(IFileSystem files, string directory, BlockCach
     public long LastNumber => Volatile.Read(ref _lastNumber);
 
     public bool HasUnusedFiles => _unused.Count > 0;
+
+    /// <summary>Gets how many blocks were read from files in <see cref="ReadMode.ForWrite"/>.</summary>
+    public long ReadsForWrites => Volatile.Read(ref _readsForWrites);
+
+    public void CountReadForWrite() => Interlocked.Increment(ref _readsForWrites);
 
     public string PathOf(long generation, long number) => FilePath.Combine(
         directory, string.Create(CultureInfo.InvariantCulture, $"{generation}-{number:D8}{Extension}"));

@@ -1,6 +1,8 @@
+using Replication.Groups.Prefetching;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
+using Replication.Kv.Prefetching;
 using Replication.Kv.Transactions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
@@ -26,6 +28,9 @@ public sealed class MutatedCommandTests
         for (int index = 1; index <= 4000;)
         {
             byte[] payload = Mutate(NextCommand(random, HeadOf(steady) ?? new()).ToPayload(), random);
+            (StoreRowSource source, List<RowHint> rows) = (new((LsmEngine)disturbed.Engine), []);
+            source.List(payload, rows);
+            rows.ForEach(row => source.Fetch(row));
             if (!steady.Machine.CanApply(payload))
             {
                 continue;

@@ -35,7 +35,9 @@ internal sealed class EngineSnapshot(EngineState state, ReadMode scans = ReadMod
 
     /// <summary>Finds a live key without reading a large value.</summary>
     public Row? Find(KeySpace space, ReadOnlySpan<byte> key) =>
-        Find(space, key, ReadMode.Cached, out Row row) == Lookup.Found ? row : null;
+        Find(space, key, scans == ReadMode.ForWrite ? scans : ReadMode.Cached, out Row row) == Lookup.Found
+            ? row
+            : null;
 
     /// <summary>Finds a live key without waiting for the disk.</summary>
     public Lookup TryFind(KeySpace space, ReadOnlySpan<byte> key, out Row row) =>
