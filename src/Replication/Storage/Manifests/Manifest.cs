@@ -49,8 +49,12 @@ internal sealed record Manifest
     /// <summary>Gets the files that hold the large values of tables.</summary>
     public Table[] ValueFiles { get; init; } = [];
 
-    public IEnumerable<Table> AllTables =>
-        Trees.SelectMany(tree => tree.Tables.Concat(tree.Segments)).Concat(ValueFiles).Concat(Attachment);
+    /// <summary>Gets all tables as arrays. The loops of a commit use these, which are much faster to walk.</summary>
+    public IEnumerable<Table[]> Lists => Trees
+        .SelectMany(tree => tree.Runs.Select(run => run.Tables).Append(tree.Segments))
+        .Append(ValueFiles).Append(Attachment);
+
+    public IEnumerable<Table> AllTables => Lists.SelectMany(tables => tables);
 
     public Manifest WithTree(int index, TableTree tree) =>
         this with { Trees = [.. Trees[..index], tree, .. Trees[(index + 1)..]] };
@@ -58,10 +62,16 @@ internal sealed record Manifest
     /// <summary>Adds up how many bytes of each value file are still referred to.</summary>
     public Dictionary<long, long> ValueUses()
     {
-        Dictionary<long, long> uses = [];
-        foreach ((long file, long bytes) in Trees.SelectMany(tree => tree.Tables).SelectMany(t => t.Info.ValueUses))
+        Dictionary<long, long> uses = new(ValueFiles.Length);
+        foreach (SortedRun run in Trees.SelectMany(tree => tree.Runs))
         {
-            uses[file] = uses.GetValueOrDefault(file) + bytes;
+            foreach (Table table in run.Tables)
+            {
+                foreach ((long file, long bytes) in table.UsesValueFiles ? table.Info.ValueUses : [])
+                {
+                    uses[file] = uses.GetValueOrDefault(file) + bytes;
+                }
+            }
         }
 
         return uses;

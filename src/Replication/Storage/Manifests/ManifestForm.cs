@@ -16,9 +16,9 @@ internal static class ManifestForm
     public const int Version = 1;
     public const string FileName = "manifest";
 
-    public static ReadOnlyMemory<byte> Write(Manifest manifest)
+    public static ReadOnlyMemory<byte> Write(Manifest manifest, int expectedBytes = 0)
     {
-        ArrayBufferWriter<byte> buffer = new();
+        ArrayBufferWriter<byte> buffer = new(expectedBytes + 1);
         MessagePackWriter writer = new(buffer);
         NumberList.Write(
             ref writer, manifest.Generation, manifest.LastNumber, manifest.Id.Term.Value, manifest.Id.Index.Value,
@@ -95,19 +95,39 @@ internal static class ManifestForm
         writer.WriteArrayHeader(tables.Length);
         foreach (Table table in tables)
         {
-            TableInfo info = table.Info;
-            NumberList.Write(
-                ref writer, info.Number, info.Length, info.Root.Offset, info.Root.Length, info.Filter.Offset,
-                info.Filter.Pages, info.Filter.PageBytes, info.Rows, info.Tombstones, info.RowBytes, info.MeanOffset);
-            writer.Write(info.Hash);
-            writer.Write(info.FirstKey);
-            writer.Write(info.LastKey);
-            writer.Write(info.Inline);
-            writer.WriteArrayHeader(info.ValueUses.Length);
-            foreach ((long file, long bytes) in info.ValueUses)
+            if (table.FileBytes == 0)
             {
-                NumberList.Write(ref writer, file, bytes);
+                WriteTable(ref writer, table.Info);
             }
+            else
+            {
+                writer.WriteRaw(table.Listing ??= Encode(table.Info));
+            }
+        }
+    }
+
+    private static byte[] Encode(TableInfo info)
+    {
+        ArrayBufferWriter<byte> buffer = new();
+        MessagePackWriter writer = new(buffer);
+        WriteTable(ref writer, info);
+        writer.Flush();
+        return buffer.WrittenSpan.ToArray();
+    }
+
+    private static void WriteTable(ref MessagePackWriter writer, TableInfo info)
+    {
+        NumberList.Write(
+            ref writer, info.Number, info.Length, info.Root.Offset, info.Root.Length, info.Filter.Offset,
+            info.Filter.Pages, info.Filter.PageBytes, info.Rows, info.Tombstones, info.RowBytes, info.MeanOffset);
+        writer.Write(info.Hash);
+        writer.Write(info.FirstKey);
+        writer.Write(info.LastKey);
+        writer.Write(info.Inline);
+        writer.WriteArrayHeader(info.ValueUses.Length);
+        foreach ((long file, long bytes) in info.ValueUses)
+        {
+            NumberList.Write(ref writer, file, bytes);
         }
     }
 

@@ -19,6 +19,7 @@ internal sealed class ManifestStore
     private volatile DropMark? _mark;
     private long _orphanBytes;
     private int _oldPins;
+    private int _contentBytes;
     private long _writtenBytes;
 
     private ManifestStore(TableFolder folder, Manifest manifest)
@@ -191,7 +192,7 @@ internal sealed class ManifestStore
                 ValueFiles = Array.FindAll(next.ValueFiles, file => uses.ContainsKey(file.Info.Number)),
             };
             Invariant.Check(next.ValueFiles.Length == uses.Count, "a manifest lists every value file in use");
-            Write(next, before.Manifest);
+            Write(next);
             if (next.Generation != before.Manifest.Generation)
             {
                 Folder.BeginGeneration(next.Generation, next.LastNumber);
@@ -251,10 +252,12 @@ internal sealed class ManifestStore
         }
     }
 
-    private void Write(Manifest next, Manifest before)
+    private void Write(Manifest next)
     {
-        long newBytes = next.AllTables.Except(before.AllTables).Sum(t => t.Info.IsInline ? 0L : t.Info.Length);
-        ReadOnlyMemory<byte> content = ManifestForm.Write(next);
+        long newBytes = next.Lists.SelectMany(tables => Array.FindAll(tables, table => !table.WasListed))
+            .Sum(table => (long)table.FileBytes);
+        ReadOnlyMemory<byte> content = ManifestForm.Write(next, expectedBytes: _contentBytes + (_contentBytes / 16));
+        _contentBytes = content.Length;
         try
         {
             if (newBytes > 0)

@@ -12,18 +12,24 @@ internal sealed class PinnedManifest : IDisposable
     private readonly Table[]? _unlisted;
     private int _users = 1;
 
+    /// <summary>Pins a manifest that is durable.</summary>
     public PinnedManifest(ManifestStore store, Manifest manifest)
     {
         (_store, Manifest) = (store, manifest);
-        foreach (Table table in manifest.AllTables)
+        foreach (Table[] tables in manifest.Lists)
         {
-            table.Retain();
-            FileBytes += table.Info.IsInline ? 0 : table.Info.Length;
+            foreach (Table table in tables)
+            {
+                table.Retain();
+                table.WasListed = true;
+                FileBytes += table.FileBytes;
+            }
         }
 
+        int valueFiles = manifest.Trees.Sum(tree => tree.Segments.Length) + manifest.ValueFiles.Length;
         foreach (Table file in manifest.Trees.SelectMany(tree => tree.Segments).Concat(manifest.ValueFiles))
         {
-            (_valueFiles ??= [])[file.Info.Number] = file;
+            (_valueFiles ??= new(valueFiles))[file.Info.Number] = file;
         }
 
         TopRuns = manifest.Trees.Max(tree => tree.TopRuns);
@@ -38,7 +44,7 @@ internal sealed class PinnedManifest : IDisposable
         foreach (Table table in unlisted)
         {
             table.Retain();
-            FileBytes += table.Info.IsInline ? 0 : table.Info.Length;
+            FileBytes += table.FileBytes;
             _valueFiles[table.Info.Number] = table;
         }
     }
@@ -80,9 +86,9 @@ internal sealed class PinnedManifest : IDisposable
     {
         if (Interlocked.Decrement(ref _users) == 0)
         {
-            foreach (Table table in _unlisted ?? Manifest.AllTables)
+            foreach (Table[] tables in _unlisted is null ? Manifest.Lists : [_unlisted])
             {
-                table.Release();
+                Array.ForEach(tables, static table => table.Release());
             }
 
             if (_extended is null)

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Replication.Errors;
 using Replication.Storage.Tables;
 
@@ -7,6 +8,34 @@ namespace Replication.Storage.Manifests;
 internal sealed record SortedRun(int Level, Table[] Tables)
 {
     public long Bytes => Tables.Sum(table => (long)table.Info.Length);
+
+    /// <summary>Finds a table's position; -1 if it is not in this run.</summary>
+    public int IndexOf(Table table) =>
+        Table.LowerBound(Tables, table.Info.FirstKey) is int at && at < Tables.Length && Tables[at] == table ? at : -1;
+
+    /// <summary>Removes the tables that it has, and adds others. It searches instead of visiting every table.</summary>
+    public SortedRun Replace(Table[] removed, Table[] added)
+    {
+        int[] gone = [.. removed.Select(IndexOf).Where(at => at >= 0).Distinct().OrderDescending()];
+        if (gone.Length + added.Length == 0)
+        {
+            return this;
+        }
+
+        List<Table> tables = new(Tables.Length + added.Length);
+        tables.AddRange(Tables);
+        Array.ForEach(gone, tables.RemoveAt);
+        foreach (Table table in added)
+        {
+            int at = Table.LowerBound(CollectionsMarshal.AsSpan(tables), table.Info.FirstKey);
+            Invariant.Check(
+                at == tables.Count || table.Info.LastKey.SequenceCompareTo(tables[at].Info.FirstKey) < 0,
+                "the tables of a run do not overlap");
+            tables.Insert(at, table);
+        }
+
+        return this with { Tables = [.. tables] };
+    }
 }
 
 /// <summary>The live rows of a key space.</summary>
@@ -47,24 +76,14 @@ internal sealed record TableTree
     /// </summary>
     public TableTree Replace(IEnumerable<Table> removed, Table[] added, int level)
     {
-        HashSet<Table> gone = [.. removed];
+        Table[] gone = [.. removed];
         SortedRun? target = Array.Find(
-            Runs, run => run.Level == level && (level > 0 || Array.Exists(run.Tables, gone.Contains)));
+            Runs, run => run.Level == level && (level > 0 || Array.Exists(gone, table => run.IndexOf(table) >= 0)));
         SortedRun[] runs = target is null ? [.. Runs, target = new SortedRun(level, [])] : Runs;
         runs = [.. runs.Select(Edit).Where(run => run.Tables.Length > 0).OrderBy(run => run.Level)];
         return this with { Runs = runs };
 
-        SortedRun Edit(SortedRun run)
-        {
-            Table[] tables = Array.FindAll(run.Tables, table => !gone.Contains(table));
-            if (ReferenceEquals(run, target))
-            {
-                tables = [.. tables, .. added];
-                Invariant.Check(TrySort(tables), "the tables of a run do not overlap");
-            }
-
-            return run with { Tables = tables };
-        }
+        SortedRun Edit(SortedRun run) => run.Replace(gone, ReferenceEquals(run, target) ? added : []);
     }
 
     /// <summary>Sorts tables by key, and tells whether they form a run.</summary>

@@ -40,6 +40,19 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
     /// <summary>Gets or sets what its blocks are checked for. Set it before the first read.</summary>
     public TableContent Content { get; set; }
 
+    /// <summary>Gets the size of its file; 0 if it is inline.</summary>
+    /// <remarks>A commit visits every table, and reads this and the next members without following a reference.
+    /// </remarks>
+    public int FileBytes { get; } = info.IsInline ? 0 : info.Length;
+
+    public bool UsesValueFiles { get; } = info.ValueUses.Length > 0;
+
+    /// <summary>Gets or sets whether a durable manifest has listed it.</summary>
+    public bool WasListed { get; set; }
+
+    /// <summary>Gets or sets its encoded part of a manifest, if that is kept.</summary>
+    public byte[]? Listing { get; set; }
+
     public string Path => folder.PathOf(generation, info.Number);
 
     /// <summary>Finds the first table of a sorted run that ends at or after a key.</summary>
