@@ -41,7 +41,7 @@ internal sealed class EtcdRoutes
         Unary<DeleteRangeRequest, DeleteRangeResponse>("KV/DeleteRange", ["kv/deleterange"], kv.DeleteRangeAsync);
         Unary<TxnRequest, TxnResponse>("KV/Txn", ["kv/txn"], kv.TxnAsync);
         Unary<CompactionRequest, CompactionResponse>("KV/Compact", ["kv/compaction"], kv.CompactAsync);
-        WatchTurns turns = new(store.Memory);
+        WatchTurns turns = new();
         Duplex<WatchRequest, WatchResponse>(
             "Watch/Watch", "watch", (stream, call) => new WatchSession(store, turns, stream, call).RunAsync());
 

@@ -1,50 +1,62 @@
 using Replication.Access;
+using Replication.Etcd.Calls;
 using Replication.Etcd.Kv;
 using Replication.Etcd.Protocol;
 using Replication.Kv;
 using Replication.Kv.Shell;
+using Replication.Kv.Transactions;
+using Replication.Kv.Watching;
 using static Replication.Etcd.Protocol.WatchCreateRequest.Types;
 
 namespace Replication.Etcd.Watching;
 
 /// <summary>One watch of a stream.</summary>
-internal sealed class ServedWatch(long id, WatchCreateRequest request, KeyRange range, WatchCursor cursor)
+internal sealed class ServedWatch(long id, WatchCreateRequest request, StoreWatch source, AccessPolicy? allowedBy)
 {
     private const int FragmentBytes = 1 << 20;
 
     private readonly bool _skipsPuts = request.Filters.Contains(FilterType.Noput);
     private readonly bool _skipsDeletes = request.Filters.Contains(FilterType.Nodelete);
     private readonly bool _fragments = request.Fragment;
+    private AccessPolicy? _allowedBy = allowedBy;
 
     public long Id => id;
 
-    public KeyRange Range => range;
-
-    public WatchCursor Cursor => cursor;
+    public StoreWatch Source => source;
 
     /// <summary>Gets the first revision that the client asked for; 0 if it named none.</summary>
     public long StartRevision { get; } = request.StartRevision;
 
-    public bool WantsProgress { get; } = request.ProgressNotify;
+    public bool WantsAll => !_skipsPuts && !_skipsDeletes;
 
     /// <summary>Gets or sets whether it has sent no event since the last progress interval began.</summary>
     public bool IsQuiet { get; set; } = true;
 
     public bool IsProgressDue { get; set; }
 
-    public AccessPolicy? AllowedBy { get; set; }
+    /// <summary>Checks the caller's rights again if the policy has changed.</summary>
+    public void Authorize(EtcdCall call)
+    {
+        AccessPolicy? policy = call.Caller?.Access.Policy;
+        if (policy != _allowedBy)
+        {
+            call.Access?.All(AccessRights.Read, source.Keys.Range, unmasked: true);
+            _allowedBy = policy;
+        }
+    }
 
-    public bool Wants(KeyValueChange change) => !(change.IsDelete ? _skipsDeletes : _skipsPuts);
+    /// <summary>Gets the size of the events that pass the filters.</summary>
+    public ResultSize SizeOf(SharedChange[] changes) => changes.Where(Wants).Aggregate(
+        default(ResultSize), (sum, next) => sum + SizeOf(next.Change.Item) + SizeOf(next.Change.Previous));
 
     /// <summary>Builds the response for whole revisions, or its fragments if the client accepts them.</summary>
-    public void AddResponses(
-        Queue<WatchResponse> responses, IReadOnlyList<KeyValueChange> changes, ResponseHeader header, bool copies)
+    public void AddResponses(Queue<WatchResponse> responses, SharedChange[] changes, ResponseHeader header)
     {
         WatchResponse response = new() { Header = header, WatchId = id };
         int bytes = 0;
-        foreach (KeyValueChange change in changes.Where(Wants))
+        foreach (SharedChange shared in WantsAll ? changes : Array.FindAll(changes, Wants))
         {
-            Event next = EventOf(change, copies);
+            var next = (Event)(shared.EtcdEncoding ??= EventOf(shared.Change));
             int size = _fragments ? next.CalculateSize() : 0;
             if (bytes > 0 && bytes + size > FragmentBytes)
             {
@@ -57,16 +69,21 @@ internal sealed class ServedWatch(long id, WatchCreateRequest request, KeyRange 
             bytes += size;
         }
 
-        responses.Enqueue(response);
+        if (response.Events.Count > 0)
+        {
+            responses.Enqueue(response);
+        }
     }
 
-    private static Event EventOf(KeyValueChange change, bool copies) => new()
+    private static ResultSize SizeOf(KeyValueItem? item) =>
+        item is { } present ? new(TransactionRunner.SizeOf(present), 1) : default;
+
+    private static Event EventOf(KeyValueChange change) => new()
     {
         Type = change.IsDelete ? Event.Types.EventType.Delete : Event.Types.EventType.Put,
-        Kv = KeyValueOf(change.Item, copies),
-        PrevKv = change.Previous is { } previous ? KeyValueOf(previous, copies) : null,
+        Kv = KvResponses.Of(change.Item),
+        PrevKv = change.Previous is { } previous ? KvResponses.Of(previous) : null,
     };
 
-    private static KeyValue KeyValueOf(in KeyValueItem item, bool copies) =>
-        KvResponses.Of(copies ? item with { Key = item.Key.ToArray(), Value = item.Value.ToArray() } : item);
+    private bool Wants(SharedChange shared) => !(shared.Change.IsDelete ? _skipsDeletes : _skipsPuts);
 }

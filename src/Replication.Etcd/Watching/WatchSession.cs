@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Threading.Channels;
 using Google.Protobuf;
 using Grpc.Core;
@@ -11,13 +10,13 @@ using Replication.Groups.Resources;
 using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Kv.History;
+using Replication.Kv.Watching;
 
 namespace Replication.Etcd.Watching;
 
-/// <summary>Serves the watches of one stream.</summary>
-/// <remarks>One loop reads the history and sends every response, without a queue in between. In each round, no watch
-/// reads beyond that round's head. So a progress notification can neither overtake an event nor fall behind one, and a
-/// slow client holds one batch at most.</remarks>
+/// <summary>Serves one stream of etcd's watch protocol from the store's dispatcher.</summary>
+/// <remarks>One loop sends every response, without a queue in between, so a slow client holds one batch at most.
+/// </remarks>
 internal sealed class WatchSession(
     EtcdStore store, WatchTurns turns, EtcdStream<WatchRequest, WatchResponse> stream, EtcdCall call)
 {
@@ -29,16 +28,20 @@ internal sealed class WatchSession(
 
     private readonly Channel<Queued> _requests = Channel.CreateBounded<Queued>(MaxQueuedRequests);
     private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(1);
-    private readonly ConcurrentQueue<long> _woken = new();
     private volatile Exception? _readFailure;
     private bool _hasTicked;
 
     // Only the loop uses these.
     private readonly Dictionary<long, ServedWatch> _watches = [];
-    private readonly HashSet<ServedWatch> _awake = [];
+    private readonly HashSet<ServedWatch> _wantProgress = [];
+    private readonly List<StoreWatch> _listed = [];
     private readonly EventSender _events = new(store, turns, stream.WriteAsync, call);
+    private WatchSet? _set;
+    private AccessPolicy? _checkedPolicy;
     private long _nextId;
     private long _progressRequests;
+
+    private WatchSet Set => _set ??= store.Store.Watches.OpenSet(Signal);
 
     private AccessPolicy? Policy => call.Caller?.Access.Policy;
 
@@ -53,7 +56,7 @@ internal sealed class WatchSession(
             {
                 await _signal.Reader.ReadAsync(call.Token).ConfigureAwait(false);
                 await RunRoundAsync().ConfigureAwait(false);
-                if (_awake.Count > 0 || _requests.Reader.Count > 0)
+                if (_signal.Reader.Count > 0 || _requests.Reader.Count > 0)
                 {
                     // A watch that catches up shares the thread with other work.
                     Signal();
@@ -65,7 +68,7 @@ internal sealed class WatchSession(
         }
         finally
         {
-            Array.ForEach([.. _watches.Values], Remove);
+            _set?.Dispose();
             await ended.CancelAsync().ConfigureAwait(false);
             await reading.ConfigureAwait(false);
         }
@@ -80,12 +83,6 @@ internal sealed class WatchSession(
     private void Tick()
     {
         Volatile.Write(ref _hasTicked, true);
-        Signal();
-    }
-
-    private void Wake(long id)
-    {
-        _woken.Enqueue(id);
         Signal();
     }
 
@@ -160,41 +157,54 @@ internal sealed class WatchSession(
             }
         }
 
-        CollectAwake();
-        StoreHead head = store.RequireServing();
-        await AdvanceAsync([.. _awake], head).ConfigureAwait(false);
-        if (_progressRequests > 0 && _awake.Count == 0)
+        await StepLoop.LeaveAsync();
+        Set.BeginRound(_listed);
+        store.RequireServing();
+        if (Interlocked.Exchange(ref _hasTicked, false))
         {
-            // A waiting watch may have events of which it has not been told yet.
-            await AdvanceAsync([.. _watches.Values], head).ConfigureAwait(false);
+            ListDueWatches();
+        }
 
-            // A client resumes after the reported revision, which must not move a future start back.
-            bool mayReport = _watches.Count > 0 && _watches.Values.All(watch => watch.StartRevision <= head.Revision);
-            for (; _progressRequests > 0 && _awake.Count == 0; _progressRequests--)
+        foreach (StoreWatch listed in _listed)
+        {
+            // A watch may be listed twice, and end in between.
+            if (listed.State is ServedWatch watch)
             {
-                await (mayReport ? SendProgressAsync(NoWatch, head) : Task.CompletedTask).ConfigureAwait(false);
+                await AdvanceAsync(watch).ConfigureAwait(false);
             }
+        }
+
+        if (_progressRequests > 0)
+        {
+            await AnswerProgressRequestsAsync().ConfigureAwait(false);
         }
     }
 
-    private void CollectAwake()
+    private void ListDueWatches()
     {
-        while (_woken.TryDequeue(out long id))
+        foreach (ServedWatch watch in _wantProgress)
         {
-            if (_watches.TryGetValue(id, out ServedWatch? watch))
-            {
-                _awake.Add(watch);
-            }
+            (watch.IsProgressDue, watch.IsQuiet) = (watch.IsQuiet, true);
         }
 
-        if (Interlocked.Exchange(ref _hasTicked, false))
-        {
-            foreach (ServedWatch watch in _watches.Values)
-            {
-                (watch.IsProgressDue, watch.IsQuiet) = (watch.WantsProgress && watch.IsQuiet, true);
-            }
+        AccessPolicy? policy = Policy;
+        IEnumerable<ServedWatch> due =
+            policy == _checkedPolicy ? _wantProgress.Where(watch => watch.IsProgressDue) : _watches.Values;
+        _listed.AddRange(due.Select(watch => watch.Source));
+        _checkedPolicy = policy;
+    }
 
-            _awake.UnionWith(_watches.Values.Where(watch => watch.IsProgressDue || watch.AllowedBy != Policy));
+    private async Task AnswerProgressRequestsAsync()
+    {
+        Set.FindLagging(_listed);
+
+        // A client resumes after the reported revision, which must not move a future start back.
+        long revision = Set.Position.Revision;
+        bool mayReport = _listed.Count == 0 && _watches.Count > 0
+            && _watches.Values.All(watch => watch.StartRevision <= revision);
+        for (; _progressRequests > 0 && _listed.Count == 0; _progressRequests--)
+        {
+            await (mayReport ? SendProgressAsync(NoWatch, revision) : Task.CompletedTask).ConfigureAwait(false);
         }
     }
 
@@ -207,6 +217,7 @@ internal sealed class WatchSession(
 
     private async Task CreateAsync(WatchCreateRequest request)
     {
+        await StepLoop.LeaveAsync();
         StoreHead head = store.RequireServing();
         (ServedWatch? watch, string refusal) = Open(request, head);
         await stream.WriteAsync(new()
@@ -239,17 +250,23 @@ internal sealed class WatchSession(
         try
         {
             keys.Validate();
-            AccessPolicy? policy = Authorize(keys);
+            AccessPolicy? policy = Policy;
+            call.Access?.All(AccessRights.Read, keys, unmasked: true);
             long id = request.WatchId == 0 ? NextId() : request.WatchId;
             ChangeQuery query = new(keys)
             {
                 FromRevision = request.StartRevision == 0 ? head.Revision + 1 : request.StartRevision,
                 IncludePrevious = request.PrevKv,
             };
-            ServedWatch watch =
-                new(id, request, keys, store.Store.Watches.Open(query, () => Wake(id))) { AllowedBy = policy };
+            StoreWatch source = Set.Add(query, FindStart(query, head), state: null);
+            ServedWatch watch = new(id, request, source, policy);
+            source.State = watch;
             _watches.Add(id, watch);
-            _awake.Add(watch);
+            if (request.ProgressNotify)
+            {
+                _wantProgress.Add(watch);
+            }
+
             return (watch, "");
         }
         catch (Exception e) when (e is AccessDeniedException or KeyValueStoreException or ArgumentException)
@@ -268,62 +285,49 @@ internal sealed class WatchSession(
         return _nextId++;
     }
 
-    private AccessPolicy? Authorize(KeyRange keys)
+    private HistoryMark FindStart(ChangeQuery query, StoreHead head)
     {
-        AccessPolicy? policy = Policy;
-        call.Access?.All(AccessRights.Read, keys, unmasked: true);
-        return policy;
-    }
-
-    /// <summary>Sends one batch for each watch. Afterwards, those that have not reached the head are awake.</summary>
-    private async Task AdvanceAsync(ServedWatch[] watches, StoreHead head)
-    {
-        foreach (ServedWatch watch in watches)
+        long after = Math.Min(Math.Max(query.FromRevision, 0) - 1, head.Revision);
+        try
         {
-            await StepLoop.LeaveAsync();
-            try
-            {
-                watch.AllowedBy = watch.AllowedBy == Policy ? watch.AllowedBy : Authorize(watch.Range);
-                await AdvanceAsync(watch, head).ConfigureAwait(false);
-            }
-            catch (KeyValueStoreException e) when (e.Error == StoreError.Compacted)
-            {
-                await CancelAsync(watch, compactRevision: e.AvailableRevision).ConfigureAwait(false);
-            }
-            catch (AccessDeniedException)
-            {
-                await CancelAsync(watch, ReasonOf(EtcdErrors.PermissionDenied())).ConfigureAwait(false);
-            }
+            return Set.Dispatcher.Feed.Find(after, head);
+        }
+        catch (KeyValueStoreException e) when (e.Error == StoreError.Compacted)
+        {
+            // As in etcd, the watch is created and then canceled. No history retains this position.
+            return new HistoryMark(after, default, Offset: -1);
         }
     }
 
-    private async Task AdvanceAsync(ServedWatch watch, StoreHead head)
+    /// <summary>Sends one batch of a watch, its progress, or its end.</summary>
+    private async Task AdvanceAsync(ServedWatch watch)
     {
-        (long revision, string? refusal) = await _events.SendAsync(watch, head).ConfigureAwait(false);
-        if (refusal is not null)
+        try
         {
-            // Clients recover from a compaction by reading the keys again.
-            await CancelAsync(watch, refusal, compactRevision: revision + 1).ConfigureAwait(false);
-            return;
+            (long revision, string? refusal) = await _events.SendAsync(watch).ConfigureAwait(false);
+            if (refusal is not null)
+            {
+                // Clients recover from a compaction by reading the keys again.
+                await CancelAsync(watch, refusal, compactRevision: revision + 1).ConfigureAwait(false);
+            }
+            else if (watch.IsProgressDue && revision == Set.Position.Revision && watch.StartRevision <= revision)
+            {
+                watch.IsProgressDue = false;
+                await SendProgressAsync(watch.Id, revision).ConfigureAwait(false);
+            }
         }
-
-        if (revision < head.Revision)
+        catch (KeyValueStoreException e) when (e.Error == StoreError.Compacted)
         {
-            _awake.Add(watch);
-            return;
+            await CancelAsync(watch, compactRevision: e.AvailableRevision).ConfigureAwait(false);
         }
-
-        _awake.Remove(watch);
-        watch.Cursor.BeginWait();
-        if (watch.IsProgressDue && watch.StartRevision <= head.Revision)
+        catch (AccessDeniedException)
         {
-            watch.IsProgressDue = false;
-            await SendProgressAsync(watch.Id, head).ConfigureAwait(false);
+            await CancelAsync(watch, ReasonOf(EtcdErrors.PermissionDenied())).ConfigureAwait(false);
         }
     }
 
-    private Task SendProgressAsync(long id, StoreHead head) =>
-        stream.WriteAsync(new() { Header = store.Header(head.Revision), WatchId = id });
+    private Task SendProgressAsync(long id, long revision) =>
+        stream.WriteAsync(new() { Header = store.Header(revision), WatchId = id });
 
     private Task CancelAsync(ServedWatch watch, string reason = "", long compactRevision = 0)
     {
@@ -342,8 +346,9 @@ internal sealed class WatchSession(
     private void Remove(ServedWatch watch)
     {
         _watches.Remove(watch.Id);
-        _awake.Remove(watch);
-        watch.Cursor.Dispose();
+        _wantProgress.Remove(watch);
+        watch.Source.State = null;
+        watch.Source.Dispose();
     }
 
     private readonly record struct Queued(WatchRequest Request, TaskCompletionSource? Done);

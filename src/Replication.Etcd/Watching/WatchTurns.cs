@@ -5,19 +5,13 @@ namespace Replication.Etcd.Watching;
 
 /// <summary>Makes the watch streams of a port take turns, because one write can wake them all. Thread-safe.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "A semaphore without a wait handle needs no disposal.")]
-internal sealed class WatchTurns(RequestMemory memory)
+internal sealed class WatchTurns
 {
     // Other calls wait behind this many streams at most, and streams cannot fill the node's queue.
     private const int MaxQueued = 8;
 
-    private const int LargeReadBytes = 128 << 20;
-
     private readonly SemaphoreSlim _small = new(MaxQueued);
     private readonly SemaphoreSlim _large = new(MaxQueued);
-
-    /// <summary>Gets the turns to read history that may hold a large revision, whose cost is only known afterwards.
-    /// </summary>
-    public SemaphoreSlim LargeReads { get; } = new((int)Math.Clamp(memory.LimitBytes / LargeReadBytes, 1, 64));
 
     /// <summary>Releases a reservation, and waits until it has a new size.</summary>
     public async Task WaitAsync(MemoryReservation reservation, long bytes, CancellationToken cancellationToken)

@@ -18,7 +18,7 @@ public sealed record ChangeQuery(KeyRange Range)
     public bool IncludePrevious { get; init; }
 
     /// <summary>Gets the bytes of history after which a batch ends with the current revision: 1 to 3 MiB. The default
-    /// is 256 KiB.</summary>
+    /// is 256 KiB. A watch counts only the changes that it delivers.</summary>
     public int MaxBytes { get; init; } = 256 << 10;
 
     /// <summary>Gets how often a watch without changes reports its position, from 10 ms to 1 day. By default it does

@@ -208,13 +208,10 @@ public sealed partial class KeyValueStore
         return Renewed(id, milliseconds);
     }
 
-    /// <inheritdoc cref="IdleWatchers.Visits"/>
-    internal long WatcherVisits => _watches.Idle.Visits;
-
     /// <summary>Ends all watches, because the host stops or the store was removed.</summary>
-    internal void EndWatches(Exception reason) => _watches.Idle.End(reason);
+    internal void EndWatches(Exception reason) => _watches.Dispatcher.End(reason);
 
-    internal void WakeWatches() => _watches.Idle.WakeAll();
+    internal void WakeWatches() => _watches.Signal();
 
     private LeaseInfo Renewed(long id, long ttl) => new LeaseReader(_replica).Renewed(id, ttl);
 

@@ -6,6 +6,7 @@ using Replication.Kv.Duties;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
+using Replication.Kv.Watching;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Sessions;
@@ -59,9 +60,9 @@ public sealed partial class KeyValueStore : IKeyValueStore
         _writer = new StoreWriter(_replica);
         _barrier = new ReadBarrier(_replica, _writer);
         _feed = new ChangeFeed(_replica);
-        _watches = new StoreWatches(_replica, _feed);
+        _watches = new StoreWatches(_replica);
         _resultOf = (in completion) => _writer.BatchResultOf(completion, WriteDurability.Quorum);
-        duties?.Machine.Published += _watches.Idle.Signal;
+        duties?.Machine.Published += _watches.Signal;
         _sessionTimeout = GroupSessions.CheckedTimeout(sessionTimeout);
     }
 

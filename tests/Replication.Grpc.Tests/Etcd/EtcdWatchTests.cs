@@ -138,20 +138,6 @@ public sealed class EtcdWatchTests
     }
 
     [Fact]
-    public async Task A_cursor_stops_at_the_head_that_it_is_given()
-    {
-        await using EtcdCluster cluster = await StartAsync();
-        long first = await cluster.PutAsync("k");
-        await cluster.Nodes[1].ReadBarrierAsync("kv");
-        var head = cluster.Store().Replica.Head!;
-        await cluster.PutAsync("k");
-        using var cursor = cluster.Store().Watches.Open(new(Range: default) { FromRevision = first }, () => { });
-
-        Assert.Equal(first, Assert.Single(cursor.Read(head).Changes).Revision);
-        Assert.Empty(cursor.Read(head).Changes);
-    }
-
-    [Fact]
     public async Task A_revision_is_split_only_on_request()
     {
         await using EtcdCluster cluster = await StartAsync();

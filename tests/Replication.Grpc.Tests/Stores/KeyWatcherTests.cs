@@ -4,25 +4,6 @@ namespace Replication.Grpc.Tests.Stores;
 
 public sealed class KeyWatcherTests : SingleNodeTest
 {
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_change_costs_nothing_for_the_watchers_of_other_keys(bool byPrefix)
-    {
-        const int Watchers = 200;
-        KeyValueStore store = Host.KeyValueStore("kv");
-        StorePosition start = (await store.PutAsync("start", "")).Position;
-        Task<long[]>[] watchers = [.. Enumerable.Range(0, Watchers).Select(i =>
-            WatchAsync(store, byPrefix ? KeyRange.Prefix($"{i}/") : KeyRange.Key($"{i}/"), start, 1))];
-
-        for (int i = 0; i < Watchers; i++)
-        {
-            Assert.Equal((await store.PutAsync($"{i}/", "")).Revision, Assert.Single(await watchers[i]));
-        }
-
-        Assert.InRange(store.WatcherVisits, 0, 5 * Watchers);
-    }
-
     [Fact]
     public async Task Watchers_of_nearly_equal_keys_miss_nothing_while_they_come_and_go()
     {

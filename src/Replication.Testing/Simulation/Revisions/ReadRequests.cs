@@ -12,6 +12,7 @@ namespace Replication.Testing.Simulation.Revisions;
 /// <summary>Draws reads at every level, paged scans and watches. Each page or batch goes to a random node.</summary>
 internal sealed class ReadRequests(SimulatedCluster cluster, StoreKeys keys, ReferenceStore reference)
 {
+    private readonly Dictionary<int, DispatchedWatches> _dispatchedByNode = [];
     private long _watches;
 
     public StoreRequest Get(StoreUser user, RandomStream random)
@@ -60,6 +61,7 @@ internal sealed class ReadRequests(SimulatedCluster cluster, StoreKeys keys, Ref
         async Task<StoreReply> SendAsync(KeyValueStore store, RequestId _)
         {
             ChangeBatch batch = await store.ReadChangesAsync(query).ConfigureAwait(false);
+            DispatchedAt(store, random).Run(query);
             if (node != 0 && node != batch.Node.Value && batch.Changes.Count > 0)
             {
                 cluster.Probes.Reached(Probe.WatchResumedElsewhere);
@@ -109,6 +111,12 @@ internal sealed class ReadRequests(SimulatedCluster cluster, StoreKeys keys, Ref
             }
         }
     }
+
+    // A node has a new store after a restart.
+    private DispatchedWatches DispatchedAt(KeyValueStore store, RandomStream random) =>
+        _dispatchedByNode.GetValueOrDefault(store.Replica.Node.Value) is { } known && known.Store == store
+            ? known
+            : _dispatchedByNode[store.Replica.Node.Value] = new(cluster, reference, store, random);
 
     private ChangeQuery DrawWatch(StoreUser user, RandomStream random)
     {

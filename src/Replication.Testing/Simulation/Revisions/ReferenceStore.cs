@@ -91,6 +91,10 @@ internal sealed class ReferenceStore
         ? level.Revision < _head!.OldestRevision
         : level.Timestamp != default && level.Timestamp < _timeOfRevision[_head!.OldestRevision];
 
+    public List<KeyValueChange> Changes(ChangeQuery query, long through) => _changes.FindAll(change =>
+        change.Revision >= query.FromRevision && change.Revision <= through
+        && query.Range.Contains(change.Item.Key.Span));
+
     public KeyValueItem? ItemAt(byte[] key, long revision) =>
         ChangesOf(key).FindLast(change => change.Revision <= revision) is { IsDelete: false } put ? put.Item : null;
 

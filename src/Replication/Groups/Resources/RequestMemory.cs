@@ -27,6 +27,7 @@ internal sealed class RequestMemory
             new MemoryLane[] { new(parts.Small * part, maxWaiters), new(parts.Large * part, maxWaiters) })];
         Calls = new(limitBytes / 3);
         RenewalStreams = new(Calls.LimitBytes / 16);
+        WatchQueues = new(Calls.LimitBytes / 4);
     }
 
     public static RequestMemory Unlimited => new(long.MaxValue / 4);
@@ -40,6 +41,9 @@ internal sealed class RequestMemory
     /// <summary>Gets how much of <see cref="Calls"/> the streams of lease renewals may take beyond the share of all
     /// streams. They may stay for ever, so this is less than what that share leaves to ordinary calls.</summary>
     public CallAllowance RenewalStreams { get; }
+
+    /// <summary>Gets how much of <see cref="Calls"/> watches may take to remember undelivered changes.</summary>
+    public CallAllowance WatchQueues { get; }
 
     public long UsedBytes => _lanes.Sum(lane => lane.UsedBytes);
 

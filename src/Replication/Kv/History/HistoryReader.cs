@@ -59,6 +59,25 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
         return changes;
     }
 
+    /// <summary>Reads the changes of a range between two offsets of one revision. They keep no other history in
+    /// memory.</summary>
+    public IEnumerable<KeyValueChange> CopyChanges(
+        long revisionOffset, long from, long to, KeyRange range, bool includePrevious)
+    {
+        HistoryMark mark = ReadHeader(revisionOffset, out LogIndex index);
+        while (from < to)
+        {
+            ChangeRecord record = ReadThroughKey(from);
+            if (range.Contains(record.Key.Span))
+            {
+                yield return new ChangeRecord(Copy(from, record.NeededBytes(includePrevious)))
+                    .ToChange(mark, index, head.OriginOf(mark.Revision), includePrevious);
+            }
+
+            from += record.Length;
+        }
+    }
+
     /// <summary>Gets indexes that cover the history from an offset to its end, oldest first. They have at least the
     /// first <paramref name="limit"/> keys of a range that have changed.</summary>
     public IEnumerable<ChangeIndex> IndexesFrom(long offset, KeyRange range, bool reverse = false, int limit = 1)
@@ -142,7 +161,8 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
     private ChangeRecord ReadThroughKey(long offset) =>
         new(Read(offset, new ChangeRecord(Read(offset, ChangeRecord.HeaderBytes)).KeyEnd));
 
-    private HistoryMark ReadHeader(long offset, out LogIndex index)
+    /// <summary>Reads the mark of the revision that begins at an offset.</summary>
+    public HistoryMark ReadHeader(long offset, out LogIndex index)
     {
         ReadOnlySpan<byte> header = Read(offset, ChangeRecord.RevisionHeaderBytes).Span;
         index = new LogIndex(LittleEndian.At(header, 3));

@@ -11,7 +11,17 @@ internal sealed class ChangeFeed(LocalReplica replica)
     {
         HistoryMark position = await SeekAsync(query, cancellationToken).ConfigureAwait(false);
         await StepLoop.LeaveAsync();
-        return Read(position, query).Batch;
+        return ReadHistory(position, (history, head) =>
+        {
+            List<KeyValueChange> changes = history.ReadChanges(ref position, query);
+            return new ChangeBatch
+            {
+                Changes = changes,
+                Position = PositionOf(position, head),
+                HasMore = position.Revision < head.Revision,
+                Node = replica.Node,
+            };
+        });
     }
 
     /// <summary>Finds the position after which a query starts.</summary>
@@ -43,40 +53,29 @@ internal sealed class ChangeFeed(LocalReplica replica)
         new HistoryMark(revision, default, head.EndOffset),
         (history, _) => history.FindLast(mark => mark.Revision <= revision) with { Revision = revision });
 
-    /// <summary>Reads the next batch, and returns it with its end.</summary>
-    public (ChangeBatch Batch, HistoryMark End) Read(
-        HistoryMark position, ChangeQuery query, RecentChanges? shared = null) =>
-        ReadHistory(position, (history, head) =>
-        {
-            IReadOnlyList<KeyValueChange> changes =
-                shared?.Read(history, head, ref position, query) ?? history.ReadChanges(ref position, query);
-            return (BatchOf(changes, position, head), position);
-        });
+    /// <summary>Finds the end of the published history.</summary>
+    public (HistoryMark End, StoreHead Head) FindEnd() => ReadHistory(
+        new HistoryMark(long.MaxValue, default, long.MaxValue),
+        static (history, head) => (history.FindLast(_ => true) with { Revision = head.Revision }, head));
 
-    /// <summary>Indexes the keys of about the next <paramref name="bytes"/> of history.</summary>
-    public (ChangeIndex Keys, HistoryMark End) ReadKeys(HistoryMark position, int bytes) =>
-        ReadHistory(position, (history, head) =>
-        {
-            ChangeIndex keys = history.BuildIndex(position.Offset, Math.Min(head.EndOffset, position.Offset + bytes));
-            return (keys, history.FindLast(mark => mark.Offset <= keys.EndOffset));
-        });
+    /// <summary>Tells whether a head has all history after a position.</summary>
+    public static bool Retains(StoreHead head, in HistoryMark after) =>
+        after.Revision >= head.Start.Revision && after.Offset >= head.Start.Offset;
 
-    public ChangeBatch BatchOf(IReadOnlyList<KeyValueChange> changes, in HistoryMark end, StoreHead head) => new()
-    {
-        Changes = changes,
-        Position = new StorePosition(replica.StoreId, head.HistoryId, end.Revision, end.Timestamp),
-        HasMore = end.Revision < head.Revision,
-        Node = replica.Node,
-    };
+    public StorePosition PositionOf(in HistoryMark mark, StoreHead head) =>
+        new(replica.StoreId, head.HistoryId, mark.Revision, mark.Timestamp);
 
-    private T ReadHistory<T>(HistoryMark after, Func<HistoryReader, StoreHead, T> read) =>
-        replica.Read((replica, after, read), static (snapshot, call) =>
+    public KeyValueStoreException Compacted(StoreHead head, in HistoryMark after) =>
+        StoreErrors.Of(replica.Name, StoreError.Compacted, head.OldestChange, $"revision {after.Revision + 1}");
+
+    /// <summary>Runs a read of the history after a position, or throws if that has been compacted.</summary>
+    public T ReadHistory<T>(HistoryMark after, Func<HistoryReader, StoreHead, T> read) =>
+        replica.Read((feed: this, replica, after, read), static (snapshot, call) =>
         {
             var state = (EngineSnapshot)snapshot;
             var head = (StoreHead)state.Metadata!;
-            return call.after.Revision >= head.Start.Revision && call.after.Offset >= head.Start.Offset
+            return Retains(head, call.after)
                 ? call.read(new HistoryReader(state, head, call.replica.Cache), head)
-                : throw StoreErrors.Of(
-                    call.replica.Name, StoreError.Compacted, head.OldestChange, $"revision {call.after.Revision + 1}");
+                : throw call.feed.Compacted(head, call.after);
         });
 }

@@ -1,37 +1,43 @@
 using Replication.Groups.Shell;
 using Replication.Raft.Primitives;
 
-namespace Replication.Kv.Shell;
+namespace Replication.Kv.Watching;
 
-/// <summary>Ends the waits of one watch at their deadlines or on cancellation, and sometimes earlier. A timer and a
-/// registration for each wait would cost as much as delivering a change.</summary>
+/// <summary>Ends the waits of one watch on a wake-up, at their deadlines or on cancellation, and sometimes earlier.
+/// A timer and a registration for each wait would cost as much as delivering a change.</summary>
 internal sealed class WatchAlarm : IDisposable
 {
     private readonly GroupClient _group;
-    private readonly CancellationToken _cancellation;
+    private readonly Lock _gate = new();
     private readonly CancellationTokenRegistration _registration;
     private readonly Timer _timer;
     private TaskCompletionSource? _wait;
     private Instant _dueAt = Instant.Never;
     private bool _hasRung;
+    private bool _isWoken;
 
     public WatchAlarm(GroupClient group, CancellationToken cancellationToken)
     {
-        (_group, _cancellation) = (group, cancellationToken);
+        _group = group;
         _timer = new Timer(_ => Ring());
-        _registration = cancellationToken.Register(Ring);
+        _registration = cancellationToken.Register(Wake);
     }
 
-    /// <summary>Replaces the previous wait, which must have ended.</summary>
-    public void Set(TaskCompletionSource wait, Instant deadline)
+    /// <summary>Ends the current wait, or else the next one.</summary>
+    public void Wake()
     {
-        // Either Ring sees this wait, or the checks below see its cause.
-        Interlocked.Exchange(ref _wait, wait);
-        if (_cancellation.IsCancellationRequested)
+        TaskCompletionSource? wait;
+        lock (_gate)
         {
-            wait.TrySetResult();
+            (wait, _isWoken, _wait) = (_wait, _wait is null, null);
         }
 
+        wait?.SetResult();
+    }
+
+    /// <summary>Starts a wait. The previous one must have ended.</summary>
+    public Task WaitAsync(Instant deadline)
+    {
         if (Interlocked.Exchange(ref _hasRung, false))
         {
             _dueAt = Instant.Never;
@@ -41,6 +47,13 @@ internal sealed class WatchAlarm : IDisposable
         {
             _dueAt = deadline;
             _timer.Change((long)Math.Max(0, (deadline - _group.Now).TotalMilliseconds) + 1, Timeout.Infinite);
+        }
+
+        lock (_gate)
+        {
+            _wait = _isWoken ? null : new(TaskCreationOptions.RunContinuationsAsynchronously);
+            _isWoken = false;
+            return _wait?.Task ?? Task.CompletedTask;
         }
     }
 
@@ -53,6 +66,6 @@ internal sealed class WatchAlarm : IDisposable
     private void Ring()
     {
         Interlocked.Exchange(ref _hasRung, true);
-        Volatile.Read(ref _wait)?.TrySetResult();
+        Wake();
     }
 }

@@ -1,12 +1,13 @@
 using Replication.Groups.Resources;
+using Replication.Kv.Shell;
 
-namespace Replication.Kv.Shell;
+namespace Replication.Kv.Watching;
 
 /// <summary>Keeps a store's watches within its limit and the node's memory. Thread-safe.</summary>
 internal sealed class WatchSlots(LocalReplica replica)
 {
-    /// <summary>The measured heap of an idle <see cref="WatchCursor"/> and its owner's state.</summary>
-    public const int CursorBytes = 1 << 10;
+    /// <summary>About the heap of an idle <see cref="StoreWatch"/> and its owner's state.</summary>
+    public const int WatchBytes = 1 << 10;
 
     /// <summary>A watch that drives itself also has an iterator and a timer.</summary>
     public const int IteratorBytes = 2 << 10;

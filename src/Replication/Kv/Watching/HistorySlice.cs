@@ -1,0 +1,70 @@
+using Replication.Kv.History;
+
+namespace Replication.Kv.Watching;
+
+/// <summary>The keys of some consecutive revisions. A pass reads them without a lock, and then matches them.</summary>
+internal sealed class HistorySlice
+{
+    private readonly List<HistoryMark> _revisions = [];
+    private readonly List<PastKey> _keys = [];
+
+    /// <summary>Reads the revisions that begin within some bytes after a position.</summary>
+    public HistorySlice(HistoryReader history, StoreHead head, HistoryMark start, int bytes)
+    {
+        (Head, Start, End) = (head, start, start);
+        while (End.Offset < Math.Min(head.EndOffset, start.Offset + bytes))
+        {
+            history.ReadKeys(End.Offset, _keys);
+            End = history.ReadHeader(End.Offset, out _);
+            _revisions.Add(End);
+        }
+
+        End = End.Offset == head.EndOffset ? End with { Revision = head.Revision } : End;
+    }
+
+    public StoreHead Head { get; }
+
+    public HistoryMark Start { get; }
+
+    public HistoryMark End { get; }
+
+    /// <summary>Lists in revision order what each watched range gets, with the position before that revision.</summary>
+    public IEnumerable<(HashSet<StoreWatch> Watches, WatchMatch Match, HistoryMark Before)> Match(WatchIndex index)
+    {
+        List<WatchIndex.Node> found = [], touched = [];
+        (HistoryMark before, int next) = (Start, 0);
+        foreach (HistoryMark revision in _revisions)
+        {
+            for (long offset = before.Offset + ChangeRecord.RevisionHeaderBytes; offset < revision.Offset; next++)
+            {
+                (ReadOnlyMemory<byte> key, long previousAt, int previousBytes) = _keys[next];
+                found.Clear();
+                index.Find(key.Span, found);
+                WatchMatch? single = null;
+                foreach (WatchIndex.Node range in found)
+                {
+                    if (range.Match is null)
+                    {
+                        range.Match = single ??= new WatchMatch(revision, before.Offset, offset, _keys[next]);
+                        touched.Add(range);
+                    }
+                    else
+                    {
+                        range.Match = range.Match.Extend(offset, _keys[next]);
+                    }
+                }
+
+                offset = previousAt + previousBytes;
+            }
+
+            foreach (WatchIndex.Node range in touched)
+            {
+                yield return (range.Watches, range.Match!, before);
+                range.Match = null;
+            }
+
+            touched.Clear();
+            before = revision;
+        }
+    }
+}
