@@ -19,6 +19,7 @@ internal sealed class StoreWatches
         _group = replica.Group;
         Dispatcher = new(replica, new WatchPump(CatchUp).Signal);
         _live = new(Follow);
+        _group.AwaitCommitsWhile(() => Dispatcher.HasWatches);
     }
 
     public WatchDispatcher Dispatcher { get; }
