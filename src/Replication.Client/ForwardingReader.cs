@@ -30,13 +30,8 @@ public sealed class ForwardingReader : IKeyValueHistory
     /// <inheritdoc/>
     public ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency = default,
-        CancellationToken cancellationToken = default)
-    {
-        ScanRequest request = ReadRequests.Scan(_name, from, to, limit, consistency);
-        request.OnBehalfOf = _identity;
-        return _calls.ReadAsync(
-            KeyValueMethods.Scan, request, CallKinds.Of(consistency), ReadConversions.ToStore, cancellationToken);
-    }
+        CancellationToken cancellationToken = default) =>
+        _calls.ScanAsync(new() { From = from, To = to }, limit, consistency, _identity, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<KeyValuePage> ReadRangeAsync(

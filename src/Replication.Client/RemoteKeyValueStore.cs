@@ -112,13 +112,9 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
         ReadOnlyMemory<byte> to,
         int limit,
         ReadConsistency consistency = default,
-        CancellationToken cancellationToken = default)
-    {
-        ScanRequest request = ReadRequests.Scan(Name, from, to, limit, consistency);
-        return await _calls.ReadAsync(
-            KeyValueMethods.Scan, request, CallKinds.Of(consistency), ReadConversions.ToStore, cancellationToken)
+        CancellationToken cancellationToken = default) =>
+        await _calls.ScanAsync(new() { From = from, To = to }, limit, consistency, onBehalfOf: "", cancellationToken)
             .ConfigureAwait(false);
-    }
 
     /// <inheritdoc/>
     public ValueTask<KeyValuePage> ReadRangeAsync(

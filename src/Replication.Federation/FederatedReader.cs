@@ -103,20 +103,24 @@ public sealed class FederatedReader : IAsyncDisposable
             static page => FederationTelemetry.OutcomeOf(page.Coverage));
     }
 
-    /// <summary>Streams the pages of a range. Each page is read on demand, under the policy of that moment.</summary>
+    /// <summary>Streams the pages of a range. Each page is built on demand, under the policy of that moment.</summary>
     /// <inheritdoc cref="ScanPageAsync"/>
     public async IAsyncEnumerable<FederatedPage> ScanPagesAsync(
         RangeQuery query, FederatedReadOptions options = default, string? resumeToken = null,
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        do
+        ScanScope scope = new();
+        await using (scope.ConfigureAwait(false))
         {
-            FederatedPage page =
-                await ScanPageAsync(query, options, resumeToken, cancellationToken).ConfigureAwait(false);
-            resumeToken = page.ResumeToken;
-            yield return page;
+            for (bool isFirst = true; isFirst || resumeToken is not null; isFirst = false)
+            {
+                ScanScope.Current = isFirst ? null : scope;
+                FederatedPage page =
+                    await ScanPageAsync(query, options, resumeToken, cancellationToken).ConfigureAwait(false);
+                resumeToken = page.ResumeToken;
+                yield return page;
+            }
         }
-        while (resumeToken is not null);
     }
 
     /// <summary>Streams all keys of a range in ascending order.</summary>

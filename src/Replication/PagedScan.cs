@@ -14,6 +14,9 @@ internal sealed class PagedScan(IKeyValueReader reader, bool precedesWatch)
     /// <summary>Gets what chooses the size of the page after a given one; null to keep the query's.</summary>
     public Func<KeyValuePage, int>? NextLimit { get; init; }
 
+    /// <summary>Gets how far a remote store may read ahead.</summary>
+    public int ReadAheadBytes { get; init; } = ScanScope.DefaultMaxBytes;
+
     /// <summary>Returns null if the reader does not support range queries.</summary>
     public static async ValueTask<KeyValuePage?> TryReadRangeAsync(
         IKeyValueReader reader, RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken)
@@ -34,11 +37,12 @@ internal sealed class PagedScan(IKeyValueReader reader, bool precedesWatch)
         RangeQuery query, ReadConsistency consistency, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         HistoryHold? hold = null;
+        ScanScope? scope = null;
         StorePosition pinned = default;
         bool isComplete = false;
         try
         {
-            while (await ReadPageAsync(query, consistency, cancellationToken).ConfigureAwait(false) is { } page)
+            while (await ReadPageAsync(query, consistency, scope, cancellationToken).ConfigureAwait(false) is { } page)
             {
                 if (pinned == default && page.Revision > 0 && (page.HasMore || precedesWatch)
                     && reader is IKeyValueHistory history)
@@ -50,8 +54,8 @@ internal sealed class PagedScan(IKeyValueReader reader, bool precedesWatch)
                 else if (pinned != default && page.Position.HistoryId != pinned.HistoryId)
                 {
                     // A recovery can keep another write under the same revision. Only a token's timestamp shows that.
-                    await ReadPageAsync(
-                        query with { Limit = 1 }, ReadConsistency.Session(SessionToken.At(pinned)), cancellationToken)
+                    var session = ReadConsistency.Session(SessionToken.At(pinned));
+                    await ReadPageAsync(query with { Limit = 1 }, session, scope: null, cancellationToken)
                         .ConfigureAwait(false);
                     pinned = page.Position;
                 }
@@ -69,6 +73,7 @@ internal sealed class PagedScan(IKeyValueReader reader, bool precedesWatch)
                     : throw new InvalidOperationException(
                         $"{reader.GetType()} returned an empty page with HasMore set, so the scan cannot continue.");
                 query = NextLimit is null ? query : query with { Limit = NextLimit(page) };
+                scope ??= new(ReadAheadBytes);
             }
 
             await foreach (KeyValuePage page in
@@ -79,14 +84,20 @@ internal sealed class PagedScan(IKeyValueReader reader, bool precedesWatch)
         }
         finally
         {
+            if (scope is not null)
+            {
+                await scope.DisposeAsync().ConfigureAwait(false);
+            }
+
             await (hold?.EndAsync(lingers: precedesWatch && isComplete) ?? Task.CompletedTask).ConfigureAwait(false);
         }
     }
 
     /// <summary>Returns null if the query is a reverse scan and the reader has none.</summary>
     private async ValueTask<KeyValuePage?> ReadPageAsync(
-        RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken)
+        RangeQuery query, ReadConsistency consistency, ScanScope? scope, CancellationToken cancellationToken)
     {
+        ScanScope.Current = scope;
         KeyValuePage? page = query.Reverse || query.KeysOnly
             ? await TryReadRangeAsync(reader, query, consistency, cancellationToken).ConfigureAwait(false)
             : null;

@@ -38,6 +38,13 @@ internal static class KeyValueMethods
             IsLarge = r => IsLarge(r.Query),
         };
 
+    public static readonly RemoteMethod<RangeRequest, ScanResponse> RangeStream =
+        new("KeyValue/RangeStream", CallKind.Read, AccessRule.Visible, r => r.Group)
+        {
+            Keys = Range.Keys,
+            Options = r => r.Options,
+        };
+
     public static readonly RemoteMethod<PutRequest, WriteResponse> Put =
         new("KeyValue/Put", CallKind.Write, AccessRule.Visible, r => r.Group)
         {
@@ -138,7 +145,7 @@ internal static class KeyValueMethods
     public static RemoteMethod[] All =>
     [
         Get, Scan, Range, Put, Delete, CompareAndSet, Append, Batch, CommitBatch, Txn, TentativeTxn, GetOutcome,
-        OpenSession, CloseSession, Status, Pipeline, PipelineMany,
+        OpenSession, CloseSession, Status, Pipeline, PipelineMany, RangeStream,
     ];
 
     /// <summary>Gets the method of a pipelined call; null if its request is missing or unknown.</summary>

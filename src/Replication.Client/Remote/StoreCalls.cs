@@ -12,8 +12,13 @@ namespace Replication.Grpc.Remote;
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
 internal sealed class StoreCalls(string name, RemoteCaller caller)
 {
+    private static readonly TimeSpan StreamRetryInterval = TimeSpan.FromMinutes(1);
+
     // Thousands of concurrent grants would all time out, and with them the renewals of the leases that exist.
     private readonly SemaphoreSlim _grants = new(128);
+
+    /// <summary>Gets when a node last turned out not to stream ranges.</summary>
+    public LastEvent StreamUnsupported { get; } = new(caller.Time);
 
     public async ValueTask<TResult> ReadAsync<TRequest, TResponse, TResult>(
         IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, Func<TResponse, TResult> convert,
@@ -43,11 +48,28 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
         return convert(Written(result, token));
     }
 
+    public ValueTask<KeyValuePage> ScanAsync(
+        KeyRange range, int limit, ReadConsistency level, string onBehalfOf, CancellationToken token)
+    {
+        ScanRequest request = ReadRequests.Scan(name, range.From, range.To, limit, level);
+        request.OnBehalfOf = onBehalfOf;
+
+        // Unlike a range read, a scan accepts inverted and overlong bounds.
+        return ScopeFor(level) is not null && range.Contains(range.From.Span)
+            && Math.Max(range.From.Length, range.To.Length) <= Kv.Machine.KeyValueFormat.KeyBytesMax
+            ? ReadRangeAsync(new(range) { Limit = limit }, level, onBehalfOf, token)
+            : ReadAsync(KeyValueMethods.Scan, request, CallKinds.Of(level), ReadConversions.ToStore, token);
+    }
+
     public ValueTask<KeyValuePage> ReadRangeAsync(
         RangeQuery query, ReadConsistency level, string onBehalfOf, CancellationToken token)
     {
         RangeRequest request = ReadRequests.Range(name, query, level);
         request.OnBehalfOf = onBehalfOf;
+        if (!query.CountOnly && ScopeFor(level) is { } scope)
+        {
+            return ReadAheadAsync(scope, request, token);
+        }
 
         // A count takes time in proportion to its range, and another attempt would start from the first key.
         StoreCalls calls = query.CountOnly ? new(name, caller.WithoutAttemptTimeout()) : this;
@@ -111,6 +133,18 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
 
     public Exception ReadFailure<TResponse>(in RemoteResult<TResponse> result, CancellationToken token)
         where TResponse : class => Unsupported(result) ?? RemoteOutcomes.OfFailedRead(result, name, token);
+
+    // Only a page at a fixed revision is the same whenever and wherever it is read.
+    private ScanScope? ScopeFor(in ReadConsistency level) =>
+        level is { Revision: > 0, Fallback: null } && !StreamUnsupported.IsWithin(StreamRetryInterval)
+            ? ScanScope.Current
+            : null;
+
+    private async ValueTask<KeyValuePage> ReadAheadAsync(
+        ScanScope scope, RangeRequest request, CancellationToken token) =>
+        await RangeReadAhead.TryReadAsync(this, caller, scope, request, token).ConfigureAwait(false)
+        ?? await ReadAsync(KeyValueMethods.Range, request, CallKind.LocalRead, ReadConversions.ToStore, token)
+            .ConfigureAwait(false);
 
     private TResponse Written<TResponse>(in RemoteResult<TResponse> result, CancellationToken token)
         where TResponse : class

@@ -27,7 +27,7 @@ internal sealed class ListWriter(PipeWriter body, CancellationToken aborted)
         where T : class, IMessage, new()
     {
         T response = await reading.ConfigureAwait(false);
-        int length = response.CalculateSize();
+        int length = response.CalculateSize() + ((response as RangeResponse)?.Encoded?.Length ?? 0);
         if (length <= MaxBufferedBytes)
         {
             return response;
@@ -59,6 +59,10 @@ internal sealed class ListWriter(PipeWriter body, CancellationToken aborted)
         _part.Write(header);
         await WriteAsync(response).ConfigureAwait(false);
         await FlushAsync().ConfigureAwait(false);
+        foreach (ReadOnlyMemory<byte> part in (response as RangeResponse)?.Encoded?.Drain() ?? [])
+        {
+            await SendAsync(part).ConfigureAwait(false);
+        }
     }
 
     // Protobuf allows fields in any order, so each list comes last.
@@ -98,8 +102,13 @@ internal sealed class ListWriter(PipeWriter body, CancellationToken aborted)
 
     private async Task FlushAsync()
     {
-        await body.WriteAsync(_part.WrittenMemory, aborted).ConfigureAwait(false);
+        await SendAsync(_part.WrittenMemory).ConfigureAwait(false);
         _part.ResetWrittenCount();
+    }
+
+    private async Task SendAsync(ReadOnlyMemory<byte> part)
+    {
+        await body.WriteAsync(part, aborted).ConfigureAwait(false);
 
         // The write may complete on a socket thread, which also receives heartbeats.
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);

@@ -91,7 +91,7 @@ internal sealed class KvExecutor(EtcdStore store)
 
     private static ResultSize SizeOf(EtcdResult result)
     {
-        ResultSize size = new(0, 1);
+        ResultSize size = new(result.Encoded?.PageBytes ?? 0, 1 + (result.Encoded?.Count ?? 0));
         for (int i = 0; i < result.Items.Count; i++)
         {
             size += new ResultSize(TransactionRunner.SizeOf(result.Items[i]), 1);

@@ -21,7 +21,8 @@ internal static class KvResponses
 
     public static RangeResponse Of(EtcdRange _, EtcdResult result, ResponseHeader header)
     {
-        RangeResponse response = new() { Header = header, Count = result.Count, More = result.HasMore };
+        RangeResponse response =
+            new() { Header = header, Count = result.Count, More = result.HasMore, Encoded = result.Encoded };
         Add(response.Kvs, result.Items);
         return response;
     }

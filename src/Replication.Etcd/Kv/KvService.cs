@@ -19,8 +19,12 @@ internal sealed class KvService(EtcdStore store)
     // Nesting multiplies that limit, and every other write waits while one is applied.
     private int MaxWriteParts => Math.Max(4096, 4 * MaxOperations);
 
-    public ValueTask<RangeResponse> RangeAsync(RangeRequest request, EtcdCall call) =>
-        RunAsync<EtcdRange, RangeResponse>(KvRequests.Of(request), call, KvResponses.Of);
+    public ValueTask<RangeResponse> RangeAsync(RangeRequest request, EtcdCall call)
+    {
+        EtcdRange range = KvRequests.Of(request);
+        return RunAsync<EtcdRange, RangeResponse>(
+            call.IsSentInParts ? range with { Layout = RangeResponse.Layout } : range, call, KvResponses.Of);
+    }
 
     public ValueTask<PutResponse> PutAsync(PutRequest request, EtcdCall call) =>
         RunAsync<EtcdPut, PutResponse>(KvRequests.Of(request), call, KvResponses.Of);

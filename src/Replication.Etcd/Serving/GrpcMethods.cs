@@ -7,6 +7,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Replication.Etcd.Calls;
+using Replication.Grpc.Serving;
 using Replication.Grpc.Wire;
 
 namespace Replication.Etcd.Serving;
@@ -103,9 +104,7 @@ internal sealed class GrpcMethods
                 return;
             }
 
-            context.SetPayloadLength(message.CalculateSize());
-            message.WriteTo(context.GetBufferWriter());
-            context.Complete();
+            ListSerializer.Write(message, (message as Protocol.RangeResponse)?.Encoded, context);
         },
         static context =>
         {

@@ -23,6 +23,18 @@ internal sealed class PageScan(Router router, RangeQuery query, FederatedReadOpt
     public async ValueTask<FederatedPage> ReadAsync(
         MountTable mounts, string? resumeToken, CancellationToken cancellationToken)
     {
+        // A count or a long page takes many pages of its sources, also outside an enumeration.
+        ScanScope own = new();
+        await using (own.ConfigureAwait(false))
+        {
+            ScanScope.Current ??= query.CountOnly || query.Limit > 4 * MaxSourceItems ? own : null;
+            return await BuildAsync(mounts, resumeToken, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private async ValueTask<FederatedPage> BuildAsync(
+        MountTable mounts, string? resumeToken, CancellationToken cancellationToken)
+    {
         MountTable.CheckRevision(options.Consistency, mounts.Split(query.Range).SelectMany(each => each.Mounts));
         KeyRange? remaining = resumeToken is null
             ? query.Range

@@ -48,6 +48,19 @@ internal sealed class GuardedStore(IServedStore store, string name, Caller calle
         return rights.IsMasked(KeyRange.All) ? MaskAsync(pending, keys, rights) : pending;
     }
 
+    public KeyValueStore? OpenUnfiltered(KeyRange range)
+    {
+        // A filtered read is audited where it runs.
+        if (!caller.Access.Policy.RightsOf(caller.Principal, _authorized.Name).ShowsAll(range))
+        {
+            return null;
+        }
+
+        StoreRights rights =
+            caller.Access.DemandAny(caller.Principal, AccessRights.Read, _authorized.Name, range, "Scan");
+        return rights.ShowsAll(range) ? store.OpenUnfiltered(range) : null;
+    }
+
     public ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency,
         CancellationToken cancellationToken) =>

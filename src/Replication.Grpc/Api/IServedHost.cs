@@ -98,6 +98,9 @@ internal interface IServedStore
         IReadOnlyList<ReadOnlyMemory<byte>> keys, long maxBytes, ReadConsistency consistency,
         CancellationToken cancellationToken);
 
+    /// <summary>Authorizes one read of a range, if nothing in it is hidden or masked. Otherwise returns null.</summary>
+    KeyValueStore? OpenUnfiltered(KeyRange range) => null;
+
     ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency,
             CancellationToken cancellationToken);

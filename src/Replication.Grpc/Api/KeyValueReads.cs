@@ -131,7 +131,8 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
         }
     }
 
-    public Task<ScanResponse> ScanAsync(ScanRequest request, CallLimits limits) =>
+    /// <inheritdoc cref="RangeAsync"/>
+    public Task<ScanResponse> ScanAsync(ScanRequest request, CallLimits limits, bool encodes) =>
         calls.RunAsync(request.Group, WriteOutcome.Unspecified, async () =>
         {
             IServedStore store = calls.StoreOf(request.Group);
@@ -139,22 +140,29 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
                 ConsistencyOf(store, request.Group, request.Level, request.Options, request.UseDefaultLevel);
             int limit = request.Limit > 0 ? request.Limit : ReadConversions.DefaultLimit;
             LogId applied = calls.Host!.StatusOf(request.Group).AppliedId;
+            KeyRange range = new() { From = request.From.Memory, To = request.To.Memory };
             KeyValuePage page = await budget.RunAsync(
-                store, request, consistency, limits, (store, scan, level, token) =>
-                    store.ScanPageAsync(scan.From.Memory, scan.To.Memory, limit, level, token)).ConfigureAwait(false);
+                store, range, consistency, limits, (store, keys, level, token) =>
+                    encodes && store.OpenUnfiltered(keys) is { } whole
+                        ? whole.EncodeRangeAsync(new(keys) { Limit = limit }, ScanResponse.Layout, level, token)
+                        : store.ScanPageAsync(keys.From, keys.To, limit, level, token)).ConfigureAwait(false);
             return ResponseOf(request.Group, page, applied);
         });
 
-    public Task<ScanResponse> RangeAsync(RangeRequest request, CallLimits limits) =>
+    /// <summary>Reads a page. Only a caller that sends <see cref="ScanResponse.Encoded"/> may ask to encode.</summary>
+    public Task<ScanResponse> RangeAsync(RangeRequest request, CallLimits limits, bool encodes = false) =>
         calls.ReadStoreAsync(request.Group, async _ =>
         {
             IServedStore store = calls.StoreOf(request.Group);
             ReadConsistency consistency =
                 ConsistencyOf(store, request.Group, request.Level, request.Options, request.UseDefaultLevel);
+            RangeQuery wanted = (request.Query ?? new()).ToStore();
+            wanted.Validate();
             KeyValuePage page = await budget.RunAsync(
-                store, (request.Query ?? new()).ToStore(), consistency, limits,
-                static (store, query, level, token) => store.Inner.ReadRangeAsync(query, level, token))
-                .ConfigureAwait(false);
+                store, wanted, consistency, limits, (store, query, level, token) =>
+                    encodes && store.OpenUnfiltered(query.Range) is { } whole
+                        ? whole.EncodeRangeAsync(query, ScanResponse.Layout, level, token)
+                        : store.Inner.ReadRangeAsync(query, level, token)).ConfigureAwait(false);
             return ResponseOf(request.Group, page, applied: default);
         });
 
@@ -208,6 +216,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
     {
         Header = calls.HeaderOf(group, applied, (ReadLevel)page.Level, default).At(page.Position, page.Staleness),
         Items = { page.Items.Map(ReadConversions.ToApi) },
+        Encoded = page.Encoded,
         HasMore = page.HasMore,
         Count = page.Count,
         Filtered = page.IsFiltered,

@@ -19,12 +19,19 @@ internal sealed class KeyValueService(KeyValueApi api, TimeProvider time, ILogge
 
     public override Task<ScanResponse> Scan(ScanRequest request, ServerCallContext context) =>
         WithTokenAsync<ScanResponse>(
-            new(api.For(context).Reads.ScanAsync(request, new(TimeLeft(context), context.WorkToken()))), r => r.Header);
+            new(api.For(context).Reads.ScanAsync(
+                request, new(TimeLeft(context), context.WorkToken()), DirectRoutes.Serves(context))),
+            r => r.Header);
 
     public override Task<ScanResponse> Range(RangeRequest request, ServerCallContext context) =>
         WithTokenAsync<ScanResponse>(
-            new(api.For(context).Reads.RangeAsync(request, new(TimeLeft(context), context.WorkToken()))),
+            new(api.For(context).Reads.RangeAsync(
+                request, new(TimeLeft(context), context.WorkToken()), DirectRoutes.Serves(context))),
             r => r.Header);
+
+    public override Task RangeStream(
+        RangeRequest request, IServerStreamWriter<ScanResponse> responseStream, ServerCallContext context) =>
+        context.ResetOnStopAsync(RangeSender.SendAsync(api.For(context).Reads, request, responseStream, context));
 
     public override Task<WriteResponse> Put(PutRequest request, ServerCallContext context) =>
         WithTokenAsync(api.For(context).PutAsync(request, context.ShortWorkToken()), r => r.Header);

@@ -129,6 +129,8 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
             CancellationToken cancellationToken) =>
             store.MultiGetPageAsync(keys, maxBytes, consistency, cancellationToken);
 
+        public KeyValueStore? OpenUnfiltered(KeyRange range) => store;
+
         public ValueTask<KeyValuePage> ScanPageAsync(
             ReadOnlyMemory<byte> from,
             ReadOnlyMemory<byte> to,

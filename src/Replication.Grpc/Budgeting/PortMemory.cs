@@ -20,8 +20,6 @@ internal sealed partial class PortMemory(ILogger logger)
     private const long MinBufferLimitBytes = 64 << 20;
     private const long NarrowBudgetBytes = 256 << 20;
     private const int MaxWindowBytes = 8 << 20;
-
-    // Just below the limit of HTTP/2.
     private const int MaxConnectionWindowBytes = 2047 << 20;
 
     private readonly ConcurrentDictionary<ConnectionMemory, bool> _connections = new();
@@ -61,8 +59,10 @@ internal sealed partial class PortMemory(ILogger logger)
     public static void SetWindows(Http2Limits limits, int streamBytes)
     {
         // Requests that wait for memory must not use up the window that the other calls of their connection need.
+        // Kestrel reads this setting twice for a connection, so it does not follow the budget.
+        limits.InitialConnectionWindowSize =
+            StreamWindow.Bytes < StreamWindow.MaxBytes ? 512 * StreamWindow.Bytes : MaxConnectionWindowBytes;
         limits.InitialStreamWindowSize = streamBytes;
-        limits.InitialConnectionWindowSize = (int)Math.Min(512L * streamBytes, MaxConnectionWindowBytes);
     }
 
     public static void SetBuffers(SocketTransportOptions sockets) => sockets.MaxReadBufferSize = StreamWindow.Bytes / 2;

@@ -14,6 +14,7 @@ internal static class ResponseCosts
     {
         GetResponse get => 2L * get.Value.Length,
         WriteResponse { Results.Count: 0 } => 0,
+        ScanResponse { Encoded: { } items } => 2L * items.Length,
 
         // These lend the buffer of their source.
         ExportGroupResponse chunk => chunk.Data.Length,

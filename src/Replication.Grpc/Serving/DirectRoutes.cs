@@ -11,7 +11,7 @@ using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Serving;
 
-/// <summary>Serves unary key-value calls without route matching and grpc-dotnet's interceptor pipeline, which are a
+/// <summary>Serves key-value calls without route matching and grpc-dotnet's interceptor pipeline, which are a
 /// large part of their cost. They pass through the same <see cref="CallInterceptor"/>.</summary>
 internal sealed class DirectRoutes
     : IEndpointRouteBuilder, IServiceMethodProvider<DirectRoutes>, IGrpcServiceActivator<DirectRoutes>
@@ -52,6 +52,10 @@ internal sealed class DirectRoutes
                 : others(context);
     }
 
+    /// <summary>Tells whether a call came this way, the only one that sends <see cref="ScanResponse.Encoded"/>. A path
+    /// in another letter case takes the ordinary route.</summary>
+    public static bool Serves(ServerCallContext context) => context.GetHttpContext().GetEndpoint() is null;
+
     public IApplicationBuilder CreateApplicationBuilder() => new ApplicationBuilder(ServiceProvider);
 
     public void OnServiceMethodDiscovery(ServiceMethodProviderContext<DirectRoutes> context) =>
@@ -66,12 +70,34 @@ internal sealed class DirectRoutes
     {
         public override void AddMethod<TRequest, TResponse>(
             Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler) =>
-            methods.AddUnaryMethod(method, [], (_, request, call) => interceptor.UnaryAsync(request, call, handler!));
+            methods.AddUnaryMethod(
+                WithEncodedItems(method), [], (_, request, call) => interceptor.UnaryAsync(request, call, handler!));
+
+        public override void AddMethod<TRequest, TResponse>(
+            Method<TRequest, TResponse> method, ServerStreamingServerMethod<TRequest, TResponse>? handler) =>
+            methods.AddServerStreamingMethod(
+                WithEncodedItems(method), [],
+                (_, request, pages, call) => interceptor.ServerStreamingServerHandler(request, pages, call, handler!));
 
         public override void AddMethod<TRequest, TResponse>(
             Method<TRequest, TResponse> method, DuplexStreamingServerMethod<TRequest, TResponse>? handler)
         {
-            // Streams take the ordinary route.
+            // Pipelines take the ordinary route.
+        }
+
+        private static Method<TRequest, TResponse> WithEncodedItems<TRequest, TResponse>(
+            Method<TRequest, TResponse> method)
+        {
+            if (method.ResponseMarshaller is not Marshaller<ScanResponse> generated)
+            {
+                return method;
+            }
+
+            object pages = new Marshaller<ScanResponse>(
+                static (page, context) => ListSerializer.Write(page, page.Encoded, context),
+                generated.ContextualDeserializer);
+            return new(
+                method.Type, method.ServiceName, method.Name, method.RequestMarshaller, (Marshaller<TResponse>)pages);
         }
     }
 }

@@ -46,6 +46,13 @@ public sealed record KeyValuePage
     /// <summary>Gets whether a policy hides or masks part of the range, whether or not it has keys there.</summary>
     internal bool IsFiltered { get; init; }
 
+    /// <summary>Gets the items in place of <see cref="Items"/>, if a server asked for them encoded.</summary>
+    internal EncodedItems? Encoded { get; init; }
+
+    /// <summary>Tells whether a page with a number of items takes one more, which brings it to a size.</summary>
+    internal static bool HasRoom(int count, int limit, long bytes) =>
+        count < limit && (bytes <= MaxBytes || count == 0);
+
     /// <summary>Fills a page from a lazy sequence. Reads at most one item more than it returns.</summary>
     internal static KeyValuePage Take(IEnumerable<KeyValueItem> source, int limit)
     {
@@ -54,7 +61,7 @@ public sealed record KeyValuePage
         foreach (KeyValueItem item in source)
         {
             bytes += item.Key.Length + item.Value.Length + ItemOverheadBytes;
-            if (items.Count == limit || (bytes > MaxBytes && items.Count > 0))
+            if (!HasRoom(items.Count, limit, bytes))
             {
                 return new KeyValuePage { Items = items, HasMore = true };
             }

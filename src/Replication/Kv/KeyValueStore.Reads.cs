@@ -124,6 +124,13 @@ public sealed partial class KeyValueStore
             : ReadScanAsync(view => view.Page(query, cancellationToken), consistency, cancellationToken);
     }
 
+    /// <summary>Reads a page for a server to send. Its items may be in <see cref="KeyValuePage.Encoded"/>.</summary>
+    internal ValueTask<KeyValuePage> EncodeRangeAsync(
+        RangeQuery query, ItemLayout layout, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        Routed is { } routed
+            ? routed.ReadRangeAsync(query, consistency, cancellationToken)
+            : ReadScanAsync(view => view.Page(query, layout, cancellationToken), consistency, cancellationToken);
+
     private ValueTask<KeyValueReadResult> GetResolvedAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken)
     {

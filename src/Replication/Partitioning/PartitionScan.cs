@@ -3,8 +3,8 @@ using Replication.Kv;
 
 namespace Replication.Partitioning;
 
-/// <summary>One scan that merges partitions in key order. It buffers at most two pages of each, and holds their
-/// revisions for as long as any of them advances.</summary>
+/// <summary>One scan that merges partitions in key order. It buffers at most two pages of each, besides what a remote
+/// store reads ahead, and holds their revisions for as long as any of them advances.</summary>
 /// <param name="store">The store.</param>
 /// <param name="partitions">The partitions to read.</param>
 /// <param name="query">The range, the order and the largest page.</param>
@@ -31,6 +31,7 @@ internal sealed class PartitionScan(PartitionedStore store, int[] partitions, Ra
         {
             IsHeldByCaller = true,
             NextLimit = LimitAfter,
+            ReadAheadBytes = Math.Min(ScanScope.DefaultMaxBytes, PageBytes / partitions.Length),
         }.ReadAsync(first, consistency, CancellationToken.None);
     }
 

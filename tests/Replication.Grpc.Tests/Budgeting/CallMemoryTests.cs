@@ -69,6 +69,19 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task The_window_of_a_stream_follows_the_budget()
+    {
+        foreach ((long heap, int window) in new[] { (1L, Grpc.Wire.StreamWindow.Bytes), (3, 4 << 20), (64, 8 << 20) })
+        {
+            _cluster.Transports[1].Resources.Memory.Requests = Hosting.MemoryBudget.RequestsFor(heap << 30);
+            using RawHttp2Client client = new();
+            await client.ConnectAsync(_cluster.Transports[1].Address!.Port);
+
+            Assert.Equal(window, await client.ReadWindowAsync());
+        }
+    }
+
+    [Fact]
     public async Task A_backup_waits_for_its_budget_and_outlasts_a_full_queue()
     {
         byte[] value = new byte[1 << 20];

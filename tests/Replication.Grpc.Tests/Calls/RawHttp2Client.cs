@@ -43,6 +43,16 @@ internal sealed class RawHttp2Client : IDisposable
     public Task GrantAndPingAsync(int bytes) =>
         SendAsync([.. Frame(WindowUpdate, 0, _stream, Number(bytes)), .. Frame(Ping, 0, 0, new byte[8])]);
 
+    /// <summary>Reads the server's first frame, and returns the window of a stream in it.</summary>
+    public async Task<int> ReadWindowAsync()
+    {
+        byte[] header = new byte[9];
+        await _tcp.GetStream().ReadExactlyAsync(header);
+        byte[] settings = new byte[header[2]];
+        await _tcp.GetStream().ReadExactlyAsync(settings);
+        return BinaryPrimitives.ReadInt32BigEndian(settings.Chunk(6).Single(setting => setting[1] == 4).AsSpan(2));
+    }
+
     public Task CancelAsync() => SendAsync(Frame(Reset, 0, _stream, Number(8)));
 
     /// <summary>Reads until the response ends or has brought so much more data, and returns the amount.</summary>

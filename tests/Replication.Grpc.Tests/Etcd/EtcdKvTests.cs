@@ -27,6 +27,30 @@ public sealed class EtcdKvTests
         """;
 
     [Fact]
+    public async Task An_encoded_list_equals_the_same_range_in_a_transaction()
+    {
+        await using EtcdCluster cluster = await EtcdCluster.StartAsync();
+        KV.KVClient kv = cluster.Kv();
+        long lease = (await cluster.Leases().LeaseGrantAsync(new() { ID = 1L << 62, TTL = 3600 })).ID;
+        Random random = new(1);
+        for (int step = 0; step < 60; step++)
+        {
+            PutRequest put = Put($"k{random.Next(20)}").RequestPut;
+            (put.Value, put.Lease) = (Bytes(new('v', 700 * random.Next(9))), lease * random.Next(2));
+            await kv.TxnAsync(Txn(Delete($"k{random.Next(40)}")));
+            long newest = (await kv.PutAsync(put)).Header.Revision;
+            RequestOp list = Get("k", "l", revision: random.Next(2) * random.NextInt64(2, newest + 1));
+            (list.RequestRange.Limit, list.RequestRange.KeysOnly) = (random.Next(9), random.Next(3) == 0);
+            list.RequestRange.SortOrder = (SortOrder)random.Next(3);
+
+            RangeResponse encoded = await kv.RangeAsync(list.RequestRange);
+
+            encoded.Header = new() { Revision = encoded.Header.Revision };
+            Assert.Equal((await kv.TxnAsync(Txn(list))).Responses.Single().ResponseRange, encoded);
+        }
+    }
+
+    [Fact]
     public async Task A_transaction_reports_each_step_at_its_own_revision()
     {
         await using EtcdCluster cluster = await EtcdCluster.StartAsync(nodes: 1);

@@ -155,7 +155,7 @@ internal abstract class EtcdEvaluator(StoreHead head, long maxResultBytes)
             : ReadSorted(range, limit, at);
     }
 
-    private EtcdResult ReadInKeyOrder(EtcdRange range, int limit, long at)
+    protected virtual EtcdResult ReadInKeyOrder(EtcdRange range, int limit, long at)
     {
         RangeQuery query = new(range.Keys.Range)
         {

@@ -67,6 +67,10 @@ internal sealed record EtcdRange(EtcdKeys Keys) : EtcdOperation
     /// <summary>Gets whether this node's state is recent enough. The log does not store it.</summary>
     public bool IsSerializable { get; init; }
 
+    /// <summary>Gets how a read that is no part of a transaction may encode its keys; null to return them as items.
+    /// The log does not store it.</summary>
+    public ItemLayout? Layout { get; init; }
+
     public RevisionFilter Modified { get; init; }
 
     public RevisionFilter Created { get; init; }

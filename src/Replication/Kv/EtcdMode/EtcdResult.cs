@@ -38,6 +38,9 @@ internal sealed class EtcdResult
     /// <summary>Gets the keys that were read, or the previous state of those that were written.</summary>
     public IReadOnlyList<KeyValueItem> Items { get; init; } = [];
 
+    /// <summary>Gets the keys in place of <see cref="Items"/>; see <see cref="EtcdRange.Layout"/>.</summary>
+    public EncodedItems? Encoded { get; init; }
+
     /// <summary>Gets how many keys were deleted, or how many a range has before its filters and limit.</summary>
     public long Count { get; init; }
 

@@ -104,11 +104,15 @@ internal readonly struct StoreView
         return results;
     }
 
-    public KeyValuePage Page(RangeQuery query, CancellationToken cancellationToken)
+    public KeyValuePage Page(RangeQuery query, CancellationToken cancellationToken) =>
+        Page(query, layout: null, cancellationToken);
+
+    /// <summary>Reads a page. With a layout, its items may be in <see cref="KeyValuePage.Encoded"/>.</summary>
+    public KeyValuePage Page(RangeQuery query, ItemLayout? layout, CancellationToken cancellationToken)
     {
-        IEnumerable<KeyValueItem> items = Scan(query, cancellationToken);
-        KeyValuePage page =
-            query.CountOnly ? new() { Items = [], Count = items.LongCount() } : KeyValuePage.Take(items, query.Limit);
+        KeyValuePage page = query.CountOnly ? new() { Items = [], Count = Scan(query, cancellationToken).LongCount() }
+            : layout is not null && _snapshot is EngineSnapshot ? Encode(query, layout, cancellationToken)
+            : KeyValuePage.Take(Scan(query, cancellationToken), query.Limit);
         return page with
         {
             Level = _grant.Level,
@@ -122,16 +126,9 @@ internal readonly struct StoreView
     public IEnumerable<KeyValueItem> Scan(RangeQuery query, CancellationToken cancellationToken)
     {
         KeyRange range = query.Range;
-        RefuseIf(_unreadable?.Overlaps(range) == true);
-        if (_standby is not null)
-        {
-            _replica.RequireCopied(_standby, range);
-        }
-
+        RequireReadable(range);
         return _past is not null ? _past.Scan(query, cancellationToken)
-            : _snapshot is EngineSnapshot state
-                ? state.Rows(KeySpace.User, range.From, range.To, query.Reverse, query.NeedsValues).Select(version =>
-                    Checked(KeyValueItem.Of(version, query.NeedsValues ? state.RecordOf(version).Value : default)))
+            : _snapshot is EngineSnapshot state ? ItemCursor.List(state, query, past: null, cancellationToken)
             : query.Reverse ? throw _replica.NoRevisions()
             : _snapshot.Scan(range.From, range.To).Select(record =>
                 Checked(KeyValueItem.Of(query.NeedsValues ? record : record with { Value = default })));
@@ -140,6 +137,36 @@ internal readonly struct StoreView
         {
             cancellationToken.ThrowIfCancellationRequested();
             return item;
+        }
+    }
+
+    /// <summary>Opens a cursor over a range of the built-in engine.</summary>
+    public ItemCursor OpenCursor(RangeQuery query, CancellationToken cancellationToken)
+    {
+        RequireReadable(query.Range);
+        return new((EngineSnapshot)_snapshot, query, _past, cancellationToken);
+    }
+
+    private KeyValuePage Encode(RangeQuery query, ItemLayout layout, CancellationToken cancellationToken)
+    {
+        EncodedItems items = new(layout);
+        using ItemCursor cursor = OpenCursor(query, cancellationToken);
+        bool hasMore = cursor.MoveNext();
+        while (hasMore && KeyValuePage.HasRoom(items.Count, query.Limit, items.PageBytes + cursor.PageBytes))
+        {
+            cursor.AddTo(items);
+            hasMore = cursor.MoveNext();
+        }
+
+        return new() { Items = [], Encoded = items, Count = items.Count, HasMore = hasMore };
+    }
+
+    private void RequireReadable(KeyRange range)
+    {
+        RefuseIf(_unreadable?.Overlaps(range) == true);
+        if (_standby is not null)
+        {
+            _replica.RequireCopied(_standby, range);
         }
     }
 

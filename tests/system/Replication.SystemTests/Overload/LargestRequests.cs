@@ -91,6 +91,7 @@ internal sealed class LargestRequests(Random random)
         Of(KeyValue.Descriptor, "Get", new GetRequest { Key = Large(0) }),
         Of(KeyValue.Descriptor, "Scan", new ScanRequest { Limit = 10_000 }),
         Of(KeyValue.Descriptor, "Range", new RangeRequest { Query = LargeRange }),
+        Of(KeyValue.Descriptor, "RangeStream", new RangeRequest { Query = LargeRange, MaxPages = 2 }),
         Of(KeyValue.Descriptor, "Batch", Batch(3, Operation.Types.Kind.Get, Large, ByteString.Empty)),
         Of(History.Descriptor, "Watch", Changes(from: 0)),
         Of(History.Descriptor, "Watch", Changes(from: 2)),

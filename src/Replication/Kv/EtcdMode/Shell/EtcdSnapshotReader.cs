@@ -10,8 +10,11 @@ namespace Replication.Kv.EtcdMode.Shell;
 internal sealed class EtcdSnapshotReader(
     LocalReplica replica, EngineSnapshot state, ReadGrant grant, RangeCounts counts, Func<ResultSize, bool>? tryHold,
     CancellationToken token)
-    : EtcdEvaluator((StoreHead)state.Metadata!, maxResultBytes: 1 << 30)
+    : EtcdEvaluator((StoreHead)state.Metadata!, MaxResultBytes)
 {
+    private const int MaxResultBytes = 1 << 30;
+    private const int HoldStepBytes = 32 << 10;
+
     private (long Revision, StoreView View) _last;
     private ResultSize _held;
 
@@ -52,6 +55,36 @@ internal sealed class EtcdSnapshotReader(
         // The total grows by one key at a time.
         _held = bytes > _held.Bytes ? new(bytes, _held.Items + 1) : _held;
         return tryHold?.Invoke(_held) ?? true;
+    }
+
+    protected override EtcdResult ReadInKeyOrder(EtcdRange range, int limit, long at)
+    {
+        if (range.Layout is null || range.HasFilter)
+        {
+            return base.ReadInKeyOrder(range, limit, at);
+        }
+
+        (KeyRange keys, bool reverse) = (range.Keys.Range, range.Order == EtcdSortOrder.Descending);
+        EncodedItems items = new(range.Layout);
+        using ItemCursor cursor =
+            ViewAt(at).OpenCursor(new(keys) { Limit = limit, Reverse = reverse, KeysOnly = range.KeysOnly }, token);
+        bool hasMore = cursor.MoveNext();
+        while (hasMore && items.Count < limit)
+        {
+            cursor.AddTo(items);
+            hasMore = cursor.MoveNext();
+            if (!hasMore || items.Count == limit || items.PageBytes >= _held.Bytes + HoldStepBytes)
+            {
+                _held = new(items.PageBytes, items.Count);
+                if (_held.Bytes > MaxResultBytes || tryHold?.Invoke(_held) == false)
+                {
+                    return Refuse(_held.Bytes > MaxResultBytes ? EtcdRefusal.TooLarge : EtcdRefusal.Busy);
+                }
+            }
+        }
+
+        long rest = hasMore ? CountRest(keys, items.Count, keys.After(items.LastKey, reverse), at) : 0;
+        return new() { Revision = Revision, Encoded = items, Count = items.Count + rest, HasMore = hasMore };
     }
 
     private StoreView ViewAt(long revision)
