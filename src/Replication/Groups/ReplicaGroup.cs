@@ -87,7 +87,7 @@ internal sealed class ReplicaGroup : IDisposable
         PendingProposals pending = new();
         LogWriter = new GroupLogWriter(_context, _log);
         Applying = new ApplyScheduler(_context, _log, _applier, pending);
-        Checkpoints = new CheckpointScheduler(_context, _applier, _compactor);
+        Checkpoints = new CheckpointScheduler(_context, _applier, _compactor, origin.Engine);
         _compactions = _machine.Compaction is { } compaction ? new(_context, _applier, compaction) : null;
         Repair = origin.Repairable is { } engine ? new(this, _context, _log, _applier, engine, _machine) : null;
         Reads = new GroupReads(_context);

@@ -63,6 +63,9 @@ internal sealed class SteppedNode : ITransport
 
     public RecordingMachine Machine { get; private set; } = null!;
 
+    /// <summary>Gets or sets what replaces <see cref="Machine"/> from the next start.</summary>
+    public Func<ICheckpointedStateMachine>? OpenMachine { get; set; }
+
     public Exception? Fault { get; private set; }
 
     /// <summary>Gets or sets whether the disk hangs: what is appended stays in memory.</summary>
@@ -284,7 +287,8 @@ internal sealed class SteppedNode : ITransport
     {
         Name = "test",
         Record = Record,
-        Machine = _cluster.Sessions is { } limits ? new SessionedStateMachine(Machine, limits) : Machine,
+        Machine = OpenMachine?.Invoke()
+            ?? (_cluster.Sessions is { } limits ? new SessionedStateMachine(Machine, limits) : Machine),
         Duties = _cluster.Duties,
         IsWitness = _cluster.Witnesses.Contains(Id.Value) || _cluster.Founders.Find(Id) is { HoldsData: false },
         Files = Files,

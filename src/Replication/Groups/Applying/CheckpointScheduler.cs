@@ -4,12 +4,17 @@ using Replication.Groups.Scheduling;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
+using Replication.Storage.Engine;
 
 namespace Replication.Groups.Applying;
 
 /// <summary>Starts a group's checkpoints: after enough log, to free memory or disk space, or on request.</summary>
-internal sealed class CheckpointScheduler(GroupContext group, GroupApplier applier, LogCompactor compactor)
+internal sealed class CheckpointScheduler(
+    GroupContext group, GroupApplier applier, LogCompactor compactor, LsmEngine? engine)
 {
+    // A later checkpoint also frees log and trimmed history later, so the disk needs room for this many.
+    private const int SpareCheckpoints = 8;
+
     // Under steady writes the regular checkpoints free space, and no extra one is made.
     private static readonly TimeSpan ReclaimDelay = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ReclaimInterval = TimeSpan.FromSeconds(1);
@@ -33,6 +38,13 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
         applier.Worker.Usage.ReplayBytes >= group.Settings.MaxReplayBytes && !applier.IsMachineBusy;
 
     private bool Fits => applier.Worker.Usage.CheckpointBytes <= group.Turn.CheckpointSpaceBytes;
+
+    private bool IsRequested => _mustRewrite || _requested > applier.CheckpointId.Index;
+
+    private bool CanPostpone => !IsRequested && !group.Turn.IsDiskFull
+        && !group.Turn.Memory.MustWrite(applier.UnwrittenBytes)
+        && (group.Turn.CheckpointSpaceBytes - group.Settings.Snapshots.DiskReserveBytes) / SpareCheckpoints
+            >= group.Settings.CheckpointLogBytes;
 
     /// <summary>Asks for a checkpoint that includes everything applied so far.</summary>
     public void Request()
@@ -74,10 +86,16 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
             || (!applier.IsMachineBusy && turn.Memory.MustWrite(applier.UnwrittenBytes)))
         {
             _reclaimAt = turn.Now + ReclaimDelay;
-            Start(Math.Max(0, lateness) % logBytes);
+            if (CanPostpone && applier.Worker.IsInline && engine?.FavorsHistoryFlush(logBytes) == true)
+            {
+                StartHistoryFlush(engine);
+            }
+            else
+            {
+                Start(Math.Max(0, lateness) % logBytes);
+            }
         }
-        else if ((CanReclaim && turn.Now >= ReclaimAt)
-            || ((_mustRewrite || _requested > applier.CheckpointId.Index) && !applier.IsMachineBusy))
+        else if ((CanReclaim && turn.Now >= ReclaimAt) || (IsRequested && !applier.IsMachineBusy))
         {
             _reclaimAt = turn.Now + ReclaimInterval;
             Start(CheckpointPhase.HeadStart(group.Id, group.Raft.Self, logBytes));
@@ -89,6 +107,20 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
         Membership membership = group.Raft.MembershipAt(applier.AppliedId.Index);
         IBackgroundWork work = applier.CaptureCheckpoint(membership, nextEarlierBy);
         new MachineDiskWork(group, applier, isCheckpoint: true, work, Completed).Start();
+    }
+
+    private void StartHistoryFlush(LsmEngine source)
+    {
+        applier.SetFlushingHistory(true);
+        IBackgroundWork work = applier.Worker.Capture(source.CaptureHistoryFlush);
+        new MachineDiskWork(group, applier, isCheckpoint: true, work, HistoryFlushed).Start();
+    }
+
+    private void HistoryFlushed()
+    {
+        applier.SetFlushingHistory(false);
+        applier.Worker.Refresh();
+        group.Slot.Wake();
     }
 
     private void Completed()

@@ -328,6 +328,8 @@ internal sealed class GroupApplier
         CheckpointId = _capturedId;
     }
 
+    public void SetFlushingHistory(bool isFlushing) => HasDiskWork = isFlushing;
+
     /// <summary>Captures what is applied as a snapshot for other nodes.</summary>
     /// <param name="path">Where to.</param>
     /// <param name="membership">Who belonged to the group at the last applied entry.</param>

@@ -7,7 +7,7 @@ namespace Replication.Groups.Applying;
 /// <summary>A checkpoint or snapshot installation that runs in the background.</summary>
 /// <param name="group">The group.</param>
 /// <param name="applier">Makes the calls into the group's state machine.</param>
-/// <param name="isCheckpoint">Whether it is a checkpoint rather than an installation.</param>
+/// <param name="isCheckpoint">Whether it is a checkpoint, or a part of one, rather than an installation.</param>
 /// <param name="work">The work, as the state machine captured it.</param>
 /// <param name="completed">Runs on the executor once the work is durable and the state machine knows it.</param>
 internal sealed class MachineDiskWork(

@@ -1,5 +1,4 @@
 using MessagePack;
-using Replication.Codecs;
 using Replication.Geo.Merging;
 using Replication.Geo.State;
 using Replication.Kv.EtcdMode;
@@ -215,11 +214,9 @@ internal static class CommandCosts
     {
         try
         {
-            StrictReader reader = new(command);
-            reader.ReadByte();
-            for (int left = reader.ReadArrayHeader(); left > 0; left--)
+            for (int left = KeyValueCommandCodec.ReadCount(ref command); left > 0; left--)
             {
-                if (matches(KeyValueCommandCodec.ReadOperation(ref reader, out _), state))
+                if (matches(KeyValueCommandCodec.ReadOperation(ref command, out _), state))
                 {
                     return true;
                 }

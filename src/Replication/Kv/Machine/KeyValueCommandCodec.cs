@@ -84,6 +84,45 @@ internal static class KeyValueCommandCodec
         writer.Flush();
     }
 
+    /// <summary>Reads how many operations a command has, and advances to the first.</summary>
+    /// <exception cref="MessagePackSerializationException">Malformed.</exception>
+    public static int ReadCount(ref ReadOnlyMemory<byte> command)
+    {
+        StrictReader reader = new(command);
+        reader.ReadByte();
+        int count = reader.ReadArrayHeader();
+        command = command[(int)reader.Consumed..];
+        return count;
+    }
+
+    /// <summary>Reads the next operation and advances past it. Every replica reads each put twice, so the usual form
+    /// of a put bypasses the general reader.</summary>
+    /// <exception cref="MessagePackSerializationException">Malformed.</exception>
+    public static KeyValueOperation ReadOperation(ref ReadOnlyMemory<byte> rest, out int valueBytesMax)
+    {
+        const byte ThreeFields = MessagePackCode.MinFixArray + 3;
+        const int KeyAt = 4;
+        ReadOnlySpan<byte> bytes = rest.Span;
+        if (bytes is [ThreeFields, (byte)KeyValueOperationKind.Put, MessagePackCode.Bin8, > 0 and byte keyBytes, ..]
+            && KeyAt + keyBytes is int keyEnd && keyEnd < bytes.Length)
+        {
+            (int valueAt, int valueBytes) = bytes[keyEnd..] switch
+            {
+                [MessagePackCode.Bin8, byte length, ..] => (keyEnd + 2, length),
+                [MessagePackCode.Bin16, byte high, byte low, ..] => (keyEnd + 3, (high << 8) | low),
+                _ => (0, int.MaxValue),
+            };
+            if (valueBytes <= bytes.Length - valueAt)
+            {
+                ReadOnlyMemory<byte> put = rest;
+                (rest, valueBytesMax) = (put[(valueAt + valueBytes)..], 0);
+                return new(KeyValueOperationKind.Put, put[KeyAt..keyEnd]) { Value = put.Slice(valueAt, valueBytes) };
+            }
+        }
+
+        return ReadAnyOperation(ref rest, out valueBytesMax);
+    }
+
     /// <summary>Reads the next operation of a command.</summary>
     /// <param name="reader">Positioned at the operation. The key and value are slices of its input.</param>
     /// <param name="valueBytesMax">The limit that comes with an append.</param>
@@ -116,6 +155,14 @@ internal static class KeyValueCommandCodec
                 break;
         }
 
+        return operation;
+    }
+
+    private static KeyValueOperation ReadAnyOperation(ref ReadOnlyMemory<byte> rest, out int valueBytesMax)
+    {
+        StrictReader reader = new(rest);
+        KeyValueOperation operation = ReadOperation(ref reader, out valueBytesMax);
+        rest = rest[(int)reader.Consumed..];
         return operation;
     }
 

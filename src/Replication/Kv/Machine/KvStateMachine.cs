@@ -1,6 +1,5 @@
 using System.Buffers;
 using MessagePack;
-using Replication.Codecs;
 using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Kv.History;
@@ -336,12 +335,10 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
 
         try
         {
-            var reader = new StrictReader(command);
-            reader.ReadByte();
-            int count = reader.ReadArrayHeader();
+            int count = KeyValueCommandCodec.ReadCount(ref command);
             for (; position < count; position++)
             {
-                KeyValueOperation operation = KeyValueCommandCodec.ReadOperation(ref reader, out int valueBytesMax);
+                KeyValueOperation operation = KeyValueCommandCodec.ReadOperation(ref command, out int valueBytesMax);
                 KeyValueStatus status = Execute(context, operation, valueBytesMax);
                 if (status != KeyValueStatus.Done)
                 {
@@ -349,7 +346,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
                 }
             }
 
-            return reader.End ? KeyValueStatus.Done : KeyValueStatus.Malformed;
+            return command.IsEmpty ? KeyValueStatus.Done : KeyValueStatus.Malformed;
         }
         catch (MessagePackSerializationException)
         {

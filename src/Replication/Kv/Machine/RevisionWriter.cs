@@ -13,7 +13,9 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
     public MergeMachine Merges => field ??= new(engine, head, this);
 
     /// <summary>Commits changes to distinct keys. If none has an effect, no revision is taken.</summary>
-    public void Commit(in ApplyContext context, ReadOnlySpan<PendingChange> changes, bool isMerged = false)
+    /// <remarks>A faulty peer could repeat a key, so each is looked up again unless the caller has checked.</remarks>
+    public void Commit(
+        in ApplyContext context, ReadOnlySpan<PendingChange> changes, bool isMerged = false, bool isChecked = false)
     {
         long bytes = 0;
         foreach (ref readonly PendingChange change in changes)
@@ -35,7 +37,7 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
         history.Append(context, changes, bytes);
         foreach (ref readonly PendingChange change in changes)
         {
-            Write(context, change);
+            Write(context, change, isBeforeCurrent: isChecked || changes.Length == 1);
         }
     }
 
@@ -63,7 +65,7 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
             }
             else
             {
-                Write(context, change);
+                Write(context, change, isBeforeCurrent: false);
             }
         }
     }
@@ -92,7 +94,7 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
                 }
             }
 
-            Commit(context, changes.AsSpan(0, count));
+            Commit(context, changes.AsSpan(0, count), isChecked: true);
             changes.AsSpan(0, count).Clear();
             ArrayPool<PendingChange>.Shared.Return(changes);
         }
@@ -115,15 +117,22 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
         }
     }
 
-    private void Write(in ApplyContext context, in PendingChange change)
+    private void Write(in ApplyContext context, in PendingChange change, bool isBeforeCurrent)
     {
         leases.Move(change, context.Id.Index);
         ReadOnlyMemory<byte> value = change.IsAppend
             ? (byte[])[.. engine.BorrowValue(change.Before!.Value).Span, .. change.Value.Span]
             : change.Value;
-        engine.Write(
-            KeySpace.User, new KeyValueMutation(change.Key, value, change.IsDelete) { IsLasting = true },
-            change.IsDelete ? default : change.RevisionsAt(head.Revision));
+        KeyValueMutation mutation = new(change.Key, value, change.IsDelete) { IsLasting = true };
+        KeyRevisions revisions = change.IsDelete ? default : change.RevisionsAt(head.Revision);
+        if (isBeforeCurrent)
+        {
+            engine.Replace(change.Before, mutation, revisions);
+        }
+        else
+        {
+            engine.Write(KeySpace.User, mutation, revisions);
+        }
     }
 
     private IEnumerable<PendingChange> ChangesOf(BatchChanges batch) =>

@@ -25,6 +25,7 @@ internal sealed class AppliedRows
     private Dictionary<ulong, byte[]>? _fetched;
     private long _fetchedBytes;
     private long _frozenBytes;
+    private long _flushedHistoryBytes;
     private long _reportedBytes;
     private long _replacedTableRows;
 
@@ -56,9 +57,11 @@ internal sealed class AppliedRows
 
     /// <summary>Gets the work of repeating the writes since the last checkpoint began, in memtable bytes; 0 if they
     /// replaced nothing in a table. A start reads each replaced row again, but soon has a small store cached.</summary>
-    public long ReplayBytes => _replacedTableRows == 0
-        ? 0
-        : ActiveBytes + Math.Min(_replacedTableRows * ReplayBytesPerRead, DataBytes / 3);
+    public long ReplayBytes => _replacedTableRows == 0 ? 0 : ActiveBytes + ReplayReadBytes;
+
+    public UnflushedWrites Unflushed => new(
+        State[State.TreeOf(KeySpace.User)].Rows.Writes, ActiveBytes - HistoryBytes, HistoryBytes, _flushedHistoryBytes,
+        ReplayReadBytes);
 
     /// <summary>Gets the memory that all memtables since the start have taken.</summary>
     public long TotalMemtableBytes { get; private set; }
@@ -69,6 +72,10 @@ internal sealed class AppliedRows
     public long InitialBytes { get; }
 
     public long DataBytes => CountsOf(KeySpace.User) is var counts ? counts.KeyBytes + counts.ValueBytes : 0;
+
+    private long ReplayReadBytes => Math.Min(_replacedTableRows * ReplayBytesPerRead, DataBytes / 3);
+
+    private long HistoryBytes => State[(int)KeySpace.System].Records.Memtable?.Bytes ?? 0;
 
     /// <summary>Counts the rows and records of a key space together.</summary>
     public RowCounts CountsOf(KeySpace space)
@@ -95,27 +102,16 @@ internal sealed class AppliedRows
         }
 
         ulong hash = BloomFilter.HashOf(key);
-        ReadOnlySpan<byte> value = mutation.IsDelete ? default : mutation.Value.Span;
-        bool isNew = false;
-        if (tree != Manifest.UncountedTree)
-        {
-            isNew = Find(space, key, hash, ReadMode.ForWrite, out Row old) == Lookup.Absent;
-            if (isNew && mutation.IsDelete)
-            {
-                return;
-            }
-
-            _replacedTableRows += isNew || old.IsBorrowed ? 0 : 1;
-            Count(ref _counts[tree], isNew ? 1 : mutation.IsDelete ? -1 : 0, key.Length, value.Length - old.ValueBytes);
-        }
-
-        LargestValueBytes = space == KeySpace.System ? LargestValueBytes : Math.Max(LargestValueBytes, value.Length);
-        Span<byte> buffer = stackalloc byte[Row.MaxFieldBytes];
-        ReadOnlySpan<byte> fields = mutation.IsDelete
-            ? Payload.Tombstone
-            : Row.WriteFields(buffer, value.Length, State.Id.Index, State.Timestamp, revisions);
-        State[tree].Rows = Write(State[tree].Rows, key, hash, fields, value, isNew);
+        Row old = default;
+        bool isNew = tree != Manifest.UncountedTree
+            && Find(space, key, hash, ReadMode.ForWrite, out old) == Lookup.Absent;
+        Write(space, mutation, hash, revisions, old, isNew);
     }
+
+    /// <inheritdoc cref="IRevisionEngine.Replace"/>
+    public void Replace(in Row? row, in KeyValueMutation mutation, in KeyRevisions revisions) => Write(
+        KeySpace.User, mutation, BloomFilter.HashOf(mutation.Key.Span), revisions,
+        in Nullable.GetValueRefOrDefaultRef(in row), isNew: row is null);
 
     /// <inheritdoc cref="IRevisionEngine.Delete"/>
     public void Delete(in Row row)
@@ -160,8 +156,24 @@ internal sealed class AppliedRows
     {
         EngineState frozen = State.Frozen = State.Copy();
         (_frozenBytes, DeletedBytes, _replacedTableRows, State.Spilled) = (ActiveBytes, 0, 0, null);
+        _flushedHistoryBytes = 0;
         StartMemtables();
         return (frozen, [.. _counts]);
+    }
+
+    /// <summary>Starts a new memtable for the history alone, and returns a state that has only the old one.</summary>
+    public EngineState FreezeHistory()
+    {
+        _frozenBytes = HistoryBytes;
+        _flushedHistoryBytes += _frozenBytes;
+        ActiveBytes -= _frozenBytes;
+
+        ref SpaceState system = ref State[(int)KeySpace.System];
+        EngineState frozen = new(State.Tables) { Id = State.Id, Spilled = State.Spilled };
+        frozen[(int)KeySpace.System] = system with { Rows = default };
+        system.Records = default;
+        (State.Frozen, State.Spilled) = (frozen, null);
+        return frozen;
     }
 
     /// <summary>Moves the memtables to files, even within an entry. Rows and snapshots stay valid.</summary>
@@ -228,6 +240,31 @@ internal sealed class AppliedRows
             counts.ValueBytes + addedValueBytes,
             counts.RecordBytes);
         DeletedBytes = Math.Max(0, DeletedBytes + before - counts.RowBytes);
+    }
+
+    private void Write(
+        KeySpace space, in KeyValueMutation mutation, ulong hash, in KeyRevisions revisions, in Row old, bool isNew)
+    {
+        if (isNew && mutation.IsDelete)
+        {
+            return;
+        }
+
+        int tree = State.TreeOf(space);
+        ReadOnlySpan<byte> key = mutation.Key.Span;
+        ReadOnlySpan<byte> value = mutation.IsDelete ? default : mutation.Value.Span;
+        if (tree != Manifest.UncountedTree)
+        {
+            _replacedTableRows += isNew || old.IsBorrowed ? 0 : 1;
+            Count(ref _counts[tree], isNew ? 1 : mutation.IsDelete ? -1 : 0, key.Length, value.Length - old.ValueBytes);
+        }
+
+        LargestValueBytes = space == KeySpace.System ? LargestValueBytes : Math.Max(LargestValueBytes, value.Length);
+        Span<byte> buffer = stackalloc byte[Row.MaxFieldBytes];
+        ReadOnlySpan<byte> fields = mutation.IsDelete
+            ? Payload.Tombstone
+            : Row.WriteFields(buffer, value.Length, State.Id.Index, State.Timestamp, revisions);
+        State[tree].Rows = Write(State[tree].Rows, key, hash, fields, value, isNew);
     }
 
     private MemtableView Write(

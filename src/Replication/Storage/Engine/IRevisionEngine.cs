@@ -54,6 +54,10 @@ internal interface IRevisionEngine : IKeyValueEngine
     /// the key up, except in <see cref="KeySpace.Local"/>. Of a stream it can only delete the first record.</summary>
     void Write(KeySpace space, in KeyValueMutation mutation, in KeyRevisions revisions);
 
+    /// <summary>Writes a user key of a store without looking it up again. The row must be its current one, or null if
+    /// the key is absent.</summary>
+    void Replace(in Row? row, in KeyValueMutation mutation, in KeyRevisions revisions);
+
     /// <summary>Deletes a user key of a store without looking it up again. The row must be its current one.</summary>
     void Delete(in Row row);
 

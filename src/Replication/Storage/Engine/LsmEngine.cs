@@ -82,12 +82,17 @@ internal sealed class LsmEngine : IRevisionEngine
     public long ReplayBytes => HasSpilled ? long.MaxValue : _rows.ReplayBytes;
 
     /// <summary>Gets whether rows were spilled since the last checkpoint began.</summary>
-    public bool HasSpilled => State.Spilled is not null;
+    public bool HasSpilled => State.Spilled is { IsHistoryOnly: false };
+
+    public bool HasFlushedHistory => State.Spilled is { IsHistoryOnly: true };
 
     public long IndexBytes => Math.Max(IndexBytesOf(KeySpace.User), IndexBytesOf(KeySpace.Staging));
 
+    /// <inheritdoc/>
+    /// <remarks>Flushed history counts, because it is neither trimmed nor scrubbed until a checkpoint lists it.
+    /// </remarks>
     public bool HasReclaimableSpace => IsCompactedByOwner
-        ? HasDeletedFileData()
+        ? HasFlushedHistory || HasDeletedFileData()
         : UnwrittenBytes < _freeBytes && (HasDeletedFileData() || Store.Folder.HasUnusedFiles);
 
     public bool HasValuesOnDiskOnly => State.Tables.FileBytes > 0;
@@ -172,8 +177,14 @@ internal sealed class LsmEngine : IRevisionEngine
 
     public void Write(KeySpace space, in KeyValueMutation mutation, in KeyRevisions revisions)
     {
-        Limiter.BeforeWrite(mutation.Key.Length + mutation.Value.Length);
+        BeforeWrite(mutation);
         _rows.Write(space, mutation, revisions);
+    }
+
+    public void Replace(in Row? row, in KeyValueMutation mutation, in KeyRevisions revisions)
+    {
+        BeforeWrite(mutation);
+        _rows.Replace(row, mutation, revisions);
     }
 
     public void Delete(in Row row)
@@ -264,6 +275,31 @@ internal sealed class LsmEngine : IRevisionEngine
             });
     }
 
+    /// <summary>Tells whether <see cref="CaptureHistoryFlush"/> should replace a checkpoint that is due at this size.
+    /// </summary>
+    public bool FavorsHistoryFlush(long limitBytes) =>
+        !HasSpilled && _rows.Unflushed.FavorsHistoryFlush(limitBytes, Store.Folder.Sizes.SmallBytes);
+
+    /// <summary>Moves the history from memory to segments, which the next checkpoint lists. It commits nothing. The
+    /// rows stay in memory, so that more overwrites of a key reach the tables as one.</summary>
+    /// <remarks>Until it is completed, no checkpoint or installation may begin. An owner that truncates the
+    /// history, as a restore does, must not use it.</remarks>
+    public IBackgroundWork CaptureHistoryFlush()
+    {
+        CheckIdle();
+        Invariant.Check(!HasSpilled, "a checkpoint follows a spill");
+        MemtableFlush flush = new(Store.Folder, _rows.FreezeHistory(), counts: []);
+        SpilledTables written = SpilledTables.None;
+        return new StagedWork(
+            $"The history flush at entry {State.Id}",
+            () => RunCheckpoint(() => written = flush.Spill()),
+            () =>
+            {
+                State.Spilled = State.Spilled?.After(written) ?? written with { IsHistoryOnly = true };
+                Adopt(includesFrozen: true);
+            });
+    }
+
     public IKeyValueInstallation CaptureInstall()
     {
         // Damage may have ended a checkpoint or an installation halfway.
@@ -304,6 +340,11 @@ internal sealed class LsmEngine : IRevisionEngine
         Compactor.Stop();
         Scrubber.Stop();
         Store.Folder.Close();
+    }
+
+    private void BeforeWrite(in KeyValueMutation mutation)
+    {
+        Limiter.BeforeWrite(mutation.Key.Length + mutation.Value.Length);
     }
 
     private void RunCheckpoint(Action flush)

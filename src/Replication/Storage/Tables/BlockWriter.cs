@@ -12,8 +12,9 @@ internal sealed class BlockWriter : IDisposable
     // A flush of the write-ahead log waits for the sync that the disk is doing, so each must be short.
     private const int SyncBytes = 1 << 20;
 
-    // After a block that does not compress, so many are not tried.
-    private const int CompressionPause = 15;
+    // After a block that does not compress, so many are not tried. Each further failure doubles the pause.
+    private const int MinCompressionPause = 15;
+    private const int MaxCompressionPause = 120;
 
     private readonly TableFolder _folder;
     private readonly long _generation;
@@ -25,6 +26,7 @@ internal sealed class BlockWriter : IDisposable
     private int _buffered = TableFormat.HeaderBytes;
     private int _written;
     private int _pause;
+    private int _nextPause = MinCompressionPause;
     private bool _isFinished;
 
     public BlockWriter(TableFolder folder, long generation, Action<int>? beforeWrite)
@@ -57,7 +59,13 @@ internal sealed class BlockWriter : IDisposable
         compress = compress && _folder.Sizes.Compresses && _pause-- <= 0;
         BlockHandle handle = new(
             Length, TableFormat.Encode(content, _buffer.AsSpan(_buffered), Number, Length, compress));
-        _pause = compress && handle.Length == plainBytes ? CompressionPause : _pause;
+        if (compress)
+        {
+            (_pause, _nextPause) = handle.Length == plainBytes
+                ? (_nextPause, Math.Min(2 * _nextPause, MaxCompressionPause))
+                : (0, MinCompressionPause);
+        }
+
         _buffered += handle.Length;
         if (cache)
         {

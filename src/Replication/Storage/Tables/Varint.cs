@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Replication.Storage.Tables;
 
 /// <summary>LEB128 integers. Both methods advance their span.</summary>
@@ -5,6 +7,7 @@ internal static class Varint
 {
     public const int MaxBytes = 10;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Write(ref Span<byte> destination, long value)
     {
         int at = 0;
@@ -18,6 +21,7 @@ internal static class Varint
         destination = destination[(at + 1)..];
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static long Read(ref ReadOnlySpan<byte> source)
     {
         long value = 0;

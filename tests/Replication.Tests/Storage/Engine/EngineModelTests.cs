@@ -35,6 +35,20 @@ public sealed class EngineModelTests
     }
 
     [Fact]
+    public void Random_programs_with_history_flushes_match_the_model()
+    {
+        HashSet<string> reached = [];
+        Assert.All(Enumerable.Range(1, 10), seed =>
+        {
+            using ModelRun run = new(seed, reached, flushesHistory: true);
+            run.Run(actions: 1_500);
+        });
+
+        string[] wanted = ["history during compaction", "spill over Captured history", "spill over Durable history"];
+        Assert.Empty(wanted.Except(reached));
+    }
+
+    [Fact]
     public async Task Readers_on_other_threads_see_exact_states_during_flushes_spills_and_compactions()
     {
         const int Keys = 300;

@@ -39,6 +39,26 @@ public sealed class TableWritingTests
         Assert.Equal(shrinks, writer.Add(new byte[size], compress, cache: false).Length < size);
     }
 
+    [Theory]
+    [InlineData(1, 15)]
+    [InlineData(17, 30)]
+    [InlineData(351, 120)]
+    public void Compression_pauses_longer_after_each_failure_and_then_resumes(int randomBlocks, int pause)
+    {
+        using BlockWriter writer = new(_folder, 0, beforeWrite: null);
+        byte[] noise = new byte[256];
+        new Random(1).NextBytes(noise);
+        for (int i = 0; i < randomBlocks; i++)
+        {
+            writer.Add(noise, compress: true, cache: false);
+        }
+
+        for (int i = 0; i < 200; i++)
+        {
+            Assert.Equal(i >= pause, writer.Add(new byte[256], compress: true, cache: false).Length < 256);
+        }
+    }
+
     [Fact]
     public void A_large_row_of_an_attachment_stays_in_its_table()
     {

@@ -22,7 +22,7 @@ internal sealed class EngineState(PinnedManifest tables)
 
     public PinnedManifest Tables { get; set; } = tables;
 
-    /// <summary>Gets or sets the state whose memtables a checkpoint is writing.</summary>
+    /// <summary>Gets or sets the state whose memtables a checkpoint or a history flush is writing.</summary>
     public EngineState? Frozen { get; set; }
 
     /// <summary>Gets or sets the rows that are older than the memtables and newer than <see cref="Frozen"/>.

@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
 
@@ -11,6 +12,9 @@ internal sealed record SpilledTables(TableTree[] Trees, Table[] ValueFiles)
 {
     public static SpilledTables None { get; } = new([.. Enumerable.Repeat(TableTree.Empty, Manifest.TreeCount)], []);
 
+    /// <summary>Gets whether only history flushes wrote them, and no large entry.</summary>
+    public bool IsHistoryOnly { get; init; }
+
     public IEnumerable<Table> AllTables =>
         Trees.SelectMany(tree => tree.Tables.Concat(tree.Segments)).Concat(ValueFiles);
 
@@ -22,6 +26,17 @@ internal sealed record SpilledTables(TableTree[] Trees, Table[] ValueFiles)
             [new(0, [.. last.Tables, .. newer]), .. older],
         var runs => [new(0, newer), .. runs],
     };
+
+    /// <summary>Adds the segments of a history flush that began before these tables were written.</summary>
+    public SpilledTables After(SpilledTables history)
+    {
+        TableTree[] trees = [.. Trees];
+        ref TableTree system = ref trees[(int)KeySpace.System];
+        Table[] segments = [.. history.Trees[(int)KeySpace.System].Segments, .. system.Segments];
+        Invariant.Check(TableTree.TrySort(segments), "flushed history is not truncated");
+        system = system with { Segments = segments };
+        return this with { Trees = trees };
+    }
 
     /// <summary>Finds the newest <see cref="Block"/> entry of a key, which may be a tombstone.</summary>
     public Lookup Find(int tree, bool isRecord, ReadOnlySpan<byte> key, ulong hash, ReadMode mode, out byte[]? entry)

@@ -36,10 +36,10 @@ internal sealed class ModelRun : IDisposable
     private int _changesUntilFault;
     private long _reads;
 
-    public ModelRun(int seed, HashSet<string> reached)
+    public ModelRun(int seed, HashSet<string> reached, bool flushesHistory = false)
     {
         (_random, _disk, _reached) = (new Random(seed), new SimulatedDisk((ulong)seed), reached);
-        _entries = new RandomEntries(_random, keys: 30 << (seed % 5));
+        _entries = new RandomEntries(_random, keys: 30 << (seed % 5)) { HasHistory = flushesHistory };
         _files = new InterceptingFileSystem(_disk, BeforeChange) { Reading = () => _reads++ };
         _pair = Open();
     }
@@ -142,7 +142,7 @@ internal sealed class ModelRun : IDisposable
         _isApplying = false;
         if (Engine.Limiter.Spills > spills)
         {
-            _reached.Add(_work is null ? "spill" : $"spill over {_work.Stage} flush");
+            _reached.Add(_work is null ? "spill" : $"spill over {_work.Stage} {_work.Name}");
         }
     }
 
@@ -201,6 +201,9 @@ internal sealed class ModelRun : IDisposable
     {
         switch (_work?.Stage)
         {
+            case null when _entries.HasHistory && !Engine.HasSpilled && _random.Next(3) > 0:
+                _work = new("history", _durable, Engine.CaptureHistoryFlush());
+                break;
             case null:
                 ModelState state = _pair.Model;
                 _work = _random.Next(12) == 0
@@ -312,7 +315,7 @@ internal sealed class ModelRun : IDisposable
 
     private void Settle()
     {
-        while (_work is not null || Engine.HasSpilled)
+        while (_work is not null || Engine.HasSpilled || Engine.HasFlushedHistory)
         {
             AdvanceWork();
         }

@@ -9,6 +9,9 @@ internal sealed class RandomEntries(Random random, int keys)
     private static readonly string[] Prefixes = ["\0", "k", "k/with/a/long/common/prefix/", "\u00ff\u00ff"];
     private static readonly string[] Suffixes = ["", "\0", "\u00ff"];
 
+    /// <summary>Gets whether the system stream never repeats a position, like the history of a running store.</summary>
+    public bool HasHistory { get; init; }
+
     public KeySpace Space() => random.Next(2) == 0 ? KeySpace.User : (KeySpace)random.Next(ModelState.SpaceCount);
 
     public string Key(ModelSpace space) =>
@@ -41,6 +44,7 @@ internal sealed class RandomEntries(Random random, int keys)
     {
         ModelSpace content = engine.Model[space];
         bool hasRecords = content.First < content.Next;
+        bool isHistory = HasHistory && space == KeySpace.System;
         switch (random.Next(100))
         {
             case < 45:
@@ -63,7 +67,7 @@ internal sealed class RandomEntries(Random random, int keys)
             case 64 or 65:
                 engine.Trim(space, Position(content), long.MaxValue);
                 break;
-            case 66 or 67:
+            case 66 or 67 when !isHistory:
                 engine.Trim(space, random.Next(2) * Position(content), Position(content));
                 break;
             case 68 when hasRecords:
@@ -71,7 +75,8 @@ internal sealed class RandomEntries(Random random, int keys)
                 break;
             default:
                 // An empty stream restarts anywhere, mostly over positions that its segments still hold.
-                long position = hasRecords ? content.Next : Math.Max(0, content.Next + random.Next(-20, 5));
+                long position =
+                    hasRecords || isHistory ? content.Next : Math.Max(0, content.Next + random.Next(-20, 5));
                 engine.Append(space, position, Value(), Numbers());
                 break;
         }
