@@ -44,11 +44,12 @@ internal sealed class NodeConnection(NodeChannel channel, TimeSpan openTimeout, 
     }
 
     /// <summary>Starts a watch on the stream that all watches share; opens a new one if the last has ended.</summary>
-    public WatchStream.Subscription StartWatch(ChangesRequest request)
+    public WatchSubscription StartWatch(ChangesRequest request, bool acceptsMarks)
     {
         lock (_lock)
         {
-            return _watches?.TryStart(request) ?? (_watches = new(Channel, openTimeout, time)).TryStart(request)!;
+            return _watches?.TryStart(request, acceptsMarks)
+                ?? (_watches = new(Channel, openTimeout, time)).TryStart(request, acceptsMarks)!;
         }
     }
 

@@ -6,14 +6,12 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Invoking;
 using Replication.Kv;
-using Subscription = Replication.Grpc.Remote.WatchStream.Subscription;
 
 namespace Replication.Grpc.Remote;
 
 /// <summary>Runs the watches of a store, and resumes each after its last whole batch when its node fails.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
 internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls calls)
-    : IRemoteMethod<ChangesRequest, Subscription>
 {
     private const int SlowRetry = 4;
     private static readonly RetrySchedule Resumes = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(1));
@@ -21,29 +19,8 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
     // During an outage only this many watches look for a node.
     private readonly SemaphoreSlim _resuming = new(128);
 
-    public RemoteMethod Descriptor => StoreMethods.Watch;
-
     public IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken token) =>
         RunAsync(ChangeQuery.Validated(query), token);
-
-    /// <summary>Starts a watch on one node and waits for its first response.</summary>
-    public async ValueTask<Subscription> CallAsync(
-        NodeConnection node, ChangesRequest request, bool isPipelined, CallLimits options)
-    {
-        using CancellationTokenSource end = new(options.Timeout ?? Timeout.InfiniteTimeSpan, caller.Time);
-        using CancellationTokenRegistration link = options.CancellationToken.Register(end.Cancel);
-        Subscription watch = node.StartWatch(request);
-        try
-        {
-            return await watch.WaitAsync(end.Token).ConfigureAwait(false) ? watch : throw watch.Failure!;
-        }
-        catch (Exception e)
-        {
-            watch.Dispose();
-            options.CancellationToken.ThrowIfCancellationRequested();
-            throw e as CallException ?? new(StatusCode.DeadlineExceeded, "The deadline of the call has passed.");
-        }
-    }
 
     private async IAsyncEnumerable<ChangeBatch> RunAsync(
         ChangeQuery query, [EnumeratorCancellation] CancellationToken token)
@@ -51,29 +28,38 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
         // Otherwise a partitioned node would look like an idle store.
         WatchPosition position = new(query with { RequireLeader = true });
         ChangesRequest request = position.Query.ToApi(name);
+        StartMethod start = new(acceptsMarks: query.ProgressInterval is null, caller.Time);
 
         // The start fails like any read, so that a wrong address does not look like an idle store.
-        RemoteResult<Subscription> started =
-            await caller.CallAsync(this, request, token).ConfigureAwait(false);
+        RemoteResult<WatchSubscription> started =
+            await caller.CallAsync(start, request, token).ConfigureAwait(false);
         while (true)
         {
-            using Subscription watch = started.Response ?? throw calls.ReadFailure(started, token);
-            List<KeyValueChange> changes = [];
+            using WatchSubscription watch = started.Response ?? throw calls.ReadFailure(started, token);
+
+            // One registration is much cheaper than one for each wait.
+            using CancellationTokenRegistration stop = token.Register(watch.Interrupt);
             bool isDetour = false;
-            while (!isDetour && await watch.WaitAsync(token).ConfigureAwait(false))
+            while (!isDetour && await watch.WaitAsync(CancellationToken.None).ConfigureAwait(false))
             {
-                if (watch.Take().Join(changes) is not { } batch)
+                token.ThrowIfCancellationRequested();
+                if (watch.Take() is not { } batch)
                 {
                     continue;
                 }
 
                 isDetour = position.HasBegun && caller.IsDetour(name, started.Endpoint!);
-                changes = [];
                 bool isWanted = position.Advance(batch);
                 if (isWanted)
                 {
                     yield return batch;
                 }
+            }
+
+            token.ThrowIfCancellationRequested();
+            if (!isDetour && watch.FinalMark() is { } mark)
+            {
+                position.Advance(mark);
             }
 
             request = position.Query.ToApi(name);
@@ -83,7 +69,7 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
                     .ConfigureAwait(false);
             }
 
-            started = await ResumeAsync(request, query.RequireLeader, token).ConfigureAwait(false);
+            started = await ResumeAsync(start, request, query.RequireLeader, token).ConfigureAwait(false);
         }
     }
 
@@ -91,7 +77,7 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
     private async Task LeaveAsync(
         Endpoint node, CallException failure, ChangesRequest request, bool requireLeader, CancellationToken token)
     {
-        RemoteResult<Subscription> ended = new() { Failure = failure, Error = ErrorDetails.Find(failure) };
+        RemoteResult<WatchSubscription> ended = new() { Failure = failure, Error = ErrorDetails.Find(failure) };
         if (ended.Error is { Moved: true })
         {
             caller.StreamFailed(node, ended.Error);
@@ -131,12 +117,12 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
         }
     }
 
-    private async Task<RemoteResult<Subscription>> ResumeAsync(
-        ChangesRequest request, bool requireLeader, CancellationToken token)
+    private async Task<RemoteResult<WatchSubscription>> ResumeAsync(
+        StartMethod start, ChangesRequest request, bool requireLeader, CancellationToken token)
     {
         if (requireLeader)
         {
-            return await caller.CallAsync(this, request, token).ConfigureAwait(false);
+            return await caller.CallAsync(start, request, token).ConfigureAwait(false);
         }
 
         await _resuming.WaitAsync(token).ConfigureAwait(false);
@@ -144,8 +130,8 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
         {
             for (long retry = SlowRetry; ; retry++)
             {
-                RemoteResult<Subscription> result =
-                    await caller.CallAsync(this, request, token).ConfigureAwait(false);
+                RemoteResult<WatchSubscription> result =
+                    await caller.CallAsync(start, request, token).ConfigureAwait(false);
                 if (!MayRetry(result) || result.Error?.Reason == RejectReason.UnknownGroup)
                 {
                     return result;
@@ -162,8 +148,33 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
     }
 
     // An internal error of the node would probably recur at the same revision, so the caller must see it.
-    private bool MayRetry(in RemoteResult<Subscription> result) =>
+    private bool MayRetry(in RemoteResult<WatchSubscription> result) =>
         result is { IsCancelled: false, Failure: { } failure } && !caller.IsDisposed
         && failure is not { IsFromServer: true, StatusCode: StatusCode.Unknown }
         && FailureVerdict.Of(failure, result.Error).IsTemporary;
+
+    /// <summary>Starts a watch on one node and waits for its first response.</summary>
+    private sealed class StartMethod(bool acceptsMarks, TimeProvider time)
+        : IRemoteMethod<ChangesRequest, WatchSubscription>
+    {
+        public RemoteMethod Descriptor => StoreMethods.Watch;
+
+        public async ValueTask<WatchSubscription> CallAsync(
+            NodeConnection node, ChangesRequest request, bool isPipelined, CallLimits options)
+        {
+            using CancellationTokenSource end = new(options.Timeout ?? Timeout.InfiniteTimeSpan, time);
+            using CancellationTokenRegistration link = options.CancellationToken.Register(end.Cancel);
+            WatchSubscription watch = node.StartWatch(request, acceptsMarks);
+            try
+            {
+                return await watch.WaitAsync(end.Token).ConfigureAwait(false) ? watch : throw watch.Failure!;
+            }
+            catch (Exception e)
+            {
+                watch.Dispose();
+                options.CancellationToken.ThrowIfCancellationRequested();
+                throw e as CallException ?? new(StatusCode.DeadlineExceeded, "The deadline of the call has passed.");
+            }
+        }
+    }
 }

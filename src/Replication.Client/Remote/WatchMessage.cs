@@ -13,9 +13,14 @@ internal sealed class WatchMessage(ByteString bytes)
 
     public ByteString Bytes => bytes;
 
-    /// <inheritdoc cref="ChangeConversions.Join"/>
-    public ChangeBatch? Join(List<KeyValueChange> changes) =>
-        changes.Count > 0 ? Decode(changes) : _whole ??= Decode(changes);
+    /// <summary>Decodes the message. Returns null if its batch continues in the next one.</summary>
+    /// <param name="fragments">The changes of the unfinished batch; null between batches.</param>
+    public ChangeBatch? Join(ref List<KeyValueChange>? fragments)
+    {
+        ChangeBatch? batch = fragments is null ? _whole ??= Decode(fragments = []) : Decode(fragments);
+        fragments = batch is null ? fragments : null;
+        return batch;
+    }
 
     private ChangeBatch? Decode(List<KeyValueChange> changes) =>
         ChangeConversions.Join(changes, ChangesResponse.Parser.ParseFrom(bytes));

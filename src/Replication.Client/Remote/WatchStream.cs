@@ -1,4 +1,3 @@
-using System.Threading.Channels;
 using Google.Protobuf;
 using Grpc.Core;
 using Replication.Grpc.Api;
@@ -13,8 +12,9 @@ namespace Replication.Grpc.Remote;
 internal sealed class WatchStream
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<ulong, Subscription> _watches = [];
+    private readonly Dictionary<ulong, WatchSubscription> _watches = [];
     private readonly WatchMessage?[] _recent = new WatchMessage?[8];
+    private readonly WatchWindow.Pool _windows = new();
     private readonly NodeChannel _channel;
     private readonly TimeSpan _silenceTimeout;
     private readonly TimeProvider _time;
@@ -33,7 +33,7 @@ internal sealed class WatchStream
     }
 
     /// <summary>Starts a watch; null if this stream has ended. The request must not change afterwards.</summary>
-    public Subscription? TryStart(ChangesRequest request)
+    public WatchSubscription? TryStart(ChangesRequest request, bool acceptsMarks)
     {
         lock (_lock)
         {
@@ -47,8 +47,23 @@ internal sealed class WatchStream
                 _ = Task.Run(RunAsync);
             }
 
-            _commands.Add([new WatchCommand { Id = _lastId, Start = request }]);
-            return _watches[_lastId] = new Subscription(this, _lastId);
+            WatchWindow window = new(request.MaxBytes, _windows, _time);
+            uint credit = (uint)window.Bytes;
+            Send(new() { Id = _lastId, Start = request, WindowBytes = credit, AcceptsMarks = acceptsMarks });
+            return _watches[_lastId] = new WatchSubscription(this, _lastId, window, request.MaxBytes);
+        }
+    }
+
+    public void Send(WatchCommand command) => _commands.Add([command]);
+
+    public void Cancel(ulong id)
+    {
+        lock (_lock)
+        {
+            if (_watches.Remove(id))
+            {
+                Send(new() { Id = id, Cancel = true });
+            }
         }
     }
 
@@ -106,14 +121,42 @@ internal sealed class WatchStream
         {
             foreach (WatchEvent each in message.Events)
             {
-                _watches.GetValueOrDefault(each.Id)?.Deliver(each);
-                _isOver |= each.Id == 0 && _watches.Count == 0;
+                Deliver(each);
+                _isOver |= each is { Id: 0, Ids.Count: 0 } && _watches.Count == 0;
             }
 
             return !_isOver;
         }
     }
 
+    private void Deliver(WatchEvent received)
+    {
+        if (received.Failure is { } failure)
+        {
+            _watches.GetValueOrDefault(received.Id)?.Fail(ErrorDetails.ToException(failure));
+        }
+        else if (received.Ids.Count == 0)
+        {
+            _watches.GetValueOrDefault(received.Id)?.Deliver(Share(received.Response), usesWindow: false);
+        }
+        else
+        {
+            WatchMessage message = new(received.HasMark ? received.Mark : received.Response);
+            foreach (ulong id in received.Ids)
+            {
+                if (received.HasMark)
+                {
+                    _watches.GetValueOrDefault(id)?.SetMark(message);
+                }
+                else
+                {
+                    _watches.GetValueOrDefault(id)?.Deliver(message, usesWindow: true);
+                }
+            }
+        }
+    }
+
+    // A node before release 0.4 sends a copy for each watch.
     private WatchMessage Share(ByteString bytes)
     {
         foreach (WatchMessage? known in _recent)
@@ -134,64 +177,13 @@ internal sealed class WatchStream
         lock (_lock)
         {
             _isOver = true;
-            foreach (Subscription watch in _watches.Values)
+            foreach (WatchSubscription watch in _watches.Values)
             {
                 watch.Fail(new CallException(end.Status, end.Trailers) { IsFromServer = end.IsFromServer });
             }
 
             _watches.Clear();
             Array.Clear(_recent);
-        }
-    }
-
-    /// <summary>One watch on the stream. It buffers one response: the node sends the next when that is read.</summary>
-    internal sealed class Subscription(WatchStream stream, ulong id) : IDisposable
-    {
-        private readonly Channel<WatchMessage> _responses = Channel.CreateBounded<WatchMessage>(1);
-
-        private readonly WatchCommand _next = new() { Id = id, Next = true };
-
-        /// <summary>Gets why the watch ended, once <see cref="WaitAsync"/> has returned false.</summary>
-        public CallException? Failure { get; private set; }
-
-        /// <summary>Waits for a response. Returns false if the watch has ended.</summary>
-        public ValueTask<bool> WaitAsync(CancellationToken token) => _responses.Reader.WaitToReadAsync(token);
-
-        /// <summary>Takes the response that <see cref="WaitAsync"/> has found, and asks for the next.</summary>
-        public WatchMessage Take()
-        {
-            _responses.Reader.TryRead(out WatchMessage? response);
-            stream._commands.Add([_next]);
-            return response!;
-        }
-
-        public void Deliver(WatchEvent received)
-        {
-            if (received.Failure is { } failure)
-            {
-                Fail(ErrorDetails.ToException(failure));
-            }
-            else if (!received.HasResponse || !_responses.Writer.TryWrite(stream.Share(received.Response)))
-            {
-                Fail(new CallException(StatusCode.Internal, "The node sent an unexpected watch event."));
-            }
-        }
-
-        public void Fail(CallException failure)
-        {
-            Failure ??= failure;
-            _responses.Writer.TryComplete();
-        }
-
-        public void Dispose()
-        {
-            lock (stream._lock)
-            {
-                if (stream._watches.Remove(id))
-                {
-                    stream._commands.Add([new WatchCommand { Id = id, Cancel = true }]);
-                }
-            }
         }
     }
 }

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Replication.Access;
 using Replication.Grpc.Api.V1;
 using Replication.Kv;
 
@@ -13,14 +14,13 @@ internal sealed class ChangeEncoder
 
     private readonly Entry?[] _recent = new Entry?[32];
 
-    public bool SharesBatches { get; init; } = true;
-
-    /// <summary>Gets the serialized <see cref="ChangesResponse"/> messages of a batch.</summary>
-    public IEnumerable<ByteString> Encode(ChangesRequest request, ChangeBatch batch)
+    /// <summary>Gets the serialized <see cref="ChangesResponse"/> messages of a batch. If rights have filtered it,
+    /// only watches with the same rights share it.</summary>
+    public IEnumerable<ByteString> Encode(ChangesRequest request, ChangeBatch batch, StoreRights? filter = null)
     {
         long first = batch.Changes.Count == 0 ? 0 : batch.Changes[0].Revision;
-        BatchId id = new(request.Keys, request.IncludePrevious, first, batch.Position, batch.HasMore);
-        int slot = HashCode.Combine(first, batch.Revision) & (_recent.Length - 1);
+        BatchId id = new(request.Keys, request.IncludePrevious, first, batch.Position, batch.HasMore, filter);
+        int slot = HashCode.Combine(first, batch.Revision, filter) & (_recent.Length - 1);
         if (_recent[slot] is { } known && known.Id == id)
         {
             yield return known.Message;
@@ -35,7 +35,7 @@ internal sealed class ChangeEncoder
 
             // The enumerator keeps the response alive while the watch waits for its client.
             response.Changes.Clear();
-            if (SharesBatches && isWhole && message.Length <= MaxCachedBytes)
+            if (isWhole && message.Length <= MaxCachedBytes)
             {
                 _recent[slot] = new Entry(id, message);
             }
@@ -46,7 +46,8 @@ internal sealed class ChangeEncoder
 
     // History is immutable, so these determine the contents of a batch.
     private readonly record struct BatchId(
-        KeySelector? Keys, bool IncludePrevious, long FirstRevision, StorePosition End, bool HasMore);
+        KeySelector? Keys, bool IncludePrevious, long FirstRevision, StorePosition End, bool HasMore,
+        StoreRights? Filter);
 
     private sealed record Entry(BatchId Id, ByteString Message);
 }

@@ -9,9 +9,6 @@ namespace Replication.Grpc.Api;
 internal sealed class ChangeSender(
     IKeyValueStore store, MemoryReservation memory, Func<ChangeBatch, Task> send, CancellationToken token)
 {
-    /// <summary>Gets what waits until the client wants more, so that a slow one does not queue for memory.</summary>
-    public Func<Task> WaitForClient { get; init; } = static () => Task.CompletedTask;
-
     /// <summary>Sends the next batch of a query, and returns its end.</summary>
     public async ValueTask<StorePosition> ReadAsync(ChangeQuery query)
     {
@@ -27,7 +24,7 @@ internal sealed class ChangeSender(
             }
 
             (query, batch) = (Repeat(query, batch), null);
-            await WaitAsync(cost).ConfigureAwait(false);
+            await memory.WaitAsync(cost, timeLeft: null, token).ConfigureAwait(false);
         }
     }
 
@@ -38,7 +35,7 @@ internal sealed class ChangeSender(
         bool isResumed = false;
         while (await FollowAsync(query, isResumed).ConfigureAwait(false) is var (dropped, cost))
         {
-            await WaitAsync(cost).ConfigureAwait(false);
+            await memory.WaitAsync(cost, timeLeft: null, token).ConfigureAwait(false);
             (query, isResumed) = (query.ContinueAfter(await ReadAsync(dropped).ConfigureAwait(false)), true);
         }
     }
@@ -76,12 +73,4 @@ internal sealed class ChangeSender(
 
     // A watch cannot skip a revision, so the largest ones are sent alone.
     private long CostOf(ChangeBatch batch) => Math.Min(ResponseCosts.Of(batch), memory.Budget.LimitBytes);
-
-    private async Task WaitAsync(long cost)
-    {
-        // A batch may have outgrown what it waited for, and the client may never ask again.
-        memory.Dispose();
-        await WaitForClient().ConfigureAwait(false);
-        await memory.WaitAsync(cost, timeLeft: null, token).ConfigureAwait(false);
-    }
 }

@@ -13,17 +13,16 @@ namespace Replication.Grpc.Api;
 internal sealed class HistoryService(
     KeyValueApi api, ISharedStreamForwarder forwarder, TimeProvider time, ILogger logger) : History.HistoryBase
 {
-    // With a policy, two watches of the same keys may see different changes.
-    private readonly ChangeEncoder _encoder = new() { SharesBatches = !api.HasPolicy };
+    private readonly ChangeEncoder _encoder = new();
 
     public override Task Watch(
         ChangesRequest request, IServerStreamWriter<ChangesResponse> responseStream, ServerCallContext context)
     {
         CancellationToken token = context.WorkToken();
         MemoryReservation memory = CallMemory.Of(context).Response;
-        return context.ResetOnStopAsync(RunWatchAsync(
-            api.For(context), request,
-            store => new(store, memory, batch => SendAsync(responseStream, batch, token), token)));
+        return context.ResetOnStopAsync(RunWatchAsync(api.For(context), request, store =>
+            new ChangeSender(store, memory, batch => SendAsync(responseStream, batch, token), token)
+                .WatchAsync(request.ToStore())));
     }
 
     public override Task WatchMany(
@@ -33,16 +32,15 @@ internal sealed class HistoryService(
         KeyValueApi view = api.For(context);
         CallOrigin origin = new(context.GetHttpContext(), Caller.Of(context));
         ServedWatches watches = new(RouteAsync, responseStream, CallMemory.Of(context), logger, context.WorkToken());
-        return context.ResetOnStopAsync(watches.ServeAsync(requestStream, time));
+        return context.ResetOnStopAsync(watches.ServeAsync(requestStream, _encoder, origin.Caller?.Access, time));
 
-        Task RouteAsync(ChangesRequest request, WatchOutput watch) => forwarder.WatchAsync(
-            origin, request, send => ServeAsync(request, watch, send), watch.SendAsync, watch.Canceled);
-
-        Task ServeAsync(ChangesRequest request, WatchOutput watch, Func<WatchEvent, Task> send) => RunWatchAsync(
-            view, request, store => new(store, watch.Memory, batch => EncodeAsync(request, batch, send), watch.Canceled)
+        Task RouteAsync(WatchLoop loop, ChangesRequest request, WatchOutput output) =>
+            forwarder.WatchAsync(origin, request, output, () => RunWatchAsync(view, request, _ =>
             {
-                WaitForClient = watch.WaitForClientAsync,
-            });
+                // The watch applies the caller's rights itself.
+                var store = (KeyValueStore)view.Calls.StoreOf(request.Group).Unguarded.Inner;
+                return loop.ServeAsync(new(store, view.Calls.Caller, request, output));
+            }));
     }
 
     public override Task ReadChanges(
@@ -71,14 +69,6 @@ internal sealed class HistoryService(
             return new HoldResponse();
         }).AsTask();
 
-    private async Task EncodeAsync(ChangesRequest request, ChangeBatch batch, Func<WatchEvent, Task> send)
-    {
-        foreach (Google.Protobuf.ByteString response in _encoder.Encode(request, batch))
-        {
-            await send(new WatchEvent { Response = response }).ConfigureAwait(false);
-        }
-    }
-
     private static async Task SendAsync(
         IServerStreamWriter<ChangesResponse> stream, ChangeBatch batch, CancellationToken token)
     {
@@ -90,10 +80,10 @@ internal sealed class HistoryService(
     }
 
     private static Task<bool> RunWatchAsync(
-        KeyValueApi view, ChangesRequest request, Func<IKeyValueStore, ChangeSender> senderOf) =>
+        KeyValueApi view, ChangesRequest request, Func<IKeyValueStore, Task> watch) =>
         view.Calls.ReadStoreAsync<bool>(request.Group, async store =>
         {
-            await senderOf(store).WatchAsync(request.ToStore()).ConfigureAwait(false);
+            await watch(store).ConfigureAwait(false);
             throw new ObjectDisposedException(request.Group);
         });
 }

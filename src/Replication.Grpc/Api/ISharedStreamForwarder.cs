@@ -9,7 +9,5 @@ internal interface ISharedStreamForwarder
     IPipelineApi Route(KeyValueApi api, CallOrigin origin);
 
     /// <summary>Runs one watch. If its replica leaves, the client resumes it.</summary>
-    Task WatchAsync(
-        CallOrigin origin, ChangesRequest request, Func<Func<WatchEvent, Task>, Task> serve,
-        Func<WatchEvent, Task> send, CancellationToken token);
+    Task WatchAsync(CallOrigin origin, ChangesRequest request, WatchOutput output, Func<Task> serve);
 }

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
+using Replication.Access;
 using Replication.Groups.Resources;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Budgeting;
@@ -8,15 +9,15 @@ using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Api;
 
-/// <summary>The watches of one <c>WatchMany</c> stream. Each has at most one unconfirmed response.</summary>
-/// <param name="run">Runs a watch until it fails or is canceled, and awaits each send.</param>
+/// <summary>Executes the commands of one <c>WatchMany</c> stream.</summary>
+/// <param name="run">Runs a watch in the loop or on another node, until it fails or is canceled.</param>
 /// <param name="responses">The response stream.</param>
 /// <param name="memory">The memory of that stream.</param>
 /// <param name="logger">Receives internal errors.</param>
 /// <param name="ending">Fires when the client has gone or the node stops.</param>
 internal sealed class ServedWatches(
-    Func<ChangesRequest, WatchOutput, Task> run, IServerStreamWriter<WatchEvents> responses, CallMemory memory,
-    ILogger logger, CancellationToken ending)
+    Func<WatchLoop, ChangesRequest, WatchOutput, Task> run, IServerStreamWriter<WatchEvents> responses,
+    CallMemory memory, ILogger logger, CancellationToken ending)
 {
     // The state of an idle watch, besides its request and what the store counts.
     private const int WatchBytes = 2 << 10;
@@ -27,10 +28,12 @@ internal sealed class ServedWatches(
     private readonly BatchWriter<WatchEvent> _events =
         new(events => responses.WriteAsync(new() { Events = { events } }, ending), static () => { });
 
-    public async Task ServeAsync(IAsyncStreamReader<WatchCommands> requests, TimeProvider time)
+    public async Task ServeAsync(
+        IAsyncStreamReader<WatchCommands> requests, ChangeEncoder encoder, AccessController? access, TimeProvider time)
     {
         _events.Open();
-        using ITimer heartbeat = time.CreateTimer(_ => SendHeartbeat(), null, HeartbeatInterval, HeartbeatInterval);
+        WatchLoop loop = new(new(_events, encoder, new(memory.Budget, memory.ResponseUse)), access, time);
+        using ITimer heartbeat = time.CreateTimer(_ => Tick(loop), null, HeartbeatInterval, HeartbeatInterval);
         try
         {
             while (await ReadAsync(requests).ConfigureAwait(false))
@@ -39,7 +42,7 @@ internal sealed class ServedWatches(
                 {
                     // Bounds the queue even if a client confirms responses without reading them.
                     await _events.WaitForRoomAsync().ConfigureAwait(false);
-                    Execute(command);
+                    Execute(command, loop);
                 }
             }
         }
@@ -49,6 +52,7 @@ internal sealed class ServedWatches(
             WatchOutput[] open = [.. _watches.Values];
             Array.ForEach(open, watch => watch.Cancel());
             await Task.WhenAll(open.Select(watch => watch.Running)).ConfigureAwait(false);
+            await loop.DisposeAsync().ConfigureAwait(false);
             await _events.DrainAsync().ConfigureAwait(false);
         }
     }
@@ -67,37 +71,42 @@ internal sealed class ServedWatches(
         }
     }
 
-    private void SendHeartbeat()
+    private void Tick(WatchLoop loop)
     {
+        loop.Tick();
         if (_events.WaitingBytes == 0)
         {
             _events.Add([new WatchEvent()]);
         }
     }
 
-    private void Execute(WatchCommand command)
+    private void Execute(WatchCommand command, WatchLoop loop)
     {
         _watches.TryGetValue(command.Id, out WatchOutput? watch);
         switch (command)
         {
             case { Next: true }:
-                watch?.Confirm();
+                watch?.Grant(1);
+                break;
+            case { HasCredit: true }:
+                watch?.Grant(command.Credit);
                 break;
             case { Cancel: true }:
                 watch?.Cancel();
                 break;
             case { Start: { } request, Id: > 0 } when watch is null:
-                _watches[command.Id] = watch = new(command.Id, _events, new(memory.Budget, memory.ResponseUse));
-                watch.Running = RunAsync(command.Id, watch, request);
+                _watches[command.Id] = watch = new(command, _events, new(memory.Budget, memory.ResponseUse));
+                watch.Running = RunAsync(command.Id, watch, request, loop);
                 break;
             default:
                 throw new RpcException(new Status(
                     StatusCode.InvalidArgument,
-                    $"The command for watch {command.Id} must be next, cancel, or start with a new id above 0."));
+                    $"The command for watch {command.Id} must be next, credit, cancel, "
+                    + "or start with a new id above 0."));
         }
     }
 
-    private async Task RunAsync(ulong id, WatchOutput watch, ChangesRequest request)
+    private async Task RunAsync(ulong id, WatchOutput watch, ChangesRequest request, WatchLoop loop)
     {
         CallAllowance calls = memory.Budget.Calls;
         long cost = WatchBytes + RequestCosts.OfBytes(request.CalculateSize());
@@ -109,7 +118,7 @@ internal sealed class ServedWatches(
                 throw MemoryRefusals.TooManyCalls();
             }
 
-            await run(request, watch).ConfigureAwait(false);
+            await run(loop, request, watch).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (watch.Canceled.IsCancellationRequested)
         {

@@ -6,12 +6,25 @@ using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Api;
 
-/// <summary>Sends the events of one watch of a shared stream, each when the client has confirmed the last.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "Neither field has a timer, a link or a wait handle.")]
-internal sealed class WatchOutput(ulong id, BatchWriter<WatchEvent> events, MemoryReservation memory)
+/// <summary>The flow control of one watch of a shared stream. Its credit counts bytes if it has a window, and otherwise
+/// responses. One sender at a time; any thread may grant credit.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The source has no timer, link or wait handle.")]
+internal sealed class WatchOutput(WatchCommand start, BatchWriter<WatchEvent> events, MemoryReservation memory)
 {
     private readonly CancellationTokenSource _cancellation = new();
-    private readonly SemaphoreSlim _credit = new(1);
+    private readonly Lock _lock = new();
+    private TaskCompletionSource? _granted;
+    private long _credit = Math.Max(1, start.WindowBytes);
+
+    public ulong Id { get; } = start.Id;
+
+    public bool HasWindow { get; } = start.WindowBytes > 0;
+
+    public bool AcceptsMarks { get; } = start is { AcceptsMarks: true, WindowBytes: > 0 };
+
+    public bool HasCredit => Volatile.Read(ref _credit) > 0;
+
+    public bool HasResponded { get; private set; }
 
     public MemoryReservation Memory => memory;
 
@@ -21,20 +34,49 @@ internal sealed class WatchOutput(ulong id, BatchWriter<WatchEvent> events, Memo
 
     public void Cancel() => _cancellation.Cancel();
 
-    public void Confirm()
+    public void Grant(uint credit)
     {
-        if (_credit.CurrentCount == 0)
+        lock (_lock)
         {
-            _credit.Release();
+            _credit = Math.Min(_credit + credit, HasWindow ? uint.MaxValue : 1);
+            if (_credit > 0)
+            {
+                _granted?.SetResult();
+                _granted = null;
+            }
         }
     }
 
-    public async Task WaitForClientAsync()
+    public Task WaitForCreditAsync()
     {
-        await _credit.WaitAsync(Canceled).ConfigureAwait(false);
-        Confirm();
+        lock (_lock)
+        {
+            return _credit > 0
+                ? Task.CompletedTask
+                : (_granted ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task.WaitAsync(Canceled);
+        }
     }
 
+    /// <summary>Addresses a response to this watch, and takes its credit.</summary>
+    public void Charge(WatchEvent response)
+    {
+        if (HasWindow)
+        {
+            response.Ids.Add(Id);
+        }
+        else
+        {
+            response.Id = Id;
+        }
+
+        lock (_lock)
+        {
+            _credit -= HasWindow ? response.Response.Length : 1;
+            HasResponded = true;
+        }
+    }
+
+    /// <summary>Sends a response to this watch alone, once it has credit.</summary>
     public async Task SendAsync(WatchEvent next)
     {
         // An event from another node has no reservation yet.
@@ -44,19 +86,22 @@ internal sealed class WatchOutput(ulong id, BatchWriter<WatchEvent> events, Memo
             await own.HoldAsync(3L * next.Response.Length, timeLeft: null, Canceled).ConfigureAwait(false);
         }
 
-        // The previous response is usually confirmed by now, so a delivery wakes the watch only once.
         bool isReserved = memory.Bytes > RequestMemory.FreeBytes;
-        TimeSpan patience = isReserved ? PortMemory.CheckInterval * StallMeter.MaxChecks : Timeout.InfiniteTimeSpan;
-        while (!await _credit.WaitAsync(patience, Canceled).ConfigureAwait(false))
+        Task credit = WaitForCreditAsync();
+        while (isReserved && !credit.IsCompleted)
         {
-            if (memory.Budget.IsContended)
+            await credit.WaitAsync(PortMemory.CheckInterval * StallMeter.MaxChecks, CancellationToken.None)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!credit.IsCompleted && memory.Budget.IsContended)
             {
                 throw MemoryRefusals.Overloaded(
                     "The watch was not read while other calls waited for its memory. Resume it after its last batch.");
             }
         }
 
-        next.Id = id;
+        await credit.ConfigureAwait(false);
+        Canceled.ThrowIfCancellationRequested();
+        Charge(next);
         events.Add([next]);
         if (isReserved || events.IsFull)
         {

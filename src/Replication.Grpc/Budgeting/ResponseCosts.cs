@@ -36,8 +36,11 @@ internal static class ResponseCosts
             bytes += change.Item.Key.Length + change.Item.Value.Length + (change.Previous?.Value.Length ?? 0);
         }
 
-        return bytes + (2 * Math.Min(bytes, KeyValuePage.MaxBytes)) + ((long)ItemBytes * batch.Changes.Count);
+        return OfChanges(bytes, batch.Changes.Count);
     }
+
+    public static long OfChanges(long bytes, long count) =>
+        bytes + (2 * Math.Min(bytes, KeyValuePage.MaxBytes)) + (ItemBytes * count);
 
     private static long CountItems(IMessage message) => message switch
     {

@@ -116,30 +116,21 @@ internal sealed class CallForwarder(
     public IPipelineApi Route(KeyValueApi api, CallOrigin origin) =>
         new RoutedPipeline(api, this, origin, origin.Caller);
 
-    public Task WatchAsync(
-        CallOrigin origin, ChangesRequest request, Func<Func<WatchEvent, Task>, Task> serve,
-        Func<WatchEvent, Task> send, CancellationToken token)
+    public Task WatchAsync(CallOrigin origin, ChangesRequest request, WatchOutput output, Func<Task> serve)
     {
         if (!origin.IsForwarded && peers.Router?.MayRoute(request.Group) != true)
         {
-            return serve(send);
+            return serve();
         }
 
-        bool hasSent = false;
         RoutedCall call =
-            new(origin, new(StoreMethods.Watch, request), new(null, token), () => serve(SendEventAsync), ForwardAsync);
-        return Router.RunAsync(call with { HasResponded = () => hasSent });
-
-        Task SendEventAsync(WatchEvent next)
-        {
-            hasSent = true;
-            return send(next);
-        }
+            new(origin, new(StoreMethods.Watch, request), new(null, output.Canceled), serve, ForwardAsync);
+        return Router.RunAsync(call with { HasResponded = () => output.HasResponded });
 
         Task ForwardAsync(NodeChannel channel, CallLimits limits) => RelayAsync<ChangesRequest, ChangesResponse>(
             channel, StoreMethods.Watch.Path, origin, request, limits,
-            message => SendEventAsync(
-                new() { Response = message.ToByteString(), Route = hasSent ? null : RouteOf(request.Group) }));
+            message => output.SendAsync(
+                new() { Response = message.ToByteString(), Route = output.HasResponded ? null : RouteOf(request.Group) }));
     }
 
     /// <summary>Makes one attempt of a unary call, with the credentials of its origin.</summary>

@@ -74,6 +74,23 @@ public sealed class StoreAccessTests : GuardedNodeTest
     }
 
     [Fact]
+    public async Task A_reload_masks_one_watch_of_a_stream_and_ends_an_idle_one()
+    {
+        RemoteKeyValueStore store = As("app").KeyValueStore("kv");
+        await using var busy = await Watches.StartAsync(store, new(KeyRange.Key("app/1")));
+        await using var idle = await Watches.StartAsync(store, new(KeyRange.Key("app/2")));
+        await Local.PutAsync("app/1", Card);
+        Assert.Equal(Card, Text(Assert.Single((await busy.NextAsync()).Changes).Item.Value));
+
+        Assert.True(await ReloadAsync(Policy.Replace(
+            "[app/], allow: [read, write]", "[app/1], allow: [read], mask: [card]", StringComparison.Ordinal)));
+
+        await DeniedAsync(idle.NextAsync);
+        await Local.PutAsync("app/1", Card);
+        Assert.Equal(Masked, Text(Assert.Single((await busy.NextAsync()).Changes).Item.Value));
+    }
+
+    [Fact]
     public async Task A_reload_applies_to_open_streams_and_long_polls()
     {
         RemoteKeyValueStore store = As("root").KeyValueStore("kv");

@@ -257,7 +257,7 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task Watches_that_wait_or_lose_their_memory_deliver_every_revision_once()
+    public async Task Watches_that_wait_for_memory_deliver_every_revision_once()
     {
         for (int i = 0; i < 4; i++)
         {
@@ -266,8 +266,14 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
 
         ChangeQuery query = new(KeyRange.All) { FromRevision = _revision };
         TaskCompletionSource resume = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        using MemoryReservation full = Fill(MemoryUse.Response);
         Task[] slow = [.. Enumerable.Range(0, 3).Select(_ => WatchAsync(resume.Task))];
-        await UntilAsync(() => Memory.UsedBytes > 9 << 20);
+        await UntilAsync(() => Memory.Waiting == slow.Length);
+
+        // A small batch on the same stream does not wait behind them.
+        await Store.WatchAsync(query with { FromRevision = _revision + 3, MaxBytes = 1 }).SelectMany(b => b.Changes)
+            .FirstAsync().AsTask().WaitAsync(LoopbackCluster.Patience);
+        full.Dispose();
 
         await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => WatchAsync(Task.CompletedTask)));
         resume.SetResult();
@@ -286,23 +292,18 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_batch_that_outgrows_its_reservation_holds_nothing_while_it_waits_for_the_client()
+    public async Task A_watch_that_stops_reading_within_a_batch_loses_its_memory_to_a_waiting_call()
     {
-        using MemoryReservation full = Fill(MemoryUse.Response), own = Memory.TryReserve(RequestMemory.SmallBytes)!;
-        long held = -1;
-        ChangeSender sender = new(_cluster[1].KeyValueStore(Group), own, _ => Task.CompletedTask, default)
-        {
-            WaitForClient = () =>
-            {
-                held = own.Bytes;
-                full.Dispose();
-                return Task.CompletedTask;
-            },
-        };
+        await Kv.PutAsync(new() { Group = Group, Key = Other, Value = Large });
+        var delete = await Store.CommitAsync(new KeyValueTransaction().Then(TxnOperation.DeleteRange(KeyRange.All)));
+        await using var watch = await Stores.Watches.StartAsync(
+            Store, new(KeyRange.All) { FromRevision = delete.Revision, IncludePrevious = true });
+        await UntilAsync(() => Memory.UsedBytes > 6 << 20);
 
-        await sender.ReadAsync(new(KeyRange.All) { FromRevision = _revision });
+        (await Memory.ReserveAsync(Memory.LimitBytes, default).AsTask().WaitAsync(LoopbackCluster.Patience)).Dispose();
 
-        Assert.Equal(0, held);
+        ChangeBatch batch = await Stores.Watches.NextAsync(watch);
+        Assert.Equal([Large.Length, Large.Length], batch.Changes.Select(change => change.Previous!.Value.Value.Length));
     }
 
     [Fact]
