@@ -190,6 +190,14 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
     public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default) =>
         Demand(AccessRights.Write, "CloseSession").CloseSessionAsync(principal.Translate(session), cancellationToken);
 
+    /// <summary>Checks a put that the caller submits itself, and returns the request id to use.</summary>
+    internal RequestId AuthorizePut(KeyValueOperation put, RequestId request)
+    {
+        // The result of a put reveals nothing, so it needs no filter.
+        _ = BatchFilter.Check(Check("Write"), put);
+        return InSession(request);
+    }
+
     private static async ValueTask<KeyValueReadResult> MaskAsync(ValueTask<KeyValueReadResult> read, JsonMask mask)
     {
         KeyValueReadResult result = await read.ConfigureAwait(false);

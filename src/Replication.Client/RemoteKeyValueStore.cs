@@ -379,7 +379,11 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
         KeyValueWriteResult written = result.Response is { } response
             ? RemoteOutcomes.ToStore(response, (message as BatchRequest)?.Operations.Count ?? 0)
             : RemoteOutcomes.OfFailedWrite(result, Name, cancellationToken);
-        return written with { Durability = new(_acknowledgement) };
+        return written with
+        {
+            Durability = new(_acknowledgement),
+            Position = written.Position with { Revision = written.Revision + result.RevisionOffset },
+        };
     }
 
     private static LeaseInfo? LeaseOf(LeaseResponse lease) => !lease.Found ? null

@@ -25,7 +25,8 @@ internal sealed class PipelineStream(
             return await OpenAsync(
                 () => channel.KeyValue.PipelineMany(cancellationToken: lifetime),
                 static c => new MultiItemStream<PipelinedAnswer, PipelinedCall, PipelinedAnswers, PipelinedCalls>(
-                    c.ResponseStream, c.RequestStream, m => m.Answers, calls => new() { Calls = { calls } }))
+                    c.ResponseStream, c.RequestStream, m => m.Answers,
+                    calls => new() { Calls = { calls }, AcceptsRuns = true }))
                 .ConfigureAwait(false);
         }
         catch (CallException e) when (e.StatusCode == StatusCode.Unimplemented)

@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Wire;
@@ -25,6 +24,7 @@ internal sealed class CallPipeline : IDisposable
     private readonly TimeProvider _time;
     private readonly Lock _lock = new();
     private readonly Dictionary<ulong, PendingCall> _calls = [];
+    private readonly List<PendingCall> _answered = [];
     private readonly CancellationTokenSource _closing = new();
     private readonly BatchWriter<PipelinedCall> _writer;
     private readonly ITimer _alarm;
@@ -58,16 +58,13 @@ internal sealed class CallPipeline : IDisposable
 
     /// <summary>Makes a call.</summary>
     /// <param name="call">The call; number and time are set here. It must not be changed or reused.</param>
+    /// <param name="pending">Gets the answer, or fails as <see cref="NodeChannel.UnaryAsync"/> does.</param>
     /// <param name="options">Its time and token.</param>
-    /// <returns>The answer, as <see cref="NodeChannel.UnaryAsync"/> ends; null if this stream takes no more
-    /// calls.</returns>
-    public Task<PipelinedAnswer>? TryCall(PipelinedCall call, CallLimits options)
+    /// <returns>False if this stream takes no more calls.</returns>
+    public bool TryStart(PipelinedCall call, PendingCall pending, CallLimits options)
     {
         TimeSpan timeout = options.Timeout ?? TimeSpan.FromMilliseconds(uint.MaxValue - 1);
-        PendingCall pending = new(this, options.CancellationToken)
-        {
-            Due = _time.GetTimestamp() + (long)(timeout.TotalSeconds * _time.TimestampFrequency),
-        };
+        pending.Due = _time.GetTimestamp() + (long)(timeout.TotalSeconds * _time.TimestampFrequency);
         call.OmitSessionToken = true;
         call.Trace = CallTracing.Context();
         call.TimeoutMs = (uint)Math.Clamp(Math.Ceiling(timeout.TotalMilliseconds), 1, uint.MaxValue);
@@ -78,7 +75,7 @@ internal sealed class CallPipeline : IDisposable
             if (_isOver)
             {
                 SignalIfDrained();
-                return null;
+                return false;
             }
 
             call.Id = pending.Id = ++_sent;
@@ -93,8 +90,24 @@ internal sealed class CallPipeline : IDisposable
             _ = RunAsync();
         }
 
-        pending.Watch();
-        return pending.Task;
+        pending.Watch(this, options.CancellationToken);
+        return true;
+    }
+
+    /// <summary>Forgets a call whose caller has given up; false if it has already ended.</summary>
+    public bool TryAbandon(PendingCall call)
+    {
+        lock (_lock)
+        {
+            if (!_calls.Remove(call.Id))
+            {
+                return false;
+            }
+
+            _hasAbandoned = true;
+            SignalIfDrained();
+            return true;
+        }
     }
 
     /// <summary>Takes no more calls, and closes the stream when those under way have ended.</summary>
@@ -191,38 +204,51 @@ internal sealed class CallPipeline : IDisposable
     /// <returns>The last call that has its answer; its caller is still to be told.</returns>
     private PendingCall? EndAllButLast(List<PipelinedAnswer> answers)
     {
-        PendingCall? last = null;
-        foreach (PipelinedAnswer answer in answers)
+        lock (_lock)
         {
-            if (answer.AnswerCase == PipelinedAnswer.AnswerOneofCase.Begun)
+            foreach (PipelinedAnswer answer in answers)
             {
-                _begun = answer.Begun;
-                Retire();
+                Match(answer);
             }
-            else if (Take(answer.Id) is { } call)
-            {
-                if (answer.Failure?.Error?.Reason == RejectReason.CredentialsExpired)
-                {
-                    // The retry opens a new stream, with the current token.
-                    Retire();
-                }
 
-                last?.Queue();
-                call.Keep(answer);
-                last = call;
-            }
+            SignalIfDrained();
         }
 
+        PendingCall? last = null;
+        foreach (PendingCall call in _answered)
+        {
+            last?.Queue();
+            last = call;
+        }
+
+        _answered.Clear();
         return last;
     }
 
-    private PendingCall? Take(ulong id)
+    // Call with the lock held.
+    private void Match(PipelinedAnswer answer)
     {
-        lock (_lock)
+        if (answer.AnswerCase == PipelinedAnswer.AnswerOneofCase.Begun)
         {
-            _calls.Remove(id, out PendingCall? call);
-            SignalIfDrained();
-            return call;
+            (_begun, _isOver) = (answer.Begun, true);
+            return;
+        }
+
+        // The retry opens a new stream, with the current token.
+        _isOver |= answer.Failure?.Error?.Reason == RejectReason.CredentialsExpired;
+        WriteRun? run = answer.Run;
+        if (run is not null)
+        {
+            answer.Write = run.First ?? new();
+        }
+
+        for (int i = 0; i <= (run?.LaterIds.Count ?? 0); i++)
+        {
+            if (_calls.Remove(i == 0 ? answer.Id : run!.LaterIds[i - 1], out PendingCall? call))
+            {
+                call.Keep(answer, revisionOffset: i);
+                _answered.Add(call);
+            }
         }
     }
 
@@ -263,15 +289,6 @@ internal sealed class CallPipeline : IDisposable
                 WasNeverSent = call.Id > taken || call.Id - call.DroppedBefore > _begun,
                 IsFromServer = end.IsFromServer && end.WasNeverSent,
             });
-        }
-    }
-
-    private void Cancel(PendingCall call)
-    {
-        if (Take(call.Id) is not null)
-        {
-            _hasAbandoned = true;
-            call.Cancel();
         }
     }
 
@@ -333,64 +350,5 @@ internal sealed class CallPipeline : IDisposable
             _alarm.Change(wait > TimeSpan.FromMilliseconds(1) ? wait : TimeSpan.FromMilliseconds(1),
                 Timeout.InfiniteTimeSpan);
         }
-    }
-
-    // Its caller goes on within Execute, and nowhere else.
-    private sealed class PendingCall(CallPipeline pipeline, CancellationToken cancellationToken)
-        : TaskCompletionSource<PipelinedAnswer>, IThreadPoolWorkItem
-    {
-        private CancellationTokenRegistration _cancellation;
-        private PipelinedAnswer? _answer;
-        private Exception? _error;
-
-        public ulong Id { get; set; }
-
-        /// <summary>Gets or sets how many earlier calls were never sent, and so are not counted by the node.</summary>
-        public ulong DroppedBefore { get; set; }
-
-        public long Due { get; init; }
-
-        public void Watch()
-        {
-            if (cancellationToken.CanBeCanceled)
-            {
-                _cancellation = cancellationToken.UnsafeRegister(
-                    static state => ((PendingCall)state!).CancelAtPipeline(), this);
-                if (Task.IsCompleted)
-                {
-                    _cancellation.Unregister();
-                }
-            }
-        }
-
-        // In one line with the writer's next write: what those who are answered together call next leaves together.
-        public void Queue() => ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
-
-        public void Execute()
-        {
-            _cancellation.Unregister();
-            if (_error is null)
-            {
-                SetResult(_answer!);
-            }
-            else
-            {
-                SetException(_error);
-            }
-        }
-
-        public void Keep(PipelinedAnswer answer) =>
-            (_answer, _error) = (answer, answer.Failure is { } failure ? ErrorDetails.ToException(failure) : null);
-
-        public void Fail(Exception error)
-        {
-            _error = error;
-            Queue();
-        }
-
-        public void Cancel() => Fail(new OperationCanceledException(
-            "The call was cancelled; the server may have executed it.", cancellationToken));
-
-        private void CancelAtPipeline() => pipeline.Cancel(this);
     }
 }

@@ -12,6 +12,9 @@ internal interface IRemoteMethod<TRequest, TResponse>
     /// <summary>Gets whether <see cref="WithStamp"/> has an effect.</summary>
     bool TakesStamps => false;
 
+    /// <summary>Gets how a first attempt travels on the shared stream; null to use <see cref="CallAsync"/>.</summary>
+    (Func<TRequest, PipelinedCall> Wrap, Func<PipelinedAnswer, TResponse> Unwrap) Pipeline => default;
+
     /// <summary>Gets when a request may be repeated.</summary>
     CallKind KindOf(TRequest request) => Descriptor.Kind;
 

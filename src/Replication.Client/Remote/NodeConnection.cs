@@ -31,15 +31,19 @@ internal sealed class NodeConnection(NodeChannel channel, TimeSpan openTimeout, 
     /// work.</exception>
     public Task<PipelinedAnswer> CallAsync(PipelinedCall call, CallLimits options)
     {
-        while (true)
-        {
-            CallPipeline pipeline = Volatile.Read(ref _pipeline) ?? Renew(null);
-            if (pipeline.TryCall(call, options) is { } answer)
-            {
-                return answer;
-            }
+        AwaitedCall pending = new();
+        Start(call, pending, options);
+        return pending.Task;
+    }
 
-            Renew(pipeline);
+    /// <summary>As <see cref="CallAsync"/>, for a call that handles its own end.</summary>
+    /// <exception cref="CallException">The client is closed.</exception>
+    public void Start(PipelinedCall call, PendingCall pending, CallLimits options)
+    {
+        CallPipeline pipeline = Volatile.Read(ref _pipeline) ?? Renew(null);
+        while (!pipeline.TryStart(call, pending, options))
+        {
+            pipeline = Renew(pipeline);
         }
     }
 

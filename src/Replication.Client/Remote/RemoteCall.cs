@@ -21,6 +21,9 @@ internal readonly record struct RemoteResult<TResponse>
     /// <summary>Gets the response; null if the call failed.</summary>
     public TResponse? Response { get; init; }
 
+    /// <summary>Gets what to add to the revision of a put, whose response a <see cref="WriteRun"/> shares.</summary>
+    public int RevisionOffset { get; init; }
+
     /// <summary>Gets the node that sent the response, or a failure that allows no retry.</summary>
     public Endpoint? Endpoint { get; init; }
 

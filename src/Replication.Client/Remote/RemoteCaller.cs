@@ -65,7 +65,8 @@ internal sealed class RemoteCaller(
         where TResponse : class =>
         Tracing.IsOn
             ? TraceAsync(method, request, kind, cancellationToken)
-            : AttemptAsync(method, request, kind, span: null, cancellationToken);
+            : TryPrepare(method, request, kind, cancellationToken)?.SendAsync()
+                ?? AttemptAsync(method, request, kind, span: null, failed: null, cancellationToken);
 
     /// <summary>Makes a call once it has a permit. The wait is part of the call's time.</summary>
     public async Task<RemoteResult<TResponse>> CallInTurnAsync<TRequest, TResponse>(
@@ -98,7 +99,7 @@ internal sealed class RemoteCaller(
         where TResponse : class
     {
         using Activity? span = CallTracing.StartClient<TRequest>();
-        var result = await AttemptAsync(method, request, kind, span, cancellationToken).ConfigureAwait(false);
+        var result = await AttemptAsync(method, request, kind, span, null, cancellationToken).ConfigureAwait(false);
         if (result.Response is null)
         {
             span?.Fail((result.IsCancelled ? StatusCode.Cancelled : result.Failure!.StatusCode).ToString());
@@ -107,20 +108,58 @@ internal sealed class RemoteCaller(
         return result;
     }
 
-    private async Task<RemoteResult<TResponse>> AttemptAsync<TRequest, TResponse>(
-        IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, Activity? span,
-        CancellationToken cancellationToken)
+    // Returns null if the call is not pipelined, or must first wait for a basis or for the check of a node.
+    private FirstAttempt<TRequest, TResponse>? TryPrepare<TRequest, TResponse>(
+        IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, CancellationToken token)
         where TResponse : class
     {
-        long start = time.GetTimestamp();
+        if (method.Pipeline.Wrap is null || !method.IsPipelined(request)
+            || token.IsCancellationRequested || IsDisposed || callTimeout <= TimeSpan.Zero)
+        {
+            return null;
+        }
+
+        (string? group, bool isLocal) = (method.Descriptor.RoutedGroupOf(request), kind == CallKind.LocalRead);
+        WriteStamping stamping = StampingOf(kind, method.TakesStamps, group);
+        Endpoint? endpoint = endpoints.Routes.Find(group) is { } replicas ? replicas.TryChoose(isLocal)
+            : endpoints.Peers is null ? selector.TryChoose(isLocal) : null;
+        if (endpoint is null || stamping.TakeStale(method.Descriptor, request!) is not null)
+        {
+            return null;
+        }
+
+        if (stamping.Advance(mayHaveExecuted: false))
+        {
+            request = method.WithStamp(request, stamping.Stamp, wasSent: false);
+        }
+
+        return new(this, method, request, kind, token)
+        {
+            Start = time.GetTimestamp(),
+            Limit = stamping.LimitOf(kind, callTimeout, attemptTimeout),
+            Endpoint = endpoint,
+            Stamping = stamping,
+        };
+    }
+
+    private WriteStamping StampingOf(CallKind kind, bool takesStamps, string? group) =>
+        new(kind == CallKind.Write && takesStamps ? endpoints.Stamps : null, group);
+
+    /// <summary>Runs the retry loop. A first attempt that has already failed takes the place of its own.</summary>
+    public async Task<RemoteResult<TResponse>> AttemptAsync<TRequest, TResponse>(
+        IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, Activity? span,
+        FirstAttempt<TRequest, TResponse>? failed, CancellationToken cancellationToken)
+        where TResponse : class
+    {
+        long start = failed?.Start ?? time.GetTimestamp();
         RemoteResult<TResponse> result = default;
         RetryState retry = new(callTimeout);
         bool isPipelined = method.IsPipelined(request);
         string? group = method.Descriptor.RoutedGroupOf(request);
         Route route = new(start, Leader: null, Excluded: [], Tried: []);
         TimeSpan patience = attemptTimeout;
-        WriteStamping stamping = new(kind == CallKind.Write && method.TakesStamps ? endpoints.Stamps : null, group);
-        for (int attempt = 0; MayAttempt(start, cancellationToken); attempt++)
+        WriteStamping stamping = failed?.Stamping ?? StampingOf(kind, method.TakesStamps, group);
+        for (int attempt = 0; failed is not null || MayAttempt(start, cancellationToken); attempt++, failed = null)
         {
             while (stamping.TakeStale(method.Descriptor, request!) is { } stale)
             {
@@ -129,11 +168,12 @@ internal sealed class RemoteCaller(
             }
 
             bool isLocal = kind == CallKind.LocalRead && result.Failure is null;
-            Endpoint? endpoint = endpoints.Routes.Find(group) is { } replicas
+            Endpoint? endpoint = failed is not null ? failed.Endpoint : endpoints.Routes.Find(group) is { } replicas
                 ? await ChooseReplicaAsync(replicas, route, isLocal, cancellationToken).ConfigureAwait(false)
                 : await ChooseAsync(route, isLocal, cancellationToken).ConfigureAwait(false);
             TimeSpan left = TimeLeft(start);
-            if (endpoint is null || left <= TimeSpan.Zero || cancellationToken.IsCancellationRequested)
+            bool isOver = left <= TimeSpan.Zero || cancellationToken.IsCancellationRequested;
+            if (endpoint is null || (failed is null && isOver))
             {
                 if (IsGroupUnknown(result.Error, route.Excluded) || HasTooManyWatchers(result.Error))
                 {
@@ -150,14 +190,15 @@ internal sealed class RemoteCaller(
                 continue;
             }
 
-            if (stamping.Advance(retry.MayHaveExecuted))
+            if (failed is null && stamping.Advance(retry.MayHaveExecuted))
             {
                 request = method.WithStamp(request, stamping.Stamp, wasSent: attempt > 0);
             }
 
-            TimeSpan limit = kind == CallKind.Write ? stamping.LimitOf(left, patience) : Min(left, patience);
+            TimeSpan limit = failed?.Limit ?? stamping.LimitOf(kind, left, patience);
             try
             {
+                failed?.Rethrow();
                 endpoint.Used.Record();
                 span?.Attempted(attempt, endpoint.Address);
                 CallLimits options = new(limit, cancellationToken);
@@ -381,7 +422,7 @@ internal sealed class RemoteCaller(
         return new(selector.ChooseAsync(isLocal, route.Excluded, limit, cancellationToken));
     }
 
-    private void Succeeded(string? group, Endpoint endpoint, CallKind kind, NodeHint? leader)
+    public void Succeeded(string? group, Endpoint endpoint, CallKind kind, NodeHint? leader)
     {
         endpoint.Health.Responded();
         if (kind != CallKind.LocalRead)

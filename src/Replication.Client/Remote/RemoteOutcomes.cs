@@ -20,7 +20,7 @@ internal static class RemoteOutcomes
     {
         WriteOutcome outcome = (WriteOutcome)response.Outcome;
         int count = Math.Max(response.Results.Count, outcome == WriteOutcome.Committed ? batchCount : 0);
-        KeyValueOperationResult[] operations = new KeyValueOperationResult[count];
+        KeyValueOperationResult[] operations = count == 0 ? [] : new KeyValueOperationResult[count];
         for (int i = 0; i < response.Results.Count; i++)
         {
             OperationResult result = response.Results[i];

@@ -51,8 +51,9 @@ internal struct WriteStamping(StampSource? source, string? name)
 
     /// <summary>Gets the time for an attempt. One that a resend can replace leaves time for that, but a slow write is
     /// not multiplied.</summary>
-    public readonly TimeSpan LimitOf(TimeSpan left, TimeSpan patience) =>
-        Stamp is not { BasisHistory: not 0 } || left < patience ? left : left / 2 > patience ? left / 2 : patience;
+    public readonly TimeSpan LimitOf(CallKind kind, TimeSpan left, TimeSpan patience) =>
+        kind != CallKind.Write ? (left < patience ? left : patience)
+        : Stamp is not { BasisHistory: not 0 } || left < patience ? left : left / 2 > patience ? left / 2 : patience;
 
     public readonly void Succeeded(ResponseHeader? header)
     {

@@ -13,8 +13,8 @@ internal sealed class BatchWriter<T>(Func<List<T>, Task> write, Action failed) :
     // At most a gRPC message header, a field tag and a length.
     private const int ItemOverheadBytes = 10;
     private const int WaitingBytesMax = 1 << 20;
-    private const int SharedWriteMessages = 64;
-    private const int SharedWriteBytes = 8 << 10;
+    private const int SharedWriteMessages = 128;
+    private const int SharedWriteBytes = 48 << 10;
     private readonly Lock _lock = new();
     private readonly Queue<(T Message, int Bytes)> _waiting = new();
     private readonly List<T> _leaving = [];

@@ -2,6 +2,7 @@ using Replication.Access;
 using Replication.Access.Rules;
 using Replication.Grpc.Authorization;
 using Replication.Kv;
+using Replication.Kv.Shell;
 using Replication.Raft.Quorums;
 using Replication.Sessions;
 
@@ -72,6 +73,13 @@ internal sealed class GuardedStore(IServedStore store, string name, Caller calle
             ? _authorized.WriteAsync(batch, request, cancellationToken)
             : _authorized.CommitBatchAsync(
                 batch, new() { Request = request, Durability = new(acknowledgement) }, cancellationToken);
+
+    public PutFrame? OpenFrame(int capacity, int capacityBytes)
+    {
+        PutFrame? frame = store.OpenFrame(capacity, capacityBytes);
+        frame?.Authorize = _authorized.AuthorizePut;
+        return frame;
+    }
 
     public ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
         _authorized.OpenSessionAsync(timeout, cancellationToken);

@@ -17,6 +17,9 @@ internal interface IPipelineApi
 
     ValueTask<PipelinedAnswer> AnswerAsync(PipelinedCall call, CancellationToken cancellationToken);
 
+    /// <summary>Opens a frame for puts to a store; null if each needs its own <see cref="AnswerAsync"/>.</summary>
+    FrameTarget? OpenFrame(string group, int count, int bytes) => null;
+
     /// <inheritdoc cref="KeyValueReads.AnswerGetsAsync"/>
     ValueTask<PipelinedAnswer[]?> AnswerGetsAsync(
         PipelinedCall[] gets, ResponseHeader? confirmed, CancellationToken cancellationToken);

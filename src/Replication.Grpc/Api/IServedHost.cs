@@ -109,6 +109,9 @@ internal interface IServedStore
     ValueTask<KeyValueWriteResult> WriteAsync(
         KeyValueBatch batch, RequestId request, CopyRule? acknowledgement, CancellationToken cancellationToken);
 
+    /// <summary>Opens a frame of puts; null if each needs its own <see cref="WriteAsync"/>.</summary>
+    PutFrame? OpenFrame(int capacity, int capacityBytes) => null;
+
     ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken);
 
     ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken);

@@ -5,6 +5,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
 using Replication.Kv;
+using Replication.Kv.Shell;
 using Replication.Raft.Primitives;
 using RequestId = Replication.Grpc.Api.V1.RequestId;
 
@@ -58,16 +59,43 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
     /// <summary>Answers a call out of a stream of calls.</summary>
     /// <exception cref="RpcException">The status with which the call alone would have ended.</exception>
     public ValueTask<PipelinedAnswer> AnswerAsync(PipelinedCall call, CancellationToken cancellationToken) =>
-        call.Put is { } put ? AnswerPutAsync(put, cancellationToken) : AnswerOtherAsync(call, cancellationToken);
+        call.Put is { } put
+            ? AnswerPutAsync(put, store: null, framed: null, cancellationToken)
+            : AnswerOtherAsync(call, cancellationToken);
 
-    // A stream has hundreds of puts in flight, and each async method in their path allocates its state.
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<PipelinedAnswer> AnswerPutAsync(PutRequest put, CancellationToken cancellationToken)
+    public FrameTarget? OpenFrame(string group, int count, int bytes)
     {
-        IServedStore store = Calls.StoreOf(put.Group, WriteOutcome.Rejected);
+        // Each put to a hidden store gets its own denial and audit event.
+        if (Calls.Caller?.Sees(group) == false)
+        {
+            return null;
+        }
+
+        IServedStore store;
         try
         {
-            KeyValueWriteResult result = await store
+            store = Calls.StoreOf(group);
+        }
+        catch (Exception)
+        {
+            // Each put repeats the lookup, and reports its failure.
+            return null;
+        }
+
+        return store.OpenFrame(count, bytes) is { } puts
+            ? new(puts, (call, outcome, token) => AnswerPutAsync(call.Put, store, outcome, token))
+            : null;
+    }
+
+    // The put of a frame comes with its store and its outcome.
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<PipelinedAnswer> AnswerPutAsync(
+        PutRequest put, IServedStore? store, PutOutcome? framed, CancellationToken cancellationToken)
+    {
+        store ??= Calls.StoreOf(put.Group, WriteOutcome.Rejected);
+        try
+        {
+            KeyValueWriteResult result = framed?.GetResult() ?? await store
                 .WriteAsync(BatchOf(put), put.Request.ToStore(), put.Acknowledgement.ToStore(), cancellationToken)
                 .ConfigureAwait(false);
             return new() { Write = ResponseOf(put.Group, result, ResultForm.None, put.Request) };

@@ -1,3 +1,4 @@
+using Google.Protobuf.Collections;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
@@ -79,12 +80,22 @@ internal sealed class KeyValueService(KeyValueApi api, TimeProvider time, ILogge
         ServerCallContext context)
     {
         MultiItemStream<PipelinedCall, PipelinedAnswer, PipelinedCalls, PipelinedAnswers> stream =
-            new(requestStream, responseStream, message => message.Calls, answers => new() { Answers = { answers } });
+            new(requestStream, responseStream, CallsOf, answers => new() { Answers = { answers } });
         return ServeAsync(stream, context);
     }
 
     public static TimeSpan? TimeLeft(ServerCallContext context) =>
         context.Deadline == DateTime.MaxValue ? null : context.Deadline - DateTime.UtcNow;
+
+    private static RepeatedField<PipelinedCall> CallsOf(PipelinedCalls message)
+    {
+        for (int i = 0; i < message.Calls.Count; i++)
+        {
+            message.Calls[i].AcceptsRuns = message.AcceptsRuns;
+        }
+
+        return message.Calls;
+    }
 
     private static async Task<T> WithTokenAsync<T>(ValueTask<T> call, Func<T, ResponseHeader> headerOf)
     {

@@ -37,6 +37,7 @@ internal sealed class ServedPipeline
     private readonly BatchWriter<PipelinedAnswer> _answers;
     private readonly PipelineMemory _memory;
     private readonly SharedDeadlines _deadlines;
+    private readonly FrameBuilder _frames;
     private readonly Lock _lock = new();
     private readonly SemaphoreSlim _deferredRead = new(1);
     private readonly SemaphoreSlim _rangeReads = new(MaxRangeReads);
@@ -52,6 +53,7 @@ internal sealed class ServedPipeline
     {
         (_api, _time, _logger, _stream, _memory) = (api, time, logger, stream, memory);
         _deadlines = new SharedDeadlines(time);
+        _frames = new FrameBuilder(this, api);
         _answers = new BatchWriter<PipelinedAnswer>(WriteAsync, static () => { });
     }
 
@@ -191,15 +193,28 @@ internal sealed class ServedPipeline
         }
 
         using HeldCalls held = ReplicaHost.HoldCalls();
-        for (ReadOnlySpan<PipelinedCall> rest = calls; !rest.IsEmpty;)
+        (uint? timeout, CancellationToken deadline) = (null, default);
+        for (int i = 0, count; i < calls.Length; i += count)
         {
-            CancellationToken deadline = _deadlines.After(rest[0].TimeoutMs);
-            int count = _api.SharesGets ? CountAlike(rest) : 1;
-            _ = count > 1 ? AnswerGetsAsync([.. rest[..count]], null, deadline)
-                : IsPlainPut(rest[0]) ? AnswerPutAsync(rest[0], deadline)
-                : AnswerAsync(rest[0], deadline);
-            rest = rest[count..];
+            PipelinedCall call = calls[i];
+            deadline = call.TimeoutMs == timeout ? deadline : _deadlines.After(call.TimeoutMs);
+            (timeout, count) = (call.TimeoutMs, _api.SharesGets ? CountAlike(calls[i..]) : 1);
+            if (calls.Length > 1 && ServedFrame.Takes(call))
+            {
+                _frames.Add(call, deadline);
+                continue;
+            }
+
+            // Writes start in the order of their arrival.
+            if (call is { Get: null, Range: null })
+            {
+                _frames.Flush();
+            }
+
+            _ = count > 1 ? AnswerGetsAsync([.. calls.Slice(i, count)], null, deadline) : StartAsync(call, deadline);
         }
+
+        _frames.Flush();
     }
 
     // All have arrived, so that a read that begins now is late enough for each.
@@ -219,16 +234,22 @@ internal sealed class ServedPipeline
         && KeyValueReads.CanShare(first, second) && one.TimeoutMs == other.TimeoutMs
         && !ServerTracing.IsSampled(one) && !ServerTracing.IsSampled(other);
 
-    private static bool IsPlainPut(PipelinedCall call) =>
-        call is { Put: not null, Trace: null } && !PipelineMemory.IsLarge(call);
+    /// <summary>Runs a call by itself. A plain put needs no span, no turn and no reservation.</summary>
+    public Task StartAsync(PipelinedCall call, CancellationToken deadline) =>
+        call is { Put: not null, Trace: null } && !PipelineMemory.IsLarge(call)
+            ? AnswerPutAsync(call, started: null, deadline)
+            : AnswerAsync(call, deadline);
 
-    // It needs no span, no turn and no reservation.
-    private async Task AnswerPutAsync(PipelinedCall call, CancellationToken cancellationToken)
+    /// <summary>Sends the answer or the failure of a put, and first starts the put unless a frame has.</summary>
+    public async Task AnswerPutAsync(
+        PipelinedCall call, Task<PipelinedAnswer>? started, CancellationToken cancellationToken)
     {
         PipelinedAnswer answer;
         try
         {
-            answer = await ApiOf(call).AnswerAsync(call, cancellationToken).ConfigureAwait(false);
+            answer = started is null
+                ? await ApiOf(call).AnswerAsync(call, cancellationToken).ConfigureAwait(false)
+                : await started.ConfigureAwait(false);
         }
         catch (Exception e)
         {
@@ -416,13 +437,16 @@ internal sealed class ServedPipeline
     {
         for (int i = 0; i < answers.Length; i++)
         {
-            if (!calls[i].OmitSessionToken)
-            {
-                PipelinedAnswer each = answers[i];
-                (each.Get?.Header ?? each.Write?.Header ?? each.Txn?.Header ?? each.Range?.Header)?.AddSessionToken();
-            }
+            calls[i].AddSessionToken(answers[i]);
         }
 
+        Send(calls, answers, memory);
+    }
+
+    /// <summary>Ends calls with their final answers, of which one may stand for several calls.</summary>
+    public void Send(
+        ReadOnlySpan<PipelinedCall> calls, ReadOnlySpan<PipelinedAnswer> answers, MemoryReservation? memory)
+    {
         _memory.Answered(calls, answers);
         _answers.Add(answers, Volatile.Read(ref _underWay) == 1);
         if (memory is { Bytes: > 0 })

@@ -144,6 +144,9 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
             (acknowledgement is null ? store : store.WithAcknowledgement(acknowledgement))
                 .WriteAsync(batch, request, cancellationToken);
 
+        public PutFrame? OpenFrame(int capacity, int capacityBytes) =>
+            store.Routed is null ? store.OpenFrame(capacity, capacityBytes) : null;
+
         public ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
             store.OpenSessionAsync(timeout, cancellationToken);
 

@@ -119,6 +119,7 @@ internal sealed class PipelineMemory(RequestMemory budget) : IDisposable
         {
             long cost = ResponseCosts.Of(answer);
             bytes += AnswerBytes + (cost <= RequestMemory.FreeBytes ? cost / 2 : 0);
+            bytes += 2 * sizeof(ulong) * (answer.Run?.LaterIds.Count ?? 0);
         }
 
         return bytes;

@@ -29,15 +29,30 @@ internal sealed class RoutedPipeline(
     public bool IsLocal(GetRequest get) => (get.UseDefaultLevel && IsRouted(get.Group)) || _api.IsLocal(get);
 
     public ValueTask<PipelinedAnswer> AnswerAsync(PipelinedCall call, CancellationToken cancellationToken) =>
-        KeyValueMethods.Of(call)?.GroupOf(call.Request) is { } group && IsRouted(group)
-            ? AnswerPlacedAsync(call, group, cancellationToken)
-            : _api.AnswerAsync(call, cancellationToken);
+        KeyValueMethods.Of(call)?.GroupOf(call.Request) is not { } group || !IsRouted(group)
+            ? _api.AnswerAsync(call, cancellationToken)
+            : Serves(group)
+            ? AnswerPlacedAsync(call, group, _api.AnswerAsync(call, cancellationToken), cancellationToken)
+            : new(RouteAsync(call, cancellationToken));
 
     public ValueTask<PipelinedAnswer[]?> AnswerGetsAsync(
         PipelinedCall[] gets, ResponseHeader? confirmed, CancellationToken cancellationToken) =>
         IsRouted(gets[0].Get.Group)
             ? AnswerPlacedGetsAsync(gets, confirmed, cancellationToken)
             : _api.AnswerGetsAsync(gets, confirmed, cancellationToken);
+
+    public FrameTarget? OpenFrame(string group, int count, int bytes)
+    {
+        if (!IsRouted(group))
+        {
+            return _api.OpenFrame(group, count, bytes);
+        }
+
+        return Serves(group) && _api.OpenFrame(group, count, bytes) is { } local
+            ? new(local.Puts, (call, outcome, token) =>
+                AnswerPlacedAsync(call, group, local.AnswerAsync(call, outcome, token), token))
+            : null;
+    }
 
     private static ResponseHeader HeaderOf(PipelinedAnswer answer) =>
         answer.Get?.Header ?? answer.Write?.Header ?? answer.Txn?.Header ?? answer.Range.Header;
@@ -71,14 +86,11 @@ internal sealed class RoutedPipeline(
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<PipelinedAnswer> AnswerPlacedAsync(
-        PipelinedCall call, string group, CancellationToken token)
+        PipelinedCall call, string group, ValueTask<PipelinedAnswer> local, CancellationToken token)
     {
         try
         {
-            if (Serves(group))
-            {
-                return WithOwnRoute(await _api.AnswerAsync(call, token).ConfigureAwait(false));
-            }
+            return WithOwnRoute(await local.ConfigureAwait(false));
         }
         catch (RpcException e)
         {

@@ -10,12 +10,13 @@ internal static class ResendProfile
     public static SimulationConfig Draw(ulong seed)
     {
         SimulationConfig config = seed % 3 == 0 ? SimulationProfiles.Regions(seed) : SimulationProfiles.Sparse(seed);
-        if (seed % 6 == 1)
+        if (seed % 3 == 1)
         {
             // Puts merge while they wait for a flush.
             config = config with
             {
                 IsMostlyPuts = true,
+                HasFrames = seed % 6 == 4 && config.Acknowledgement is null,
                 Groups = 1,
                 Clients = 16,
                 OperationsPerSecond = 120,

@@ -150,6 +150,9 @@ internal sealed record SimulationConfig
     /// <summary>Gets whether they resend under a new stamp. The checkers must catch that.</summary>
     public bool HasCarelessClients { get; init; }
 
+    /// <summary>Gets whether the puts of stamping clients reach a store in frames.</summary>
+    public bool HasFrames { get; init; }
+
     public long DiskReserveBytes { get; init; } = DiskReserveBytesDefault;
 
     /// <summary>Gets whether some state machine calls take up to seconds.</summary>

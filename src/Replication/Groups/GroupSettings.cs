@@ -84,7 +84,7 @@ internal sealed class GroupSettings
     public long TrailingBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>Gets the most payload bytes of proposals that share an entry.</summary>
-    public int MergedBytesMax { get; init; } = 16 << 10;
+    public int MergedBytesMax { get; init; } = 64 << 10;
 
     /// <summary>Gets the most entries applied in one turn.</summary>
     public int ApplyEntriesMax { get; init; } = 1024;

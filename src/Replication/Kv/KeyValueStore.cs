@@ -245,6 +245,18 @@ public sealed partial class KeyValueStore : IKeyValueStore
         return other;
     }
 
+    /// <summary>Opens a frame of puts to this node's replica, which need only a majority.</summary>
+    internal PutFrame OpenFrame(int capacity, int capacityBytes) => new(this, _writer, new(capacity, capacityBytes));
+
+    /// <summary>Encodes a small write into the thread's buffer, which the next call overwrites.</summary>
+    internal ReadOnlyMemory<byte> Encode(in CommandEnvelope envelope, ReadOnlySpan<KeyValueOperation> operations)
+    {
+        ArrayBufferWriter<byte> buffer = _buffer ??= new ArrayBufferWriter<byte>(GroupClient.SmallPayloadBytesMax);
+        buffer.ResetWrittenCount();
+        KeyValueCommandCodec.WritePayload(envelope, operations, _limits.ValueBytesMax, buffer);
+        return buffer.WrittenMemory;
+    }
+
     private ValueTask<KeyValueWriteResult> WriteAsync(
         ReadOnlySpan<KeyValueOperation> operations, RequestId request, CancellationToken cancellationToken)
     {
@@ -268,12 +280,10 @@ public sealed partial class KeyValueStore : IKeyValueStore
             return ProposeAsync(large.Take(), request.Stamp, cancellationToken);
         }
 
-        ArrayBufferWriter<byte> small = _buffer ??= new ArrayBufferWriter<byte>(GroupClient.SmallPayloadBytesMax);
-        small.ResetWrittenCount();
-        KeyValueCommandCodec.WritePayload(envelope, operations, _limits.ValueBytesMax, small);
+        ReadOnlyMemory<byte> small = Encode(envelope, operations);
         return Requests.IsEnabled
-            ? ProposeAsync(small.WrittenMemory, request.Stamp, cancellationToken)
-            : _group.WriteSmallAsync(small.WrittenSpan, request.Stamp, _acknowledgement, _resultOf, cancellationToken);
+            ? ProposeAsync(small, request.Stamp, cancellationToken)
+            : _group.WriteSmallAsync(small.Span, request.Stamp, _acknowledgement, _resultOf, cancellationToken);
     }
 
     // A small payload is copied before this returns, so it may lie in the thread's buffer.

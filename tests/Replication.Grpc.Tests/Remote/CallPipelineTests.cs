@@ -19,8 +19,8 @@ public sealed class CallPipelineTests
         using NodeChannel channel = new(new DnsEndPoint("127.0.0.1", node.Address.Port), new NodeChannelOptions());
         using CallPipeline pipeline = new(channel, TimeProvider.System);
 
-        Task<PipelinedAnswer> first = pipeline.TryCall(new PipelinedCall(), new CallLimits(Patience))!;
-        Task<PipelinedAnswer> second = pipeline.TryCall(new PipelinedCall(), new CallLimits(Patience))!;
+        Task<PipelinedAnswer> first = CallAsync(pipeline, new CallLimits(Patience));
+        Task<PipelinedAnswer> second = CallAsync(pipeline, new CallLimits(Patience));
 
         Assert.Equal(1ul, (await first.WaitAsync(Patience)).Id);
         CallException unseen = await Assert.ThrowsAsync<CallException>(() => second);
@@ -77,15 +77,49 @@ public sealed class CallPipelineTests
         using NodeChannel channel = new(new DnsEndPoint("node", node.Address.Port), options);
         using CallPipeline pipeline = new(channel, TimeProvider.System);
 
-        Task abandoned = pipeline.TryCall(new(), new(Patience, new CancellationToken(canceled: true)))!;
-        Task begun = pipeline.TryCall(new(), new(Patience))!;
-        Task unseen = pipeline.TryCall(new(), new(Patience))!;
+        Task abandoned = CallAsync(pipeline, new(Patience, new CancellationToken(canceled: true)));
+        Task begun = CallAsync(pipeline, new(Patience));
+        Task unseen = CallAsync(pipeline, new(Patience));
         mayConnect.Set();
 
         await Assert.ThrowsAsync<OperationCanceledException>(() => abandoned);
         Assert.False((await Assert.ThrowsAsync<CallException>(() => begun)).WasNeverSent);
         Assert.True((await Assert.ThrowsAsync<CallException>(() => unseen)).WasNeverSent);
         Assert.Equal([2ul, 3ul], received);
+    }
+
+    [Fact]
+    public async Task A_first_attempt_with_an_unknown_outcome_is_resent_under_its_stamp()
+    {
+        List<RequestId> stamps = [];
+        await using GrpcListener node = await OlderNode.StartAsync(async (calls, answers, _) =>
+        {
+            await foreach (PipelinedCall call in calls.ReadAllAsync())
+            {
+                stamps.Add(call.Put.Request);
+                ReplicationError unknown = new() { Outcome = WriteOutcome.Indeterminate };
+                await answers.WriteAsync(stamps.Count == 2
+                    ? new() { Id = call.Id, Failure = new() { Code = (int)StatusCode.Unavailable, Error = unknown } }
+                    : new() { Id = call.Id, Write = new() { Header = new() { Group = "kv" } } });
+            }
+        });
+        using LossyClient client = new(node.Address, new FrozenTimestamps());
+        await client.Caller.CallAsync(KeyValueMethods.Put, new() { Group = "kv" }, default).WaitAsync(Patience);
+        client.Stamps.Learn(new() { AcceptsStamps = true, Bases = { ["kv"] = new() { History = 7, Position = 1 } } });
+
+        RemoteResult<WriteResponse> result =
+            await client.Caller.CallAsync(KeyValueMethods.Put, new() { Group = "kv" }, default).WaitAsync(Patience);
+
+        Assert.True(result is { Response: not null, MayHaveEntered: true });
+        Assert.Equal((7, false), (stamps[1].BasisHistory, stamps[1].Resent));
+        Assert.Equal(new(stamps[1]) { Resent = true }, stamps[2]);
+    }
+
+    private static Task<PipelinedAnswer> CallAsync(CallPipeline pipeline, CallLimits limits)
+    {
+        AwaitedCall call = new();
+        Assert.True(pipeline.TryStart(new(), call, limits));
+        return call.Task;
     }
 
     // It never ends the stream itself.
@@ -98,5 +132,11 @@ public sealed class CallPipelineTests
         await answers.WriteAsync(new PipelinedAnswer { Begun = 1 });
         await Record.ExceptionAsync(() => calls.MoveNext());
         _hungUp.SetResult();
+    }
+
+    // Neither the node's check nor the basis gets old, so a call needs no wait before it is sent.
+    private sealed class FrozenTimestamps : TimeProvider
+    {
+        public override long GetTimestamp() => 0;
     }
 }

@@ -35,7 +35,7 @@ public sealed class EndpointTests
         Assert.Same(stalled, endpoint.NextConnection(isPipelined: true));
         Assert.NotSame(stalled, endpoint.NextConnection(isPipelined: false));
         Assert.Same(stalled, endpoint.NextConnection(isPipelined: true));
-        for (int i = 0; i < 63; i++)
+        for (int i = 0; i < 127; i++)
         {
             Call(stalled, 1);
         }

@@ -15,9 +15,9 @@ internal sealed class LossyClient : IDisposable
     private readonly EndpointSelector _selector;
     private readonly RemoteCaller _caller;
 
-    public LossyClient(Uri node)
+    public LossyClient(Uri node, TimeProvider? clock = null)
     {
-        (TimeSpan patience, TimeProvider time) = (LoopbackCluster.Patience, TimeProvider.System);
+        (TimeSpan patience, TimeProvider time) = (LoopbackCluster.Patience, clock ?? TimeProvider.System);
         ReplicationClientOptions options =
             new() { Endpoints = { node }, DiscoverMembers = false, ConnectTimeout = patience };
         _endpoints = new(options, time, NullLogger.Instance, HostResolver.Default);
@@ -29,6 +29,8 @@ internal sealed class LossyClient : IDisposable
     public RequestId? Stamp { get; private set; }
 
     public StampSource Stamps => _endpoints.Stamps;
+
+    public RemoteCaller Caller => _caller;
 
     public static CallException Reset() => new(StatusCode.Unavailable, "The connection was reset.");
 

@@ -101,8 +101,8 @@ public class BatchWriterTests
     }
 
     [Theory]
-    [InlineData(1, 64)]
-    [InlineData(3000, 3)]
+    [InlineData(1, 128)]
+    [InlineData(20_000, 3)]
     public void The_next_write_has_room_while_a_few_small_messages_wait_for_it(int bytes, int enough)
     {
         Add(1);

@@ -11,6 +11,7 @@ using Replication.Storage.Wal;
 using Replication.Testing.Simulation.Invariants;
 using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Subjects;
+using Replication.Testing.Simulation.Workloads;
 
 namespace Replication.Testing.Simulation.Nodes;
 
@@ -71,6 +72,8 @@ internal sealed class GroupReplica
     }
 
     public NodeProcess Process { get; }
+
+    public FramedPuts Frames => field ??= new(this);
 
     /// <summary>Gets the group that this is a replica of.</summary>
     public SimulatedGroup Of { get; }

@@ -4,6 +4,7 @@ using Replication.Errors;
 using Replication.Groups.Persistence;
 using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
+using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -33,7 +34,7 @@ internal sealed class NodeProcess : ITransport
     private readonly SimulatedNode _node;
     private readonly IFileSystem _files;
     private readonly SegmentRecordLogFactory _records = new();
-    private readonly List<SimulatedProposal> _proposals = [];
+    private readonly List<IEndedCall> _proposals = [];
     private readonly List<SimulatedRead> _reads = [];
 
     /// <summary>Recovers everything from disk.</summary>
@@ -173,7 +174,7 @@ internal sealed class NodeProcess : ITransport
         return replica;
     }
 
-    public void Ended(SimulatedProposal proposal) => _proposals.Add(proposal);
+    public void Ended(IEndedCall proposal) => _proposals.Add(proposal);
 
     public void Ended(SimulatedRead read) => _reads.Add(read);
 
@@ -192,7 +193,7 @@ internal sealed class NodeProcess : ITransport
 
         for (int i = 0; i < _proposals.Count; i++)
         {
-            _proposals[i].Publish();
+            _proposals[i].Publish(runsAtOnce: true);
         }
 
         _proposals.Clear();

@@ -12,7 +12,7 @@ namespace Replication.Testing.Simulation.Nodes;
 
 /// <summary>A proposal of a client in the simulation: ends on its own thread, within the events of its node.</summary>
 internal sealed class SimulatedProposal(GroupReplica replica, ulong payloadHash, CopyRule? asked)
-    : CallerProposal, IValueTaskSource<ProposalCompletion>
+    : CallerProposal, IValueTaskSource<ProposalCompletion>, IEndedCall
 {
     private readonly long _began = replica.Process.Node.Cluster.Now;
     private ManualResetValueTaskSourceCore<ProposalCompletion> _source;
@@ -32,7 +32,7 @@ internal sealed class SimulatedProposal(GroupReplica replica, ulong payloadHash,
     protected override void Fail(Exception error) => End(default, HostErrors.For(error));
 
     /// <summary>Hands the result over, after the turn that ended it.</summary>
-    public void Publish()
+    public void Publish(bool runsAtOnce)
     {
         if (_error is null)
         {

@@ -2,6 +2,7 @@ using Replication.Groups;
 using Replication.Groups.Moving;
 using Replication.Groups.Repair;
 using Replication.Groups.Shell;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Sessions;
@@ -62,6 +63,26 @@ internal sealed class SimulatedGroupClient(GroupReplica replica) : GroupClient
         proposal.BeginWrite(isAsGiven ? stamp : WriteStamp.Unstamped);
         replica.Process.Home.Post(proposal);
         return reader(await proposal.Task.ConfigureAwait(false));
+    }
+
+    public override async Task WriteFrameAsync(ProposalFrame frame, CancellationToken cancellationToken)
+    {
+        ThrowIfStopped();
+        ulong[] hashes = [.. Enumerable.Range(0, frame.Count).Select(i => StateHash.Of(frame.PayloadOf(i)))];
+        Array.ForEach(hashes, replica.Of.Oracle.Proposals.Proposed);
+        Task ended = frame.BeginAsync(replica.Group, replica.Process.Ended, cancellationToken);
+        replica.Process.Home.Post(frame);
+        await ended.ConfigureAwait(false);
+        for (int i = 0; i < hashes.Length; i++)
+        {
+            ProposalCompletion completion = frame.CompletionOf(i);
+            bool isWithdrawn = frame.ErrorOf(i) is OperationCanceledException;
+            replica.Of.Oracle.Proposals.Ended(hashes[i], isWithdrawn ? WriteOutcome.Rejected : completion.Outcome);
+            if (completion.Outcome == WriteOutcome.Committed)
+            {
+                replica.Of.Oracle.Witnesses.Acknowledged(completion.Id, completion.DataCopies, null);
+            }
+        }
     }
 
     public override LogId BeginLeaseRead() => replica.Group.Lease.Begin();

@@ -84,4 +84,7 @@ internal enum RandomPurpose
 
     /// <summary>Stamped writes and the limits of their records.</summary>
     Stamps = 79,
+
+    /// <summary>The sizes and deadlines of frames of puts.</summary>
+    Frames = 85,
 }

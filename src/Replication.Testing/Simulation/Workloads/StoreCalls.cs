@@ -17,7 +17,7 @@ internal static class StoreCalls
         ClientAnswer answer;
         if (record.IsWrite)
         {
-            KeyValueWriteResult written = await WriteAsync(store, record, call, cluster.Config)
+            KeyValueWriteResult written = await WriteAsync(replica, store, record, call, cluster.Config)
                 .ConfigureAwait(false);
             answer = AnswerOf(replica, call, written);
         }
@@ -116,10 +116,13 @@ internal static class StoreCalls
     }
 
     private static ValueTask<KeyValueWriteResult> WriteAsync(
-        KeyValueStore store, OperationRecord record, ClientCall call, SimulationConfig config)
+        GroupReplica replica, KeyValueStore store, OperationRecord record, ClientCall call, SimulationConfig config)
     {
         switch (record.Kind)
         {
+            case OperationKind.Write when config.HasFrames:
+                return replica.Frames.PutAsync(store, KeyValueForms.RegisterKey(record.Key, config),
+                    KeyValueForms.RegisterValue(record.Value, config), call.Request);
             case OperationKind.Write:
                 return store.PutAsync(KeyValueForms.RegisterKey(record.Key, config),
                     KeyValueForms.RegisterValue(record.Value, config), call.Request);

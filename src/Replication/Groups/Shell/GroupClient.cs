@@ -164,6 +164,11 @@ internal abstract class GroupClient
         CancellationToken cancellationToken) =>
         WriteAsync(payload.ToArray(), stamp, acknowledgement, reader, cancellationToken);
 
+    /// <summary>Proposes clients' writes that need only a majority; see <see cref="ProposalFrame.BeginAsync"/>.
+    /// It throws only if none was proposed.</summary>
+    public virtual Task WriteFrameAsync(ProposalFrame frame, CancellationToken cancellationToken) =>
+        throw new NotSupportedException($"{GetType().Name} takes no frames.");
+
     /// <summary>Begins a read of what is published on this node, covered by its lease.</summary>
     /// <returns>The last published entry, of the lease's term; zero without a lease.</returns>
     public abstract LogId BeginLeaseRead();

@@ -114,6 +114,14 @@ internal sealed class HostedGroupClient : GroupClient
         return BeginAsync(proposal, acknowledgement, reader, cancellationToken);
     }
 
+    public override Task WriteFrameAsync(ProposalFrame frame, CancellationToken cancellationToken)
+    {
+        ThrowIfStopped();
+        Task ended = frame.BeginAsync(_group, _completions.Add, cancellationToken);
+        Post(frame, isLarge: frame.Bytes >= GroupSettings.AnswerFirstBytesMin);
+        return ended;
+    }
+
     public override LogId BeginLeaseRead() => _group.Lease.Begin();
 
     public override bool EndLeaseRead(Term term)
