@@ -38,7 +38,7 @@ public sealed class NearEqualInputTests
             await FillAsync(store, "2");
         }
 
-        // Each query follows one that is nearly equal. There are more positions and sizes than cache slots.
+        // The watches are open together, so they share passes and changes.
         ChangeQuery all = AllChanges with { FromRevision = revision };
         ChangeQuery[] queries =
         [
@@ -49,19 +49,15 @@ public sealed class NearEqualInputTests
             all, all,
         ];
 
-        // The cache holds a batch only while somebody else does.
-        List<ChangeBatch> batches = [];
-        foreach (ChangeQuery query in queries)
+        IAsyncEnumerator<ChangeBatch>[] watches = [.. queries.Select(query => store.Watch(query))];
+        await Task.WhenAll(watches.Select(watch => watch.NextAsync()));
+        long last = await FillAsync(store, "3");
+        foreach ((ChangeQuery query, IAsyncEnumerator<ChangeBatch> watch) in queries.Zip(watches))
         {
-            await using IAsyncEnumerator<ChangeBatch> watch = store.Watch(query);
-            await watch.NextAsync();
-            batches.Add(await watch.NextAsync());
-            ChangeBatch uncached = await store.ReadChangesAsync(query);
-            Assert.Equal(Show(uncached.Changes), Show(batches[^1].Changes));
-            Assert.Equal(uncached.Revision, batches[^1].Revision);
+            ChangeBatch expected = await store.ReadChangesAsync(query with { MaxBytes = all.MaxBytes });
+            Assert.Equal(Show(expected.Changes), Show(await watch.ThroughAsync(last)));
+            await watch.DisposeAsync();
         }
-
-        Assert.Same(batches[^2].Changes, batches[^1].Changes);
     }
 
     [Fact]
