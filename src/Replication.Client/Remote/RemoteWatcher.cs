@@ -36,11 +36,9 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
         while (true)
         {
             using WatchSubscription watch = started.Response ?? throw calls.ReadFailure(started, token);
-
-            // One registration is much cheaper than one for each wait.
             using CancellationTokenRegistration stop = token.Register(watch.Interrupt);
             bool isDetour = false;
-            while (!isDetour && await watch.WaitAsync(CancellationToken.None).ConfigureAwait(false))
+            while (!isDetour && await watch.WaitAsync().ConfigureAwait(false))
             {
                 token.ThrowIfCancellationRequested();
                 if (watch.Take() is not { } batch)
@@ -167,7 +165,15 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
             WatchSubscription watch = node.StartWatch(request, acceptsMarks);
             try
             {
-                return await watch.WaitAsync(end.Token).ConfigureAwait(false) ? watch : throw watch.Failure!;
+                bool hasStarted;
+                using (end.Token.Register(watch.Interrupt))
+                {
+                    hasStarted = await watch.WaitAsync().ConfigureAwait(false);
+                }
+
+                // An interrupted watch receives nothing more, even if it has started.
+                end.Token.ThrowIfCancellationRequested();
+                return hasStarted ? watch : throw watch.Failure!;
             }
             catch (Exception e)
             {

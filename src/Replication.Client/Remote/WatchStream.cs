@@ -14,6 +14,7 @@ internal sealed class WatchStream
     private readonly Lock _lock = new();
     private readonly Dictionary<ulong, WatchSubscription> _watches = [];
     private readonly WatchMessage?[] _recent = new WatchMessage?[8];
+    private readonly List<WatchSubscription> _woken = [];
     private readonly WatchWindow.Pool _windows = new();
     private readonly NodeChannel _channel;
     private readonly TimeSpan _silenceTimeout;
@@ -125,6 +126,7 @@ internal sealed class WatchStream
                 _isOver |= each is { Id: 0, Ids.Count: 0 } && _watches.Count == 0;
             }
 
+            WakeReaders();
             return !_isOver;
         }
     }
@@ -137,7 +139,7 @@ internal sealed class WatchStream
         }
         else if (received.Ids.Count == 0)
         {
-            _watches.GetValueOrDefault(received.Id)?.Deliver(Share(received.Response), usesWindow: false);
+            Deliver(received.Id, Share(received.Response), usesWindow: false);
         }
         else
         {
@@ -150,9 +152,27 @@ internal sealed class WatchStream
                 }
                 else
                 {
-                    _watches.GetValueOrDefault(id)?.Deliver(message, usesWindow: true);
+                    Deliver(id, message, usesWindow: true);
                 }
             }
+        }
+    }
+
+    private void Deliver(ulong id, WatchMessage response, bool usesWindow)
+    {
+        bool mustWake = _watches.TryGetValue(id, out WatchSubscription? watch) && watch.Deliver(response, usesWindow);
+        if (mustWake)
+        {
+            _woken.Add(watch!);
+        }
+    }
+
+    private void WakeReaders()
+    {
+        if (_woken.Count > 0)
+        {
+            ThreadPool.UnsafeQueueUserWorkItem(new Readers([.. _woken]), preferLocal: false);
+            _woken.Clear();
         }
     }
 
@@ -177,6 +197,7 @@ internal sealed class WatchStream
         lock (_lock)
         {
             _isOver = true;
+            WakeReaders();
             foreach (WatchSubscription watch in _watches.Values)
             {
                 watch.Fail(new CallException(end.Status, end.Trailers) { IsFromServer = end.IsFromServer });
@@ -184,6 +205,26 @@ internal sealed class WatchStream
 
             _watches.Clear();
             Array.Clear(_recent);
+        }
+    }
+
+    /// <summary>Runs readers in turn. A reader may block, so another thread is always asked to join in.</summary>
+    private sealed class Readers(WatchSubscription[] watches) : IThreadPoolWorkItem
+    {
+        private int _last = -1;
+
+        public void Execute()
+        {
+            int next = Interlocked.Increment(ref _last);
+            if (next < watches.Length - 1)
+            {
+                ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+            }
+
+            for (; next < watches.Length; next = Interlocked.Increment(ref _last))
+            {
+                watches[next].Wake();
+            }
         }
     }
 }

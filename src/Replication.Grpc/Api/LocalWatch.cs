@@ -40,6 +40,11 @@ internal sealed class LocalWatch(KeyValueStore store, Caller? caller, ChangesReq
 
     public bool IsProgressDue { get; set; }
 
+    /// <summary>Gets or sets whether it has asked for memory of its own for the next batch.</summary>
+    public bool HasReserved { get; set; }
+
+    public bool HasEnded { get; set; }
+
     /// <summary>Gets the reason for its end. A watch never ends without one.</summary>
     public TaskCompletionSource Ended { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 

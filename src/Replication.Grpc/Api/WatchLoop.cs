@@ -195,7 +195,7 @@ internal sealed class WatchLoop : IAsyncDisposable
     {
         try
         {
-            if (!watch.Ended.Task.IsCompleted)
+            if (!watch.HasEnded)
             {
                 step(watch);
             }
@@ -235,7 +235,7 @@ internal sealed class WatchLoop : IAsyncDisposable
     // Pauses a watch until its work is done and it has credit.
     private void ContinueAfter(LocalWatch watch, Task work)
     {
-        if (!work.IsCompletedSuccessfully || !watch.Output.HasCredit || watch.Output.Memory.Bytes > 0)
+        if (!work.IsCompletedSuccessfully || !watch.Output.HasCredit || watch.HasReserved)
         {
             watch.Source!.IsPaused = true;
             watch.Pause = PauseAsync(watch, work);
@@ -261,7 +261,7 @@ internal sealed class WatchLoop : IAsyncDisposable
         (watch.Pause, watch.Source!.IsPaused) = (null, false);
 
         // The dispatcher may not list it, and memory that it has waited for must not stay reserved.
-        if (watch.IsProgressDue || watch.Output.Memory.Bytes > 0)
+        if (watch.IsProgressDue || watch.HasReserved)
         {
             _due.Add(watch);
         }
@@ -269,6 +269,7 @@ internal sealed class WatchLoop : IAsyncDisposable
 
     private void End(LocalWatch watch, Exception reason)
     {
+        watch.HasEnded = true;
         _progress.Remove(watch);
         watch.Source?.Dispose();
         if (_feeds.TryGetValue(watch.Store, out Feed? feed) && feed.Watches.Remove(watch) && feed.Watches.Count == 0)

@@ -38,13 +38,13 @@ internal sealed class WatchSender(BatchWriter<WatchEvent> events, ChangeEncoder 
         // A watch cannot skip a revision, so the largest ones take the whole budget.
         ResultSize size = watch.Source!.Peek();
         long cost = Math.Min(ResponseCosts.OfChanges(size.Bytes, size.Items), memory.Budget.LimitBytes);
-        MemoryReservation own = watch.Output.Memory;
-        bool mayShare = own.Bytes == 0 && cost <= MaxSharedCost;
+        bool mayShare = !watch.HasReserved && cost <= MaxSharedCost;
         if (!mayShare || (_cost + cost > memory.Bytes && !memory.TryResize(_cost + cost)))
         {
-            return own.TryFit(cost)
-                ? SendAlone(watch, watch.Visible(Take(watch).ToChangeBatch()))
-                : own.WaitAsync(cost, timeLeft: null, watch.Output.Canceled);
+            watch.HasReserved = !watch.Output.Memory.TryFit(cost);
+            return watch.HasReserved
+                ? watch.Output.Memory.WaitAsync(cost, timeLeft: null, watch.Output.Canceled)
+                : SendAlone(watch, watch.Visible(Take(watch).ToChangeBatch()));
         }
 
         WatchBatch batch = Take(watch);

@@ -129,8 +129,11 @@ internal sealed class CallForwarder(
 
         Task ForwardAsync(NodeChannel channel, CallLimits limits) => RelayAsync<ChangesRequest, ChangesResponse>(
             channel, StoreMethods.Watch.Path, origin, request, limits,
-            message => output.SendAsync(
-                new() { Response = message.ToByteString(), Route = output.HasResponded ? null : RouteOf(request.Group) }));
+            message => output.SendAsync(new()
+            {
+                Response = message.ToByteString(),
+                Route = output.HasResponded ? null : RouteOf(request.Group),
+            }));
     }
 
     /// <summary>Makes one attempt of a unary call, with the credentials of its origin.</summary>

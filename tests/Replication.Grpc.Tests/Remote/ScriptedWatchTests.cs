@@ -60,6 +60,25 @@ public sealed class ScriptedWatchTests
         });
 
     [Fact]
+    public Task A_reader_that_blocks_does_not_delay_another_of_the_same_event() => RunAsync(
+        command => command.Start is null ? []
+            : [To(command, Batch(1)), command.Id == 3 ? new() { Ids = { 1, 2 }, Response = Batch(2, true) } : new()],
+        async store =>
+        {
+            using Barrier both = new(2);
+            await using var first = await Watches.StartAsync(store);
+            await using var second = await Watches.StartAsync(store);
+            Task<bool>[] readers = [MeetAsync(first), MeetAsync(second)];
+
+            await using var trigger = await Watches.StartAsync(store);
+
+            Assert.All(await Task.WhenAll(readers), Assert.True);
+
+            async Task<bool> MeetAsync(IAsyncEnumerator<ChangeBatch> watch) =>
+                await watch.MoveNextAsync().ConfigureAwait(false) && both.SignalAndWait(LoopbackCluster.Patience);
+        });
+
+    [Fact]
     public void Windows_follow_their_readers_within_one_bound_and_never_withhold_all_credit()
     {
         const int Initial = 16 << 10, Limit = WatchWindow.Pool.LimitBytes;
