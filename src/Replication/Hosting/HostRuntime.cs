@@ -405,7 +405,7 @@ internal sealed class HostRuntime : IAsyncDisposable
                 Metrics = _parts.Metrics,
                 Logger = _logger,
             };
-            GroupExecutor executor = new(turn, _logLoop.Inbox, _log, _parts.Files, _parts.Options.DiskReserveBytes,
+            GroupExecutor executor = new(turn, _logLoop, _log, _parts.Files, _parts.Options.DiskReserveBytes,
                 inbox.Quiet) { FlushesMax = _parts.Options.LogFlushesMax };
             loops[i] = new ExecutorLoop(i, executor, inbox, _clock, _logLoop,
                 _parts.Options.AllowSynchronousContinuations, Failed) { CallersStep = true };

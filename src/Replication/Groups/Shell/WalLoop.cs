@@ -9,14 +9,14 @@ namespace Replication.Groups.Shell;
 
 /// <summary>The write-ahead log's writer on a thread of its own, and the threads that wait for flushes that
 /// overlap: no others wait for the log's flushes.</summary>
-internal sealed class WalLoop
+internal sealed class WalLoop : IInbox
 {
     private readonly WalWriter _writer;
     private readonly WriteAheadLog _log;
     private readonly MonotonicClock _clock;
     private readonly TimeSpan _hintInterval;
     private readonly StepLoop _loop;
-    private readonly StepLoop[] _syncers;
+    private readonly SyncThreads _syncers;
     private readonly long _segmentBytes;
     private long _hintedAddress;
     private Instant _hintAt = Instant.Never;
@@ -29,23 +29,39 @@ internal sealed class WalLoop
         (_segmentBytes, _hintedAddress) = (1L << options.SegmentSizeBits, log.DurableAddress);
         _clock = clock;
         Inbox = new LoopInbox(clock);
-        LoopInbox[] syncers = [.. Enumerable.Range(0, options.BegunFlushesMax).Select(_ => new LoopInbox(clock))];
-        _syncers = [.. syncers.Select(inbox => new StepLoop("replication log sync", inbox, Sync, failed))];
-        _writer = new WalWriter(log, Inbox, syncers);
-        _loop = new StepLoop("replication log writer", Inbox, Step, failed);
+        _syncers = new SyncThreads(options.BegunFlushesMax, Inbox, clock, failed);
+        _writer = new WalWriter(log, Inbox.Quiet, [.. Enumerable.Repeat(_syncers, options.BegunFlushesMax)]);
+        _loop = new StepLoop("replication log writer", Inbox, Step, failed, stepsInPlace: true);
+        Inbox.MayStepAgain = () => !_syncers.IsAwaited;
     }
 
     public LoopInbox Inbox { get; }
 
     /// <summary>Gets whether the calling thread has a batch to write: what can be done elsewhere should be.</summary>
-    public bool IsAwaited => !Inbox.IsEmpty && _loop.IsOwnThread;
+    public bool IsAwaited => !Inbox.IsEmpty && IsOwnThread;
+
+    private bool IsOwnThread => _loop.IsOwnThread || _syncers.IsOwnThread;
+
+    /// <summary>Takes a batch, and wakes the thread that will wait for its flush.</summary>
+    public void Post(InboxItem item)
+    {
+        if (item is PersistBatch { MayOverlap: true } && !IsOwnThread)
+        {
+            Inbox.Add(item);
+            _syncers.WakeOne();
+        }
+        else
+        {
+            Inbox.Post(item);
+        }
+    }
 
     /// <summary>Starts the thread.</summary>
     /// <param name="executors">The inboxes of the executors whose batches come here.</param>
     public void Start(LoopInbox[] executors)
     {
         _executors = executors;
-        Array.ForEach(_syncers, syncer => syncer.Start());
+        _syncers.Start();
         _loop.Start();
     }
 
@@ -53,15 +69,8 @@ internal sealed class WalLoop
     public async Task StopAsync()
     {
         await _loop.StopAsync().ConfigureAwait(false);
-        await Task.WhenAll(_syncers.Select(syncer => syncer.StopAsync())).ConfigureAwait(false);
+        await _syncers.StopAsync().ConfigureAwait(false);
         _writer.Append(Inbox.TakeAll());
-    }
-
-    // One at a time: the next comes when this one is home.
-    private static Instant Sync(InboxItem? item)
-    {
-        ((LogSync?)item)?.Run();
-        return Instant.Never;
     }
 
     private Instant Step(InboxItem? items)
@@ -78,7 +87,7 @@ internal sealed class WalLoop
 
             _writer.Flush();
             _hintAt = _writer.FlushesUnderWay == 0 ? _clock.Now + _hintInterval : Instant.Never;
-            RunExecutors(mayRun: true);
+            RunExecutors(mayRun: !_syncers.IsAwaited);
             if (_log.DurableAddress - _hintedAddress >= _segmentBytes && _log.Fault is null)
             {
                 // After a crash, a start bypasses the page cache from the hint on. A busy log is never idle.

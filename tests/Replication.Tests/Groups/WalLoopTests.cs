@@ -1,0 +1,58 @@
+using Replication.Errors;
+using Replication.Groups.Persistence;
+using Replication.Groups.Shell;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Storage.Files;
+using Replication.Storage.Records;
+using Replication.Storage.Wal;
+
+namespace Replication.Tests.Groups;
+
+/// <summary>Runs overlapping flushes on real threads.</summary>
+public sealed class WalLoopTests
+{
+    private static readonly RecordLogOptions Options = new() { Directory = "wal", BegunFlushesMax = 3 };
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(6)]
+    public async Task Every_batch_becomes_durable_until_a_flush_fails(int writers)
+    {
+        const int Batches = 300;
+        InMemoryFileSystem memory = new();
+        FaultyDisk disk = new(memory);
+        using WriteAheadLog log = WriteAheadLog.Open(new SegmentRecordLogFactory(), disk, Options);
+        WalLoop loop = new(log, Options, new MonotonicClock(TimeProvider.System), _ => { });
+        loop.Start([]);
+        try
+        {
+            await Task.WhenAll(Enumerable.Range(1, writers).Select(group => Task.Run(async () =>
+            {
+                for (int term = 1; term <= Batches; term++)
+                {
+                    Assert.Null(await WriteAsync(loop, group, term));
+                }
+            })));
+            disk.FailsSyncs = true;
+            Assert.IsType<StorageFailedException>(await WriteAsync(loop, 1, Batches + 1));
+        }
+        finally
+        {
+            await loop.StopAsync();
+        }
+
+        using WriteAheadLog after = WriteAheadLog.Open(new SegmentRecordLogFactory(), memory.CrashClone(), Options);
+        Assert.Equal(writers, after.Recovered.Values.Count(group => group.HardState.CurrentTerm.Value == Batches));
+    }
+
+    private static Task<Exception?> WriteAsync(WalLoop loop, int group, int term)
+    {
+        TaskCompletionSource<Exception?> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        PersistBatch batch = new(new SteppedInbox()) { MayOverlap = term % 20 != 0 };
+        batch.Wal.Completed = (_, error) => ended.SetResult(error);
+        batch.Wal.SetHardState(new GroupId(group), new HardState(new Term(term), NodeId.None));
+        loop.Post(batch);
+        return ended.Task.WaitAsync(TimeSpan.FromMinutes(2));
+    }
+}
