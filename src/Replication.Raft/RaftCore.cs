@@ -76,6 +76,9 @@ public sealed class RaftCore
     /// <summary>Gets whether all output so far is persisted.</summary>
     internal bool IsDurable => _state.Ledger.DurableSequence == _state.Ledger.Sequence;
 
+    /// <summary>Gets the least time between overlapping read rounds.</summary>
+    internal TimeSpan RoundSpacing => _state.RoundPace.Spacing;
+
     private Instant Deadline => _state.Role == RaftRole.Leader
         ? _leader.Deadline
         : Instant.Min(_state.Clock.Deadline, _state.Forwarded.Deadline);

@@ -104,6 +104,8 @@ internal sealed class RaftState
     /// <summary>Gets the reads that wait for another leader's word.</summary>
     public ForwardedReads Forwarded { get; }
 
+    public RoundPace RoundPace { get; } = new();
+
     /// <summary>Gets the leadership transfer under way.</summary>
     public LeadershipTransfer Transfer { get; } = new();
 
@@ -259,6 +261,7 @@ internal sealed class RaftState
 
         // The leader that was asked may be gone: a later answer of it must not be waited for.
         Forwarded.FailAll(this);
+        RoundPace.Reset();
         Leader = leader;
         if (leader.IsNone)
         {

@@ -21,10 +21,6 @@ internal sealed class ReadIndexQueue
     /// <summary>The number of unconfirmed rounds from which reads start no further one.</summary>
     public const int MaxRounds = 1024;
 
-    /// <summary>The least time between overlapping rounds for reads. Nearby peers respond sooner, so there the reads
-    /// that arrive during one round share the next.</summary>
-    public static readonly TimeSpan RoundSpacing = TimeSpan.FromMicroseconds(500);
-
     private readonly Ring<PendingRead> _reads = new();
 
     /// <summary>Gets whether no read waits.</summary>

@@ -140,6 +140,7 @@ internal sealed class FollowerRules(RaftState state, CandidateRules candidate)
             return;
         }
 
+        state.RoundPace.Sent(wireId, state.Now);
         AskLeader(wireId);
     }
 
@@ -158,6 +159,7 @@ internal sealed class FollowerRules(RaftState state, CandidateRules candidate)
 
         if (state.Forwarded.TryTake(message.ReadId) is { } readId)
         {
+            state.RoundPace.Answered(message.ReadId, state.Now);
             state.AnswerOwnRead(readId, message.Confirmed, message.Confirmed ? message.Index : LogIndex.Zero);
         }
     }

@@ -27,7 +27,7 @@ internal sealed class LeaderReads(RaftState state)
             long answered = state.Peers.RoundOfMajority(_round);
             return _round - answered >= ReadIndexQueue.MaxRounds ? Instant.Never
                 : answered >= _readRound ? state.Now
-                : _readRoundAt + ReadIndexQueue.RoundSpacing;
+                : _readRoundAt + state.RoundPace.Spacing;
         }
     }
 
@@ -83,8 +83,12 @@ internal sealed class LeaderReads(RaftState state)
         }
     }
 
-    /// <summary>Takes what answers promise.</summary>
-    public void RenewLease() => _lease.Renew(_round);
+    /// <summary>Times the round that a follower has answered, and renews the lease.</summary>
+    public void RoundAnswered()
+    {
+        state.RoundPace.Answered(state.Peers.RoundOfMajority(_round), state.Now);
+        _lease.Renew(_round);
+    }
 
     /// <summary>Fails the reads whose time is over.</summary>
     public void FailExpired()
@@ -105,6 +109,7 @@ internal sealed class LeaderReads(RaftState state)
             (_readRound, _readRoundAt) = (_round, state.Now);
         }
 
+        state.RoundPace.Sent(_round, state.Now);
         _lease.RoundBegins(_round);
         foreach (PeerProgress peer in state.Peers.All)
         {

@@ -143,7 +143,7 @@ internal sealed class LeaderRules(RaftState state)
             _quorumCheck.Renew(_quiescence.Pause);
         }
 
-        _reads.RenewLease();
+        _reads.RoundAnswered();
         _replicator.Retry(peer);
         ServeReads();
     }

@@ -15,6 +15,8 @@ internal sealed class RaftView(RaftCore core)
 
     public RaftConfig Config => core.Config;
 
+    public TimeSpan RoundSpacing => core.RoundSpacing;
+
     public NodeId Self => core.Config.NodeId;
 
     public bool IsLeader => _status.Role == RaftRole.Leader;

@@ -79,7 +79,7 @@ public class ReadPaperTests
     {
         SingleCore core = SettledLeader();
         long first = core.Step(new ReadRequested(1)).Sent.OfType<Heartbeat>().First().Round;
-        Assert.Equal(core.Now + ReadIndexQueue.RoundSpacing, core.Step(new ReadRequested(2)).NextDeadline);
+        Assert.Equal(core.Now + RoundPace.DistantSpacing, core.Step(new ReadRequested(2)).NextDeadline);
         Assert.NotEmpty(core.WaitForDeadline().Sent);
         core.Pass(1);
         Assert.NotEmpty(core.Step(new ReadRequested(3)).Sent);
@@ -87,6 +87,25 @@ public class ReadPaperTests
         Assert.Equal([1, 2], core.Receive(BeatReply(2, term: 1, first + 1)).Reads.Select(read => read.ReadId));
         Assert.Empty(core.Receive(BeatReply(3, term: 1, first)).Reads);
         Assert.Equal([3], core.Receive(BeatReply(3, term: 1, first + 2)).Reads.Select(read => read.ReadId));
+    }
+
+    [Theory]
+    [InlineData(3, false)]
+    [InlineData(60, true)]
+    public void After_a_quick_round_only_much_slower_ones_make_rounds_overlap(int milliseconds, bool overlap)
+    {
+        SingleCore core = SettledLeader();
+        for (int round = 1; round <= 20; round++)
+        {
+            core.Step(new ReadRequested(round));
+            core.Pass(round == 1 ? 0.2 : milliseconds);
+            Assert.Single(core.Receive(BeatReply(2, term: 1, round)).Reads);
+        }
+
+        core.Step(new ReadRequested(21));
+        core.Pass(2);
+
+        Assert.Equal(overlap, core.Step(new ReadRequested(22)).Messages.Count > 0);
     }
 
     [Fact]
@@ -97,7 +116,7 @@ public class ReadPaperTests
         for (int read = 1; read < ReadIndexQueue.MaxRounds + 10; read++)
         {
             rounds += core.Step(new ReadRequested(read)).Messages.Count / 2;
-            core.Pass(ReadIndexQueue.RoundSpacing.TotalMilliseconds);
+            core.Pass(RoundPace.DistantSpacing.TotalMilliseconds);
         }
 
         Assert.Equal(ReadIndexQueue.MaxRounds, rounds);

@@ -52,7 +52,7 @@ internal sealed class GroupReads(GroupContext group)
 
     /// <summary>Begins a ReadIndex round for all waiting reads, if one is due.</summary>
     /// <returns>Whether it began; the caller must then pass <paramref name="readId"/> to the core.</returns>
-    public bool TryBeginRound(out long readId) => _rounds.TryBegin(group.Turn.Now, out readId);
+    public bool TryBeginRound(out long readId) => _rounds.TryBegin(group.Turn.Now, group.Raft.RoundSpacing, out readId);
 
     /// <summary>Takes the rounds that a step ended. A failed round is retried after a heartbeat interval.</summary>
     public void RoundsEnded(RaftOutput output)

@@ -4,7 +4,6 @@ using Replication.Groups.Shell;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
-using Replication.Raft.Reads;
 
 namespace Replication.Groups.Reads;
 
@@ -41,7 +40,7 @@ internal sealed class ReadRounds
     private readonly Queue<Round> _asked = new();
     private readonly Queue<Round> _confirmed = new();
     private ItemList<ReadRequest> _waiting;
-    private Instant _askedAt;
+    private Instant _spacingEnd;
     private Instant _askAgainAt;
     private Instant _expiryAt = Instant.Never;
     private long _lastReadId;
@@ -58,9 +57,7 @@ internal sealed class ReadRounds
 
     private Instant AskAt => Instant.Max(Instant.Max(_askAgainAt, SpacingEnd), IsFewOfExpected ? GatherEnd : default);
 
-    private Instant SpacingEnd => _asked.Count < UnspacedRounds
-        ? default
-        : _askedAt + (ReadIndexQueue.RoundSpacing * (1 + (_asked.Count / RoundsPerSpacing)));
+    private Instant SpacingEnd => _asked.Count < UnspacedRounds ? default : _spacingEnd;
 
     private bool IsFewOfExpected =>
         _expected >= ExpectedMin && _waiting.Count * 8 < _expected * 7 && _waiting.First!.ArrivedAt < _expectedUntil;
@@ -105,9 +102,10 @@ internal sealed class ReadRounds
 
     /// <summary>Begins a round for all reads that wait, if one may begin now.</summary>
     /// <param name="now">The current moment.</param>
+    /// <param name="spacing">The least time between overlapping rounds.</param>
     /// <param name="readId">The number to ask the core with.</param>
     /// <returns>Whether the core is to be asked.</returns>
-    public bool TryBegin(Instant now, out long readId)
+    public bool TryBegin(Instant now, TimeSpan spacing, out long readId)
     {
         readId = 0;
         if (!CanAsk || now < AskAt)
@@ -117,7 +115,7 @@ internal sealed class ReadRounds
 
         readId = ++_lastReadId;
         _asked.Enqueue(new Round { ReadId = readId, Reads = _waiting });
-        _askedAt = now;
+        _spacingEnd = now + (spacing * (1 + (_asked.Count / RoundsPerSpacing)));
         _expected = Math.Min(_waiting.Count, ExpectedMax);
         _expectedUntil = now + ExpectedFor;
         _waiting = default;
