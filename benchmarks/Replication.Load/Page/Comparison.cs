@@ -10,6 +10,9 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
         WithBaseline("Keys scanned/s", "distant-scan", 3),
         WithBaseline("Appends/s of one producer", "distant-append", 3),
         WithBaseline("Records replayed/s", "distant-replay", 0),
+        WithBaseline("Keys/s in a standby's first copy", "link-copy", 0),
+        WithBaseline("Keys/s of a standby's backlog", "link-backlog", 0),
+        WithBaseline("Keys/s of an active-active backlog", "link-merge", 0),
         WithBaseline("Lag of a watcher of 1% of the keys, ms", "distant-watch", 0) with { IsTime = true },
     ];
 

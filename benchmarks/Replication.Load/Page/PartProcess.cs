@@ -18,6 +18,7 @@ internal static class PartProcess
         ["distant-scan"] = DistantClientParts.ScanAsync,
         ["distant-producer"] = DistantClientParts.ProducerAsync,
         ["distant-watch"] = DistantClientParts.WatchAsync,
+        ["distant-link"] = LinkPart.RunAsync,
         ["cold"] = BaselineParts.ColdAsync,
         ["write-memory"] = BaselineParts.WriteMemoryAsync,
         ["release"] = BaselineParts.LoopbackAsync,

@@ -76,6 +76,11 @@ internal sealed class Sites : IAsyncDisposable
             ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, Func<long, bool> admits,
             [EnumeratorCancellation] CancellationToken cancellationToken)
         {
+            if (sites._sites[from].OnStream is { } change)
+            {
+                request = change(LinkMessage.Decode(request)).Encode();
+            }
+
             await foreach (var message in Reach(cluster, group).StreamAsync(request, Caller, cancellationToken))
             {
                 await sites._sites[from].OnMessage(message);
@@ -112,6 +117,9 @@ internal sealed class Site(string name, HostCluster cluster)
 
     /// <summary>Gets or sets what runs before this site receives a message of a stream.</summary>
     public Func<ReadOnlyMemory<byte>, Task> OnMessage { get; set; } = _ => Task.CompletedTask;
+
+    /// <summary>Gets or sets what sees, and may replace, this site's request for a stream.</summary>
+    public Func<LinkMessage, LinkMessage>? OnStream { get; set; }
 
     /// <summary>Gets or sets what runs before this site sends a call.</summary>
     public Func<LinkMessage, Task> OnCall { get; set; } = _ => Task.CompletedTask;

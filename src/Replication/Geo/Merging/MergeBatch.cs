@@ -32,6 +32,9 @@ internal sealed record MergeBatch(
     [property: JsonPropertyName("Merged")] MergeCursor Merged,
     [property: JsonPropertyName("IsPaused")] bool IsPaused)
 {
+    /// <summary>Gets whether the sender left changes for the next batch.</summary>
+    internal bool HasMore => !IsPaused && Pull.MaxBytes > 0 && Through < End.Sequence;
+
     /// <summary>Gets the receiver's progress after it has merged the batch through a sequence number.</summary>
     public PeerProgress Advance(PeerProgress peer, long through)
     {

@@ -207,22 +207,11 @@ internal sealed class LinkServer(
         await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
         if (request.Call == LinkCall.Pull)
         {
-            using LinkReservation memory = replica.Environment.Sending.For(request.From);
-            LinkMessage reply = await mesh.ServeAsync(request, cancellationToken).ConfigureAwait(false);
-            while (LinkReservation.CostOf(reply) is var cost && !memory.TryRenew(cost))
+            await foreach (LinkMessage reply in mesh.StreamAsync(request, cancellationToken).ConfigureAwait(false))
             {
-                // The peer uses only the last message.
-                reply = LinkMessage.Reply;
-                await foreach (LinkMessage heartbeat in memory
-                    .WaitWithHeartbeatsAsync(cost, reply, replica, cancellationToken).ConfigureAwait(false))
-                {
-                    yield return heartbeat;
-                }
-
-                reply = await mesh.ServeAsync(request, cancellationToken).ConfigureAwait(false);
+                yield return reply;
             }
 
-            yield return reply;
             yield break;
         }
 

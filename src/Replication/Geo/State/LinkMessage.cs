@@ -124,6 +124,11 @@ internal sealed record LinkMessage(
     [JsonPropertyName("Pull")]
     public MergePull? Pull { get; init; }
 
+    /// <summary>Gets how much a pull takes in all, in consecutive batches. Without it, and from releases before 0.4,
+    /// the reply is one batch.</summary>
+    [JsonPropertyName("PullBytes")]
+    public long? PullBytes { get; init; }
+
     [JsonPropertyName("Batch")]
     public MergeBatch? Batch { get; init; }
 

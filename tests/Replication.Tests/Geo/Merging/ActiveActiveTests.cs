@@ -1,4 +1,5 @@
 using Replication.Geo;
+using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Testing.Conformance.Stores;
@@ -167,6 +168,37 @@ public sealed class ActiveActiveTests
         Assert.Null(await west.Store.GetStringAsync("r", Local));
         await west.Links.ResumeAsync(Link);
         await ExpectAsync("r=1", west);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_backlog_takes_several_batches_per_request_if_both_ends_can(bool hasOlderEnd)
+    {
+        await using Sites sites = new();
+        (Site east, Site west) = (await sites.AddAsync("east"), await sites.AddAsync("west"));
+        await JoinAsync(west, east);
+        (int batches, int most) = (0, 0);
+        west.OnStream = request =>
+        {
+            batches = 0;
+            return hasOlderEnd ? request with { PullBytes = null } : request;
+        };
+        west.OnMessage = message =>
+        {
+            most = Math.Max(most, LinkMessage.Decode(message).Payload.IsEmpty ? 0 : ++batches);
+            return Task.CompletedTask;
+        };
+        await west.Links.PauseAsync(Link);
+        for (int key = 0; key < 40; key++)
+        {
+            await east.Store.PutAsync($"r{key}", new string('v', 100_000));
+        }
+
+        await west.Links.ResumeAsync(Link);
+
+        await UntilAsync(async () => await west.Store.GetStringAsync("r39", Local) is not null);
+        Assert.Equal((40, hasOlderEnd), (await west.Store.EnumerateAsync("r", Local).CountAsync(), most == 1));
     }
 
     internal static async Task JoinAsync(

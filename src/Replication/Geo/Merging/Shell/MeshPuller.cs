@@ -11,6 +11,8 @@ namespace Replication.Geo.Merging.Shell;
 /// <remarks>One loop runs the rounds; any thread may read the status.</remarks>
 internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, long member)
 {
+    private const int BatchesPerRound = 8;
+
     // Each batch costs a log entry.
     private static readonly TimeSpan BatchDelay = TimeSpan.FromMilliseconds(4);
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(500);
@@ -28,7 +30,8 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
     /// <summary>Gets or sets why the last round failed; null if it did not.</summary>
     public string? Error { get; set; }
 
-    /// <summary>Pulls one batch, and returns how long to wait before the next.</summary>
+    /// <summary>Pulls one batch, or several on a busy link, and returns how long to wait before the next round.
+    /// </summary>
     public async Task<TimeSpan> RunRoundAsync(CancellationToken cancellationToken)
     {
         // An idle link asks for little, so that its long polls hold no memory.
@@ -37,7 +40,13 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
         Guid? cluster = replica.State.Mesh?.Peers.FirstOrDefault(each => each.Id == member)?.Address.ClusterId;
         using LinkReservation memory = replica.Environment.Receiving.For(cluster);
         using LinkReservation arriving = replica.Environment.Arriving.For(cluster);
-        await memory.WaitAsync(maxBytes, cancellationToken).ConfigureAwait(false);
+        long? pullBytes = (long)BatchesPerRound * maxBytes;
+        if (_expectedBytes < _size.Bytes || !memory.TryRenew(pullBytes.Value))
+        {
+            pullBytes = null;
+            await memory.WaitAsync(maxBytes, cancellationToken).ConfigureAwait(false);
+        }
+
         if (_refusedBytes > 0)
         {
             await arriving.WaitAsync(_refusedBytes, cancellationToken).ConfigureAwait(false);
@@ -58,39 +67,10 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
         (_reached, _loggedSkew) = (Reached(peer), peer.AlarmSkew);
         bool merges = replica.IsLeader && !mesh.IsPaused && peer is { AlarmSkew: 0, IsExpired: false };
         MergePull pull = new(mesh.Self.Id, MergeProgress.Of(head).Origin, peer.Cursor, merges ? maxBytes : 0);
-        Instant sentAt = replica.Group.Now;
-        ReadOnlyMemory<byte> bytes = await contacts
-            .StreamAsync(AddressIn(mesh), new(LinkCall.Pull, mesh.Name) { Pull = pull }, Admits, cancellationToken)
-            .LastOrDefaultAsync(cancellationToken).ConfigureAwait(false);
-        if (_refusedBytes > 0)
-        {
-            return BatchDelay;
-        }
-
-        LinkMessage reply = LinkMessage.DecodeReply(bytes);
-        MergeBatch batch = reply.Batch?.Member == member ? reply.Batch : throw MeshChecks.NotAMember();
-        MeshChecks.RequireCurrent(head, member, batch.Merged);
-        _size.Grow();
-        bool isBehind = merges && !batch.IsPaused && batch.Through < batch.End.Sequence;
-        _expectedBytes = isBehind ? _size.Bytes : 4 * reply.Payload.Length;
-        _last = new Contact(sentAt, batch);
-        _awaited = _awaited?.Batch.End.Origin != batch.End.Origin || _awaited.IsReachedBy(peer) ? _last : _awaited;
-        if (!merges || batch.IsPaused)
-        {
-            return ProbeInterval;
-        }
-
-        // The trusted time lacks this node's downtime, so the peer's correct timestamps would raise the alarm.
-        if (replica.Group.HasClockJump && ShippedState.Decode(reply.Payload) is [_, ..] keys)
-        {
-            replica.Group.ConfirmTime(new HybridTimestamp(keys.Max(key => key.State.Last.Timestamp)).UnixMilliseconds);
-        }
-
-        LinkCommand command = new(LinkStep.Merge, head.Geo.Version) { Batch = batch, Payload = reply.Payload };
-        return batch.Advance(peer, batch.Through) == peer
-            || replica.TookEffect(await replica.ProposeAsync(command).ConfigureAwait(false))
-                ? BatchDelay
-                : ProbeInterval;
+        LinkMessage request = new(LinkCall.Pull, mesh.Name) { Pull = pull, PullBytes = pullBytes };
+        var replies = contacts.StreamAsync(AddressIn(mesh), request, Admits, cancellationToken);
+        bool isMerging = await ReceiveAsync(replies, head, peer, _size).ConfigureAwait(false);
+        return isMerging || _refusedBytes > 0 ? BatchDelay : ProbeInterval;
 
         // A reply has at least one key, however little was asked for.
         bool Admits(long size)
@@ -114,6 +94,63 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
                 : peer.AlarmSkew > 0 ? Alarm(mesh, peer)
                 : Error ?? (last?.Batch.IsPaused == true ? "The peer has paused the link. Resume it there." : null),
         };
+    }
+
+    // Merges each batch while the next ones arrive. Returns whether any was merged.
+    private async Task<bool> ReceiveAsync(
+        IAsyncEnumerable<ReadOnlyMemory<byte>> replies, GroupHead head, PeerProgress peer, BatchSize size)
+    {
+        (Instant sentAt, int receivedBytes, bool hasMerged) = (replica.Group.Now, 0, false);
+        await foreach (ReadOnlyMemory<byte> bytes in replies.ConfigureAwait(false))
+        {
+            if (LinkMessage.DecodeReply(bytes) is not { Batch: { } batch, Payload: var payload })
+            {
+                continue;
+            }
+
+            if (batch.Member != member)
+            {
+                throw MeshChecks.NotAMember();
+            }
+
+            MeshChecks.RequireCurrent(head, member, batch.Merged);
+            if (!hasMerged)
+            {
+                size.Grow();
+            }
+
+            receivedBytes += payload.Length;
+            _expectedBytes = batch.HasMore ? size.Bytes : 4 * receivedBytes;
+            _last = new Contact(sentAt, batch);
+            _awaited = _awaited?.Batch.End.Origin != batch.End.Origin || _awaited.IsReachedBy(peer) ? _last : _awaited;
+            if (batch is { Pull.MaxBytes: > 0, IsPaused: false })
+            {
+                // A batch has no effect unless all of the previous one was merged.
+                if (!await TryMergeAsync(head, peer, batch, payload).ConfigureAwait(false))
+                {
+                    break;
+                }
+
+                hasMerged = true;
+                await replica.Group.LeaveStepAsync();
+            }
+        }
+
+        return hasMerged;
+    }
+
+    private async Task<bool> TryMergeAsync(
+        GroupHead head, PeerProgress peer, MergeBatch batch, ReadOnlyMemory<byte> payload)
+    {
+        // The trusted time lacks this node's downtime, so the peer's correct timestamps would raise the alarm.
+        if (replica.Group.HasClockJump && ShippedState.Decode(payload) is [_, ..] keys)
+        {
+            replica.Group.ConfirmTime(new HybridTimestamp(keys.Max(key => key.State.Last.Timestamp)).UnixMilliseconds);
+        }
+
+        LinkCommand command = new(LinkStep.Merge, head.Geo.Version) { Batch = batch, Payload = payload };
+        return batch.Advance(peer, batch.Through) == peer
+            || replica.TookEffect(await replica.ProposeAsync(command).ConfigureAwait(false));
     }
 
     private string Alarm(Mesh mesh, PeerProgress peer) =>

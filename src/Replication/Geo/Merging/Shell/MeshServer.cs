@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 
@@ -6,6 +7,8 @@ namespace Replication.Geo.Merging.Shell;
 /// <summary>Dispatches the authorized messages of an active-active link, on a node that has caught up.</summary>
 internal sealed class MeshServer(LinkedReplica replica, MeshSetup setup)
 {
+    private const int MaxBatchesPerPull = 32;
+
     private static readonly TimeSpan PollTime = TimeSpan.FromMilliseconds(500);
 
     public bool Handles(LinkMessage request) =>
@@ -41,6 +44,39 @@ internal sealed class MeshServer(LinkedReplica replica, MeshSetup setup)
             default:
                 await ChangeAsync(request, RequireMesh(request.Link), cancellationToken).ConfigureAwait(false);
                 return LinkMessage.Reply;
+        }
+    }
+
+    /// <summary>Answers a pull, and then the pulls that would follow it, as far as the peer has room.</summary>
+    public async IAsyncEnumerable<LinkMessage> StreamAsync(
+        LinkMessage request, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        using LinkReservation memory = replica.Environment.Sending.For(request.From);
+        long room = request.PullBytes ?? 0;
+        for (int sent = 0; sent < MaxBatchesPerPull; sent++)
+        {
+            LinkMessage reply = await ServeAsync(request, cancellationToken).ConfigureAwait(false);
+            while (LinkReservation.CostOf(reply) is var cost && !memory.TryRenew(cost))
+            {
+                // The peer skips messages without a batch.
+                reply = LinkMessage.Reply;
+                await foreach (LinkMessage heartbeat in memory
+                    .WaitWithHeartbeatsAsync(cost, reply, replica, cancellationToken).ConfigureAwait(false))
+                {
+                    yield return heartbeat;
+                }
+
+                reply = await ServeAsync(request, cancellationToken).ConfigureAwait(false);
+            }
+
+            yield return reply;
+            room -= reply.Payload.Length;
+            if (reply.Batch is not { HasMore: true } batch || room < batch.Pull.MaxBytes)
+            {
+                yield break;
+            }
+
+            request = request with { Pull = batch.Pull with { After = batch.End with { Sequence = batch.Through } } };
         }
     }
 

@@ -1,0 +1,73 @@
+using Replication.Geo;
+using Replication.Grpc;
+using Replication.Kv;
+using Replication.Load.Scenarios;
+using Replication.Load.Systems;
+
+namespace Replication.Load.Parts;
+
+/// <summary>Measures how fast a link copies keys between two clusters in different regions.</summary>
+internal static class LinkPart
+{
+    private const double RoundTripMilliseconds = 60;
+    private const string Store = "kv";
+    private const string Link = "far";
+
+    public static async Task RunAsync(PartRun run)
+    {
+        foreach (bool merges in (bool[])[false, true])
+        {
+            await MeasureAsync(run, "replication", run.Tool, merges);
+            await MeasureAsync(run, "baseline", run.Baseline, merges);
+        }
+    }
+
+    private static async Task MeasureAsync(PartRun run, string name, string build, bool merges)
+    {
+        int keys = run.Count(100_000);
+        ReplicationSystem source = await run.StartAsync(new ReplicationSystem(run.Options, build));
+        ReplicationSystem target = await run.StartAsync(new ReplicationSystem(run.Options, build));
+        using ReplicationClient writer = new(new() { Endpoints = { await source.LeaderAsync() } });
+        using ReplicationClient reader = new(new() { Endpoints = { await target.LeaderAsync() } });
+        (ClusterAddress from, ClusterAddress to) = (await DistantAsync(source), await DistantAsync(target));
+        (GroupLinks links, IKeyValueStore copy) = (reader.Links(Store), reader.KeyValueStore(Store));
+        if (merges)
+        {
+            // The first copy of such a link is a backlog like any other.
+            await links.CreateActiveActiveAsync(new(Link, from, [new("key", MergeType.Register)]) { Target = to });
+        }
+        else
+        {
+            await CopyAsync("link-copy", "first", () => links.CreateAsync(new(Link, from) { Target = to }));
+        }
+
+        for (int pass = 0; pass < run.Count(3); pass++)
+        {
+            await links.PauseAsync(Link);
+            await CopyAsync(merges ? "link-merge" : "link-backlog", $"key{pass}", () => links.ResumeAsync(Link));
+        }
+
+        await run.StopAllAsync();
+
+        async Task CopyAsync(string figure, string prefix, Func<Task> start)
+        {
+            await Scenario.FillAsync(source, prefix, keys, StoreParts.Puts.ValueBytes, batchSize: 500);
+            (await writer.KeyValueStore(Store).PutAsync(prefix, "last")).EnsureCommitted();
+            await run.MeasureAsync($"{figure}/{name}", keys, async () =>
+            {
+                using CancellationTokenSource limit = new(TimeSpan.FromMinutes(2));
+                await start();
+                while ((await links.GetStatusAsync()).IsSeeding
+                    || await copy.GetStringAsync(prefix, ReadConsistency.ConsistentPrefix) is null)
+                {
+                    await Task.Delay(20, limit.Token);
+                }
+            });
+            int copied = await copy.EnumerateAsync(prefix, ReadConsistency.ConsistentPrefix).CountAsync() - 1;
+            PartRun.Require(copied == keys, $"A link of {name} copied {copied} of {keys} keys.");
+        }
+    }
+
+    private static async Task<ClusterAddress> DistantAsync(ReplicationSystem system) =>
+        new([system.Injector.Through(await system.LeaderAsync(), RoundTripMilliseconds)]);
+}
