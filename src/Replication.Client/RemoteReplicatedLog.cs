@@ -116,6 +116,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
             Records = { records.Map(record => record.ToApi()) },
             Request = request.ToApi(),
             Durability = _durability,
+            Chained = condition.IsChained,
         };
         if (condition.ExpectedPosition is long position)
         {

@@ -67,6 +67,7 @@ internal sealed class LogCalls(string name, RemoteCaller caller)
             Position = response.Position,
             HistoryId = response.HistoryId,
             KeptThrough = response.KeptThrough,
+            IsChained = response.Chained,
         };
     }
 

@@ -27,6 +27,7 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
         {
             ExpectedPosition = request.HasExpectedPosition ? request.ExpectedPosition : null,
             ExpectedHistoryId = request.HasExpectedHistoryId ? request.ExpectedHistoryId : null,
+            IsChained = request.Chained,
         };
         calls.ValidateWrite(group, request.Request, rule: null, () => log.CheckBatch(records, condition));
         LogAppendResult result = await calls.RunAsync(
@@ -240,5 +241,6 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
         ConditionFailed = result.Outcome == Primitives.WriteOutcome.ConditionFailed,
         HistoryId = result.HistoryId,
         KeptThrough = result.KeptThrough,
+        Chained = result.IsChained,
     };
 }

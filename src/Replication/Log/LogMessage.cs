@@ -15,4 +15,8 @@ public readonly record struct LogAppendCondition
     /// <summary>Gets the <see cref="LogInfo.HistoryId"/> that the log must have; null for any. A promotion, a restore
     /// and a recovery change it.</summary>
     public long? ExpectedHistoryId { get; init; }
+
+    /// <summary>Gets whether the previous request of the session must have succeeded, unless it is acknowledged. Rely
+    /// on it only in a history in which a result was <see cref="LogAppendResult.IsChained"/>.</summary>
+    internal bool IsChained { get; init; }
 }

@@ -16,6 +16,12 @@ public sealed class LogProducer : IAsyncDisposable
     // The records of a batch share its deadline, so it takes records only for this fraction of the timeout.
     private const int BatchesPerTimeout = 16;
 
+    // A batch that is not full follows one in flight only after this long, so that a nearby log gets large batches.
+    private static readonly TimeSpan BatchSpacing = TimeSpan.FromMilliseconds(10);
+
+    private static readonly SendOutcome Unknown =
+        new(new() { Outcome = WriteOutcome.Indeterminate, Detail = "the outcome of an earlier batch is unknown" });
+
     private static readonly LogAppendResult Overloaded = new()
     {
         Outcome = WriteOutcome.Rejected,
@@ -35,11 +41,16 @@ public sealed class LogProducer : IAsyncDisposable
     private readonly BatchSender _sender;
     private readonly TimeProvider _time;
     private readonly long _maxBufferedBytes;
-    private readonly Queue<PendingBatch> _unsent = [];
+
+    // The batches after the current one. The first of them may have early attempts in flight.
+    private readonly Queue<PendingBatch> _queued = [];
 
     // The batches beyond the buffer's limit, each with the number of bytes that must complete before it fits.
     private readonly Queue<(TaskCompletionSource Admission, long CompletedBytes)> _waiting = [];
     private PendingBatch? _last;
+    private TaskCompletionSource? _ready;
+    private int _awaitedIndex;
+    private long _sentAt;
     private long _addedBytes;
     private long _completedBytes;
     private long _abandonedBytes;
@@ -58,7 +69,7 @@ public sealed class LogProducer : IAsyncDisposable
         _maxBatchAge = options.DeliveryTimeout / BatchesPerTimeout;
         _onRecordFailed = options.OnRecordFailed;
         (LogName, _owner) = (log.Name, (log as IOwnedLog)?.Producers);
-        _sender = new(log, options.DeliveryTimeout, _time, _owner?.Aborted ?? default);
+        _sender = new(log, options.DeliveryTimeout, _time, TakeEarly, _owner?.Aborted ?? default);
     }
 
     internal string LogName { get; }
@@ -254,11 +265,12 @@ public sealed class LogProducer : IAsyncDisposable
                 return default;
             }
 
-            if (_unsent.Count == 0 || _last!.IsEnqueued != isEnqueued || !_last.HasRoom(bytes)
-                || _last.FailedWith is not null || _time.GetElapsedTime(_last.QueuedAt) > _maxBatchAge)
+            long now = _time.GetTimestamp();
+            if (_queued.Count == 0 || _last!.IsEnqueued != isEnqueued || !_last.HasRoom(bytes)
+                || _last.FailedWith is not null || _time.GetElapsedTime(_last.QueuedAt, now) > _maxBatchAge)
             {
-                _last = new() { QueuedAt = _time.GetTimestamp(), IsEnqueued = isEnqueued };
-                _unsent.Enqueue(_last);
+                _last = new() { QueuedAt = now, IsEnqueued = isEnqueued };
+                _queued.Enqueue(_last);
             }
 
             short index = _last.Add(message, bytes);
@@ -270,7 +282,38 @@ public sealed class LogProducer : IAsyncDisposable
                 _waiting.Enqueue((_last.Admission, _addedBytes - _maxBufferedBytes));
             }
 
+            if (_ready is not null && IsReady(_awaitedIndex, now))
+            {
+                _ready.SetResult();
+                _ready = null;
+            }
+
             return (_last, index, bytes);
+        }
+    }
+
+    private bool IsReady(int index, long now) => index < _queued.Count - 1
+        || (index < _queued.Count && _time.GetElapsedTime(_sentAt, now) >= BatchSpacing);
+
+    private (PendingBatch? Batch, Task? Ready) TakeEarly(int index, long maxBytes)
+    {
+        lock (_lock)
+        {
+            long now = _time.GetTimestamp();
+            if (!IsReady(index, now))
+            {
+                (_awaitedIndex, _ready) = (index, new(TaskCreationOptions.RunContinuationsAsynchronously));
+                return (null, _ready.Task);
+            }
+
+            PendingBatch batch = _queued.ElementAt(index);
+            if (batch.Bytes > maxBytes)
+            {
+                return default;
+            }
+
+            (batch.IsSealed, _sentAt) = (true, now);
+            return (batch, null);
         }
     }
 
@@ -305,8 +348,8 @@ public sealed class LogProducer : IAsyncDisposable
     {
         bool isWhole = count == batch.Records.Count;
         List<LogMessage> records = isWhole ? batch.Records : batch.Records.GetRange(start, count);
-        SendOutcome outcome = batch.FailedWith is null
-            ? await _sender.SendAsync(records, batch.QueuedAt, batch.IsEnqueued).ConfigureAwait(false)
+        SendOutcome outcome = batch.IsIndeterminate ? Unknown
+            : batch.FailedWith is null ? await _sender.SendAsync(batch, records).ConfigureAwait(false)
             : NotSent;
         if (outcome.IsRefusal && count > 1)
         {
@@ -342,13 +385,14 @@ public sealed class LogProducer : IAsyncDisposable
             }
 
             long records = batch.IsEnqueued ? -start : 0;
-            foreach (PendingBatch each in _unsent.Prepend(batch))
+            foreach (PendingBatch each in _queued.Prepend(batch))
             {
                 each.FailedWith = _report;
                 records += each.IsEnqueued ? each.Records.Count : 0;
             }
 
             LogAppendResult result = outcome.Result;
+            count += _queued.Where(each => each.IsEnqueued && each.IsIndeterminate).Sum(each => each.Records.Count);
             string stored = result.Outcome == WriteOutcome.Indeterminate ? $"the first {count} may be" : "none is";
             string advice = StopsOnFailure ? " Its producer has stopped: create another, or set OnRecordFailed." : "";
             _report.IsReported = false;
@@ -386,7 +430,8 @@ public sealed class LogProducer : IAsyncDisposable
                 _waiting.Dequeue().Admission.SetResult();
             }
 
-            _isSending = _unsent.TryDequeue(out PendingBatch? next);
+            _isSending = _queued.TryDequeue(out PendingBatch? next);
+            (_ready, _sentAt) = (null, next is { IsSealed: false } ? _time.GetTimestamp() : _sentAt);
             if (!_isSending)
             {
                 _owner?.Remove(this);

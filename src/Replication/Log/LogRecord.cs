@@ -61,4 +61,7 @@ public readonly record struct LogAppendResult
 
     /// <summary>Gets, for a batch that expected an earlier history, the last position that survived from it.</summary>
     internal long KeptThrough { get; init; }
+
+    /// <summary>Gets whether <see cref="LogAppendCondition.IsChained"/> reached a log that enforces it.</summary>
+    internal bool IsChained { get; init; }
 }

@@ -56,6 +56,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         _links = links;
         Barrier = new LogReadBarrier(group, machine, links);
         group.AwaitCommitsWhile(() => _published.HasWaiters);
+        machine.Chained = _writer.Chains.Passed;
         machine.Published = _published.Raise;
         machine.Published += links is null ? null : links.Published;
     }
@@ -78,6 +79,9 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     internal ProducerSet? Producers { get; init; }
 
     ProducerSet? IOwnedLog.Producers => Producers;
+
+    private static LogAppendResult OutOfTurn =>
+        new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.SequenceOutOfWindow };
 
     private LogStreams Streams => field ??= new(this, _group, _pages, _published);
 
@@ -209,9 +213,12 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
             return routed.AppendBatchAsync(records, condition, request, cancellationToken);
         }
 
-        byte[] payload = LogBatch.ToPayload(
-            GroupSessions.EnvelopeOf(request), records, condition, _recordBytesMax, _buffer ??= new());
-        return WriteAsync("append", payload, request.Stamp, isBatch: true, cancellationToken);
+        bool isChained = condition.IsChained && !request.IsNone;
+        var envelope = GroupSessions.EnvelopeOf(request) with { IsChained = isChained && _writer.SupportsChains };
+        byte[] payload = LogBatch.ToPayload(envelope, records, condition, _recordBytesMax, _buffer ??= new());
+        return envelope.IsChained ? WriteChainedAsync(payload, request, cancellationToken)
+            : isChained && request.AcknowledgedBelow < request.Sequence ? new(OutOfTurn)
+            : WriteAsync("append", payload, request.Stamp, isBatch: true, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -450,6 +457,15 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
             static call => call.log._writer.WriteAsync(
                 call.payload, call.stamp, call.isBatch, call.log._durability, call.token),
             static result => RequestTags.Of(result.Outcome));
+
+    private async ValueTask<LogAppendResult> WriteChainedAsync(
+        byte[] payload, RequestId request, CancellationToken token)
+    {
+        await _writer.Chains.WaitForTurnAsync(request, token).ConfigureAwait(false);
+        ValueTask<LogAppendResult> write = WriteAsync("append", payload, request.Stamp, isBatch: true, token);
+        _writer.Chains.Passed(request);
+        return await write.ConfigureAwait(false) with { IsChained = true };
+    }
 
     // Returns null if the consumer is missing or not the caller's.
     private async ValueTask<LogReply?> ExecuteAsync(LogControl control, CancellationToken token)

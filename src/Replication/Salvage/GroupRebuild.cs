@@ -155,6 +155,18 @@ internal abstract class GroupRebuild(LsmEngine engine, GroupRecord record, Group
         }
     }
 
+    private static Dictionary<(long, long), LogId> LastAttemptsIn(IEnumerable<LogEntry> tail)
+    {
+        Dictionary<(long, long), LogId> attempts = [];
+        foreach (LogEntry entry in tail)
+        {
+            _ = CommandOf(entry, out CommandEnvelope envelope);
+            attempts[(envelope.Request.SessionId, envelope.Request.Sequence)] = entry.Id;
+        }
+
+        return attempts;
+    }
+
     // A write proves that a copy was opened. If its restore cannot be replayed, it would refuse that write.
     private bool HasLostItsRestore(IEnumerable<ReadOnlyMemory<byte>> commands) => commands.Any(IsClientWrite)
         && !commands.Any(command => LinkCommand.IsOne(command.Span) && LinkCommand.TryRead(command) is { Stamp: 0 });
@@ -166,6 +178,7 @@ internal abstract class GroupRebuild(LsmEngine engine, GroupRecord record, Group
         // Disposing the machine would close the engine, which the caller owns.
         SessionedStateMachine machine = new(OpenMachine(isCopy)) { IdBase = record.IdBase };
         HashSet<(long, long)> requests = [];
+        Lazy<Dictionary<(long, long), LogId>> lastAttempts = new(() => LastAttemptsIn(tail));
         foreach (LogEntry entry in tail)
         {
             if (entry.Id.Index - _applied.Index is > 1 and long distance)
@@ -187,7 +200,15 @@ internal abstract class GroupRebuild(LsmEngine engine, GroupRecord record, Group
             _applied = entry.Id;
             ReadOnlyMemory<byte> command = CommandOf(entry, out CommandEnvelope envelope);
             bool hasId = envelope.Kind == CommandKind.SessionCommand;
-            bool isRetry = hasId && !requests.Add((envelope.Request.SessionId, envelope.Request.Sequence));
+            (long session, long sequence, long acknowledgedBelow) = envelope.Request;
+            if (!_knowsSessions && envelope.IsChained && sequence > acknowledgedBelow
+                && !requests.Contains((session, sequence - 1)) && lastAttempts.Value[(session, sequence)] != entry.Id)
+            {
+                // It came before its predecessor, and was sent again.
+                continue;
+            }
+
+            bool isRetry = hasId && !requests.Add((session, sequence));
             bool lacksSession = hasId && !_knowsSessions;
             if (entry.Kind != EntryKind.Command || (lacksSession && isRetry))
             {
@@ -213,6 +234,10 @@ internal abstract class GroupRebuild(LsmEngine engine, GroupRecord record, Group
                 ? entry.Payload
                 : (byte[])[.. stamps, .. envelope.ToPayload(changed)];
             Apply(machine, entry.Timestamp, adapted);
+            if (!isRetry && _result.WrittenSpan is [(byte)CommandResultCode.SequenceOutOfWindow])
+            {
+                requests.Remove((session, sequence));
+            }
         }
 
         if (_applied.Index.Value < last)

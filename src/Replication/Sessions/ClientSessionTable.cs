@@ -35,6 +35,8 @@ internal sealed class ClientSessionTable
     public long ResidentBytes =>
         ((long)Count * SessionBytes) + Math.Max(Bytes - LargeBytes, _capacity * SessionLimits.ResultOverheadBytes);
 
+    public OpenSession this[long id] => _byId[id];
+
     /// <summary>Tells whether a request's stored result would have to be read from the disk.</summary>
     public bool IsOnDisk(RequestId request) => _byId.TryGetValue(request.SessionId, out OpenSession? session)
         && session.TryGet(request.Sequence, out StoredResult stored) && stored.Large is { Bytes: null };

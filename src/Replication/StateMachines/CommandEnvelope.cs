@@ -34,6 +34,10 @@ internal enum CommandKind : byte
 
     /// <summary>Drops old <see cref="RecentWrites"/>. Only in format 5.</summary>
     ForgetWrites = 9,
+
+    /// <summary>The stored kind of a <see cref="SessionCommand"/> that <see cref="CommandEnvelope.IsChained"/>. Only in
+    /// format 5.</summary>
+    ChainedCommand = 10,
 }
 
 /// <summary>The head of an entry's payload: the format's number, the kind, the kind's fields, all as MessagePack; then
@@ -60,6 +64,10 @@ internal readonly record struct CommandEnvelope
 
     /// <summary>Gets the request id of a session command; for closing a session its number alone.</summary>
     public RequestId Request { get; private init; }
+
+    /// <summary>Gets whether a session command executes only if the previous sequence has succeeded or is
+    /// acknowledged.</summary>
+    public bool IsChained { get; init; }
 
     /// <summary>Gets the timeout of a session to be opened.</summary>
     public long TimeoutMilliseconds { get; private init; }
@@ -153,7 +161,7 @@ internal readonly record struct CommandEnvelope
     public void Write(ref MessagePackWriter writer)
     {
         writer.Write(OwnFormat);
-        writer.Write((byte)Kind);
+        writer.Write((byte)(IsChained ? CommandKind.ChainedCommand : Kind));
         switch (Kind)
         {
             case CommandKind.SessionCommand:
@@ -194,8 +202,8 @@ internal readonly record struct CommandEnvelope
         return buffer.Take();
     }
 
-    private byte OwnFormat =>
-        Grant is not null ? RecordedFormat : Kind == CommandKind.OpenBoundSession ? UpgradedFormat : Format;
+    private byte OwnFormat => Grant is not null || IsChained ? RecordedFormat
+        : Kind == CommandKind.OpenBoundSession ? UpgradedFormat : Format;
 
     private bool IsValid => Kind switch
     {
@@ -215,9 +223,10 @@ internal readonly record struct CommandEnvelope
         var kind = (CommandKind)reader.ReadByte();
         return kind switch
         {
-            CommandKind.SessionCommand => new CommandEnvelope
+            CommandKind.SessionCommand or CommandKind.ChainedCommand => new CommandEnvelope
             {
-                Kind = kind,
+                Kind = CommandKind.SessionCommand,
+                IsChained = kind == CommandKind.ChainedCommand,
                 Request = new RequestId(reader.ReadInt64(), reader.ReadInt64(), reader.ReadInt64()),
             },
             CommandKind.OpenSession => new CommandEnvelope { Kind = kind, TimeoutMilliseconds = reader.ReadInt64() },

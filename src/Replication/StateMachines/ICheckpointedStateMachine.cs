@@ -155,6 +155,14 @@ public interface ICheckpointedStateMachine : IDisposable
     /// <returns>Whether it wrote a result.</returns>
     internal bool TryRefuse(ReadOnlySpan<byte> command, IBufferWriter<byte> result) => false;
 
+    /// <summary>Tells whether a chained command may follow the command that had a result.</summary>
+    internal bool IsSuccess(ReadOnlySpan<byte> result) => false;
+
+    /// <summary>Learns that a chained command was executed. It changes no replicated state.</summary>
+    internal void OnChained(RequestId request)
+    {
+    }
+
     /// <summary>Gets whether this release can execute a command that another node sends; a leader appends no
     /// other.</summary>
     internal bool CanApply(ReadOnlyMemory<byte> command) => true;

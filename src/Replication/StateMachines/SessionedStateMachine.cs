@@ -318,7 +318,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
                 ApplyPlain(context, body, result);
                 break;
             case CommandKind.SessionCommand:
-                ApplyOnce(context, envelope.Request, body, result);
+                ApplyOnce(context, envelope, body, result);
                 _result = _result.Capacity > MaxKeptBufferBytes ? new() : _result;
                 break;
             case CommandKind.OpenSession or CommandKind.OpenBoundSession:
@@ -344,15 +344,17 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     }
 
     private void ApplyOnce(
-        in ApplyContext context, RequestId request, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
+        in ApplyContext context, in CommandEnvelope envelope, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
     {
+        RequestId request = envelope.Request;
+
         // Tells a retry from another command under the same number. Any writer may use a session that is not
         // bound. The hash is part of the format and does not withstand forgers: see docs/secure/access-policy.md.
         UInt128 hash = XxHash128.HashToUInt128(command.Span);
         _result.ResetWrittenCount();
         switch (_sessions.Judge(request, hash, context.Timestamp, out StoredResult stored))
         {
-            case SessionVerdict.Execute:
+            case SessionVerdict.Execute when !envelope.IsChained || IsInTurn(request):
                 _machine.Apply(context, command, _result);
                 byte[] kept = _result.WrittenSpan.ToArray();
                 stored = new StoredResult(request.Sequence, hash, context.Id, context.Timestamp, kept);
@@ -365,6 +367,11 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
                 _sessions.Store(request.SessionId, stored);
                 CommandResult.Write(CommandResultCode.Applied, result);
                 result.Write(kept);
+                if (envelope.IsChained)
+                {
+                    _machine.OnChained(request);
+                }
+
                 break;
             case var _ when _machine.TryRefuse(command.Span, _result):
                 // Comes before a replay: sessions outlast a failback, which may have discarded the stored write.
@@ -389,6 +396,10 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
                 break;
         }
     }
+
+    private bool IsInTurn(RequestId request) => _sessions[request.SessionId] is var session
+        && (request.Sequence == session.Floor
+            || (session.TryGet(request.Sequence - 1, out StoredResult last) && _machine.IsSuccess(last.Result.Span)));
 
     private ReadOnlyMemory<byte> WithSessions(ReadOnlyMemory<byte> attachment) =>
         WithSessions(attachment, _sessions, _grant, recent: Deduplicator.Table);

@@ -49,7 +49,9 @@ internal readonly ref struct StampHeader(ReadOnlySpan<byte> bytes)
         }
 
         int length = RunsAt + (runs * StampRun.Bytes);
-        return length < payload.Length && payload[length] != Format ? length : 0;
+        bool hasWrite = length < payload.Length
+            && payload[length..] is [not Format, ..] or [_, (byte)CommandKind.ChainedCommand, ..];
+        return hasWrite ? length : 0;
     }
 
     /// <summary>Gets a payload without its stamps.</summary>

@@ -9,11 +9,13 @@ namespace Replication.Transfer;
 
 /// <summary>Imports log records in order and once, however often and from however many processes it runs.</summary>
 /// <remarks>Each batch carries an <see cref="ImportMark"/>, and requires the position up to which the log was searched
-/// for marks. Ordinary records may come between; see <see cref="Log.Machine.ImportBatch"/>. One batch is in flight at a
-/// time, because the condition of the next could hold without it.</remarks>
+/// for marks. Ordinary records may come between; see <see cref="Log.Machine.ImportBatch"/>. While none do, an
+/// <see cref="ImportChain"/> keeps several batches in flight.</remarks>
 internal sealed class LogImport : Import
 {
     private const int MaxConflicts = 200;
+    private const int MinChainBatches = 8;
+    private const int BatchesBetweenChains = 32;
 
     private readonly IReplicatedLog _log;
     private readonly PartitionedLogImport? _whole;
@@ -67,7 +69,7 @@ internal sealed class LogImport : Import
         };
         foreach (List<StagedRecord> batch in _hasFullHeaders ? ReadBatches(0, 1, cancellationToken) : [])
         {
-            _ = MessagesOf(batch, 0);
+            _ = MessagesOf(batch, 0, _next);
         }
 
         LogInfo info = await GetInfoAsync(cancellationToken).ConfigureAwait(false);
@@ -96,8 +98,22 @@ internal sealed class LogImport : Import
     {
         long end = 0;
         long confirmed = 0;
+        (int index, int chainFrom) = (0, 0);
         foreach (List<StagedRecord> batch in ReadBatches(0, 1, cancellationToken))
         {
+            if (_mark.Count == end && index >= chainFrom && BatchCount - index >= MinChainBatches)
+            {
+                chainFrom = index + BatchesBetweenChains;
+                var commits = ImportChain.SendAsync(_log, Predict(index, cancellationToken), cancellationToken);
+                await foreach ((long first, int count) in commits.ConfigureAwait(false))
+                {
+                    confirmed = _mark.Count + count;
+                    (_mark, _next, chainFrom) = (_mark with { Count = confirmed }, first + count, chainFrom + 1);
+                    Report(confirmed);
+                }
+            }
+
+            index++;
             end += batch.Count;
             for (int conflicts = 0; _mark.Count < end; conflicts++)
             {
@@ -108,7 +124,7 @@ internal sealed class LogImport : Import
                         + "repeat the import.");
                 }
 
-                LogMessage[] messages = MessagesOf(batch[^(int)(end - _mark.Count)..], end);
+                LogMessage[] messages = MessagesOf(batch[^(int)(end - _mark.Count)..], end, _next);
                 if (await AppendAsync(messages, _next, cancellationToken).ConfigureAwait(false) is long position)
                 {
                     (_mark, _next, confirmed) = (_mark with { Count = end }, position + messages.Length, end);
@@ -126,10 +142,30 @@ internal sealed class LogImport : Import
                 confirmed = end;
             }
 
-            Imported = Math.Max(0, confirmed - Skipped);
-            Options.Progress?.Report(Result);
+            Report(confirmed);
         }
     }
+
+    private void Report(long confirmed)
+    {
+        Imported = Math.Max(0, confirmed - Skipped);
+        Options.Progress?.Report(Result);
+    }
+
+    // Lists the remaining batches as they are sent if nobody else appends.
+    private IEnumerable<(LogMessage[], LogAppendCondition)> Predict(int index, CancellationToken stop)
+    {
+        (long count, long position) = (_mark.Count, _next);
+        foreach (List<StagedRecord> batch in ReadBatches(index, 1, stop))
+        {
+            count += batch.Count;
+            yield return (MessagesOf(batch, count, position), ConditionAt(position));
+            position += batch.Count;
+        }
+    }
+
+    private LogAppendCondition ConditionAt(long position) =>
+        new() { ExpectedPosition = position, ExpectedHistoryId = _historyId };
 
     // A mark shows only that a quorum has its batch. A later write that reaches the log's durability level covers all
     // records before it, and a trim before position 1 is a write that changes nothing.
@@ -161,7 +197,7 @@ internal sealed class LogImport : Import
         return StagedRecord.EncodeHeaders(headers);
     }
 
-    private LogMessage[] MessagesOf(List<StagedRecord> batch, long count)
+    private LogMessage[] MessagesOf(List<StagedRecord> batch, long count, long position)
     {
         LogMessage[] messages = [.. batch.Select(record => new LogMessage(record.Value, record.DecodeHeaders()))];
         int carrier = Array.FindLastIndex(messages, message => ImportMark.FitsBeside(message.Headers));
@@ -172,7 +208,7 @@ internal sealed class LogImport : Import
         }
 
         Dictionary<string, string> headers = batch[carrier].DecodeHeaders() ?? [];
-        headers[ImportMark.Header] = (_mark with { Count = count }).TextAt(_next + carrier);
+        headers[ImportMark.Header] = (_mark with { Count = count }).TextAt(position + carrier);
         messages[carrier] = messages[carrier] with { Headers = headers };
         return messages;
     }
@@ -180,7 +216,7 @@ internal sealed class LogImport : Import
     /// <summary>Returns where the batch starts; null if another came first, perhaps its own lost attempt.</summary>
     private async Task<long?> AppendAsync(LogMessage[] messages, long position, CancellationToken stop)
     {
-        LogAppendCondition condition = new() { ExpectedPosition = position, ExpectedHistoryId = _historyId };
+        LogAppendCondition condition = ConditionAt(position);
         LogAppendResult last = await RetryAsync(SendAsync, stop).ConfigureAwait(false);
         return last.HistoryId != _historyId ? throw HistoryChanged(_log.Name)
             : last.Outcome == WriteOutcome.Committed ? last.Position : null;

@@ -66,6 +66,9 @@ internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog, IOwne
     public IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken cancellationToken) =>
         log.SubscribeAsync(from, cancellationToken);
 
+    public ValueTask<LogInfo> GetInfoAsync(ReadConsistency consistency, CancellationToken cancellationToken) =>
+        log.GetInfoAsync(consistency, cancellationToken);
+
     public ValueTask<LogAppendResult> TrimAsync(long before, RequestId request, CancellationToken cancellationToken) =>
         log.TrimAsync(before, request, cancellationToken);
 }

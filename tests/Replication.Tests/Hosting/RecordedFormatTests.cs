@@ -4,6 +4,7 @@ using Replication.Groups.Formats;
 using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
+using Replication.Log;
 using Replication.Log.Links;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
@@ -65,6 +66,7 @@ public sealed class RecordedFormatTests : BackupTestBase
         ReplicaHost host = await restored.StartNodeAsync(1, disk);
         await WriteAsync(host);
         Assert.Equal((4, 4), FormatsOf(host));
+        Assert.Equal((true, false), (await ChainsAsync(Source), await ChainsAsync(host)));
 
         isHeld = false;
         await restored.StopNodeAsync(host);
@@ -84,6 +86,14 @@ public sealed class RecordedFormatTests : BackupTestBase
         await host.ReplicatedLog(LogSites.Name).AppendAsync(HostCluster.Bytes("a"));
         await host.ReadBarrierAsync(HostCluster.Store);
         await host.ReadBarrierAsync(LogSites.Name);
+    }
+
+    private static async Task<bool> ChainsAsync(ReplicaHost host)
+    {
+        ReplicatedLog log = host.ReplicatedLog(LogSites.Name);
+        LogAppendResult result = await log.AppendBatchAsync(
+            [new(new byte[1])], new() { IsChained = true }, (await log.OpenSessionAsync()).Next());
+        return result.EnsureCommitted().IsChained;
     }
 
     private static (int Store, int Log) FormatsOf(ReplicaHost host) =>

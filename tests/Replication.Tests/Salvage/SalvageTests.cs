@@ -155,6 +155,29 @@ public sealed class SalvageTests
     }
 
     [Fact]
+    public async Task Chained_batches_keep_their_order_after_a_lost_entry()
+    {
+        await using SalvageNode node = await FillAsync();
+        ReplicatedLog log = node.Host.ReplicatedLog(Audit);
+        await UntilAsync(() => Task.FromResult(!log.WriteBasis.IsNone));
+        long session = (await log.OpenSessionAsync(TimeSpan.FromHours(1))).Id;
+        (string, long)[] appends = [("ROTTEN", 1), ("b", 2), ("d", 4), ("c", 3), ("d", 4)];
+        foreach ((string value, long sequence) in appends)
+        {
+            await log.AppendBatchAsync([new(Bytes(value))], new() { IsChained = true }, new(session, sequence, 1));
+        }
+
+        await node.CrashAsync();
+        node.Rot("wal", "ROTTEN");
+
+        await node.SalvageAsync();
+
+        await node.StartAsync();
+        log = node.Host.ReplicatedLog(Audit);
+        Assert.Equal(["b", "c", "d"], (await log.ReadAsync(4).ToListAsync()).Select(record => Text(record.Value)));
+    }
+
+    [Fact]
     public async Task Conditions_trims_and_consumers_skip_no_record_after_a_lost_entry()
     {
         await using SalvageNode node = await FillAsync();

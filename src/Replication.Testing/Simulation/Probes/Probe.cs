@@ -366,6 +366,9 @@ internal enum Probe
     /// <summary>A producer lost its session or history while a batch was unresolved.</summary>
     ProducerSessionLost,
 
+    /// <summary>A batch committed that was sent before the previous one had its result.</summary>
+    ProducerEarlyBatchCommitted,
+
     /// <summary>A log refused the commit of a claim that had ended.</summary>
     ConsumerCommitRefused,
 

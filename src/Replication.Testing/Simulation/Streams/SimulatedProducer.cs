@@ -11,48 +11,72 @@ using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Testing.Simulation.Streams;
 
-/// <summary>Makes the calls that a <see cref="ProducerState"/> asks for, and gives up on some batches.</summary>
+/// <summary>Makes the calls that a <see cref="ProducerState"/> asks for, with several batches in flight, and gives up
+/// on some batches.</summary>
 internal sealed class SimulatedProducer(GeoWorld world, OperationRecorder history, int number)
 {
     private readonly LogConnection _connection = new(world);
     private readonly ProducerState _state = new(maxIdle: TimeSpan.FromSeconds(2));
+    private readonly Queue<Batch> _queued = [];
     private long _nextId = number * 1_000_000L;
+
+    private TimeSpan Now => new(world.Timeline.Now / TimeSpan.NanosecondsPerTick);
 
     /// <summary>Appends until a batch commits that began after a moment.</summary>
     public async Task RunAsync(long end)
     {
-        for (bool isDone = false; !isDone;)
+        for (bool isDone = false; !isDone || _queued.Count > 0;)
         {
-            await _connection.DelayAsync(1 + world.Random.Exponential(150)).ConfigureAwait(false);
-            int count = (int)world.Random.LogBetween(1, 12);
-            bool isGeoAcked = number == 1 && world.West.State.Version > 0;
-            bool mustSurvive = isGeoAcked || world.Mode == FailoverMode.None;
-            StateMachineRecord append =
-                history.Begin("append", number, StreamValues.Append(_nextId, count, mustSurvive));
-            LogMessage[] batch = StreamValues.Batch(_nextId, count);
-            _nextId += count;
-            LogAppendResult result =
-                await SendAsync(batch, isGeoAcked ? WriteDurability.GeoAcked(GeoWorld.Link) : default)
-                    .ConfigureAwait(false);
-            if (result.Outcome != WriteOutcome.Indeterminate)
+            if (_queued.Count == 0)
             {
-                history.End(append, StreamValues.Place(result), result.Outcome == WriteOutcome.Committed);
+                await _connection.DelayAsync(1 + world.Random.Exponential(250)).ConfigureAwait(false);
+                Enqueue(world.Random.LogBetween(1, 6));
+            }
+            else if (_connection.DrawFault(0.25))
+            {
+                Enqueue(1);
             }
 
-            isDone = append.InvokedAt > end && result.Outcome == WriteOutcome.Committed;
+            Batch batch = _queued.Dequeue();
+            LogAppendResult result = await SendAsync(batch).ConfigureAwait(false);
+            if (result.Outcome != WriteOutcome.Indeterminate)
+            {
+                history.End(batch.Append, StreamValues.Place(result), result.Outcome == WriteOutcome.Committed);
+            }
+
+            for (int i = 0; i < _state.Abandoned; i++)
+            {
+                _queued.Dequeue();
+            }
+
+            isDone = batch.Append.InvokedAt > end && result.Outcome == WriteOutcome.Committed;
         }
     }
 
-    private async Task<LogAppendResult> SendAsync(LogMessage[] batch, WriteDurability durability)
+    private void Enqueue(long batches)
     {
-        _state.Begin(new(world.Timeline.Now / TimeSpan.NanosecondsPerTick));
+        for (int i = 0; i < batches; i++)
+        {
+            int count = (int)world.Random.LogBetween(1, 8);
+            bool isGeoAcked = number == 1 && world.West.State.Version > 0;
+            bool mustSurvive = isGeoAcked || world.Mode == FailoverMode.None;
+            _queued.Enqueue(new(
+                history.Begin("append", number, StreamValues.Append(_nextId, count, mustSurvive)),
+                StreamValues.Batch(_nextId, count), isGeoAcked ? WriteDurability.GeoAcked(GeoWorld.Link) : default));
+            _nextId += count;
+        }
+    }
+
+    private async Task<LogAppendResult> SendAsync(Batch batch)
+    {
+        _state.Begin(Now, batch.Bytes);
         do
         {
             if (_state.Next != ProducerStep.Append)
             {
                 await PrepareAsync().ConfigureAwait(false);
             }
-            else if (await AppendAsync(batch, durability).ConfigureAwait(false) is { } result)
+            else if (await AppendAsync(batch).ConfigureAwait(false) is { } result)
             {
                 return result;
             }
@@ -94,12 +118,22 @@ internal sealed class SimulatedProducer(GeoWorld world, OperationRecorder histor
         }
     }
 
-    private async Task<LogAppendResult?> AppendAsync(LogMessage[] batch, WriteDurability durability)
+    private async Task<LogAppendResult?> AppendAsync(Batch batch)
     {
-        (RequestId request, LogAppendCondition condition) = (_state.Request, _state.Condition);
-        (bool isOk, LogAppendResult response) = await _connection.CallAsync(ServeAsync).ConfigureAwait(false);
-        bool wasUnresolved = _state.IsUnresolved;
-        LogAppendResult? result = _state.OnAppended(isOk ? response : new() { Outcome = WriteOutcome.Indeterminate });
+        (bool wasEarly, bool wasUnresolved) = (_state.AwaitsEarlyAttempt, _state.IsUnresolved);
+        Task<LogAppendResult> attempt = wasEarly ? batch.EarlyAttempt! : CallAsync(batch, _state.Request);
+        while (_queued.ElementAtOrDefault(_state.EarlyCount) is { } next && next.Bytes <= _state.RoomAt(Now))
+        {
+            next.EarlyAttempt = CallAsync(next, _state.SendEarly(Now, next.Bytes));
+        }
+
+        LogAppendResult response = await attempt.ConfigureAwait(false);
+        if (wasEarly && response.Outcome == WriteOutcome.Committed)
+        {
+            world.East.Cluster.Probes.Reached(Probe.ProducerEarlyBatchCommitted);
+        }
+
+        LogAppendResult? result = _state.OnAppended(response, Now);
         if (wasUnresolved && result is { Outcome: var outcome })
         {
             world.East.Cluster.Probes.Reached(
@@ -107,12 +141,24 @@ internal sealed class SimulatedProducer(GeoWorld world, OperationRecorder histor
         }
 
         return result;
+    }
+
+    private async Task<LogAppendResult> CallAsync(Batch batch, RequestId request)
+    {
+        LogAppendCondition condition = _state.Condition;
+        (bool isOk, LogAppendResult response) = await _connection.CallAsync(ServeAsync).ConfigureAwait(false);
+        return isOk ? response : new() { Outcome = WriteOutcome.Indeterminate };
 
         async ValueTask<LogAppendResult> ServeAsync(ReplicatedLog log)
         {
+            if (_connection.DrawFault(0.03))
+            {
+                return new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.Overloaded };
+            }
+
             try
             {
-                return await log.WithDurability(durability).AppendBatchAsync(batch, condition, request)
+                return await log.WithDurability(batch.Durability).AppendBatchAsync(batch.Records, condition, request)
                     .ConfigureAwait(false);
             }
             catch (NotPrimaryException)
@@ -120,5 +166,12 @@ internal sealed class SimulatedProducer(GeoWorld world, OperationRecorder histor
                 return new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.NotPrimary };
             }
         }
+    }
+
+    private sealed record Batch(StateMachineRecord Append, LogMessage[] Records, WriteDurability Durability)
+    {
+        public long Bytes => Records.Sum(record => record.Value.Length);
+
+        public Task<LogAppendResult>? EarlyAttempt { get; set; }
     }
 }

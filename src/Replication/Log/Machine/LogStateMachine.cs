@@ -78,6 +78,9 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     /// <summary>Gets or sets what to call after each publish, on the applier.</summary>
     public Action? Published { get; set; }
 
+    /// <summary>Gets or sets what to call after each chained batch, on the applier.</summary>
+    public Action<RequestId>? Chained { get; set; }
+
     /// <inheritdoc/>
     public LogId CheckpointId => Engine.CheckpointId;
 
@@ -194,6 +197,10 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
 
         new LogReply(LogStatus.Done, position).Write(result, _head);
     }
+
+    bool ICheckpointedStateMachine.IsSuccess(ReadOnlySpan<byte> result) => result is [(byte)LogStatus.Done, ..];
+
+    void ICheckpointedStateMachine.OnChained(RequestId request) => Chained?.Invoke(request);
 
     // A session does not survive a promotion or a restore, and its writer must learn of those.
     bool ICheckpointedStateMachine.TryRefuse(ReadOnlySpan<byte> command, IBufferWriter<byte> result)

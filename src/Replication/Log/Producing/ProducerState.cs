@@ -12,13 +12,21 @@ internal enum ProducerStep
     Append,
 }
 
-/// <summary>Decides how a producer sends its batches, one at a time. Stepped.</summary>
-/// <remarks>Each request acknowledges all earlier ones, so the log refuses an abandoned batch once it has seen a later
-/// one. That holds only within a session, which is therefore kept until it has refused a request or its history has
-/// ended.</remarks>
+/// <summary>Decides how a producer sends its batches. Stepped.</summary>
+/// <remarks><para>The current batch is the oldest without a result, and only it is retried. Later batches may make
+/// their first attempts early. They are chained: the log executes one only after its predecessor has succeeded.</para>
+/// <para>Each request acknowledges those before the current batch, so the log refuses an abandoned batch once it has
+/// seen a later one. That holds only within a session, which is therefore kept until it has refused a request or its
+/// history has ended.</para></remarks>
 /// <param name="maxIdle">How long a session may go unused and still outlast all attempts at a batch.</param>
 internal sealed class ProducerState(TimeSpan maxIdle)
 {
+    private readonly Queue<(TimeSpan SentAt, long Bytes)> _early = [];
+    private readonly SendWindow _window = new();
+    private bool _canChain;
+    private bool _wasSentEarly;
+    private long _bytes;
+    private long _earlyBytes;
     private TimeSpan _begunAt;
     private TimeSpan? _renewedAt;
     private long? _historyId;
@@ -28,7 +36,7 @@ internal sealed class ProducerState(TimeSpan maxIdle)
 
     public ProducerStep Next => _historyId is null ? ProducerStep.ReadHistory
         : SessionId == 0 ? ProducerStep.OpenSession
-        : _begunAt - _renewedAt <= maxIdle ? ProducerStep.Append
+        : _wasSentEarly || _begunAt - _renewedAt <= maxIdle ? ProducerStep.Append
         : ProducerStep.RenewSession;
 
     /// <summary>Gets the session in use; 0 if there is none.</summary>
@@ -36,7 +44,19 @@ internal sealed class ProducerState(TimeSpan maxIdle)
 
     public RequestId Request => new(SessionId, _sequence, AcknowledgedBelow: _sequence);
 
-    public LogAppendCondition Condition => new() { ExpectedHistoryId = _historyId };
+    public LogAppendCondition Condition => new() { ExpectedHistoryId = _historyId, IsChained = true };
+
+    /// <summary>Gets how many batches after the current one have early attempts that count. If the current batch fails,
+    /// this drops to 0, and those batches are sent again unless they are <see cref="Abandoned"/>.</summary>
+    public int EarlyCount => _early.Count;
+
+    /// <summary>Gets whether <see cref="OnAppended"/> next takes the result of the current batch's early attempt.
+    /// </summary>
+    public bool AwaitsEarlyAttempt { get; private set; }
+
+    /// <summary>Gets how many later batches have ended as Indeterminate with the current one. They get no
+    /// <see cref="Begin"/>.</summary>
+    public int Abandoned { get; private set; }
 
     /// <summary>Gets whether an attempt at the current batch may have been executed.</summary>
     public bool IsUnresolved { get; private set; }
@@ -60,7 +80,28 @@ internal sealed class ProducerState(TimeSpan maxIdle)
     /// <summary>Starts a batch, at a time of a monotonic clock.</summary>
     /// <remarks>An idle session is renewed first. If the batch itself found it expired, after an attempt without a
     /// response, its outcome would be unknown.</remarks>
-    public void Begin(TimeSpan now) => _begunAt = now;
+    public void Begin(TimeSpan now, long bytes)
+    {
+        AwaitsEarlyAttempt = _wasSentEarly = _early.TryDequeue(out var early);
+        (_begunAt, _bytes, Abandoned) = (_wasSentEarly ? early.SentAt : now, bytes, 0);
+        _earlyBytes -= early.Bytes;
+    }
+
+    /// <summary>Gets the size of the largest batch that may be sent early, during an attempt at the current one.
+    /// </summary>
+    /// <remarks>Nothing follows a batch that is slow, so that an outage leaves few outcomes unknown.</remarks>
+    public long RoomAt(TimeSpan now) =>
+        _canChain && _early.Count + 1 < SendWindow.MaxBatches && now - _begunAt < SendWindow.Slow
+            ? _window.RoomBeside(_bytes + _earlyBytes)
+            : 0;
+
+    /// <summary>Gets the request id for the early attempt of the next batch that has none.</summary>
+    public RequestId SendEarly(TimeSpan now, long bytes)
+    {
+        _early.Enqueue((now, bytes));
+        _earlyBytes += bytes;
+        return Request with { Sequence = _sequence + _early.Count };
+    }
 
     /// <summary>Takes the result of a renewal, which was sent with <see cref="Request"/>.</summary>
     public void OnRenewed(LogAppendResult result)
@@ -72,7 +113,7 @@ internal sealed class ProducerState(TimeSpan maxIdle)
         }
         else if (result.Outcome != WriteOutcome.Indeterminate)
         {
-            OnAppended(result);
+            OnAppended(result, _begunAt);
         }
     }
 
@@ -92,7 +133,7 @@ internal sealed class ProducerState(TimeSpan maxIdle)
     }
 
     /// <summary>Takes a new request id for a changed batch, because the session remembers the refusal.</summary>
-    public void OnRefused() => _sequence++;
+    public void OnRefused() => BreakChain();
 
     public void OnHistory(long historyId) => _historyId = historyId;
 
@@ -100,13 +141,27 @@ internal sealed class ProducerState(TimeSpan maxIdle)
 
     /// <summary>Takes the result of an attempt. One without a response counts as Indeterminate.</summary>
     /// <returns>The batch's final result; null to continue with <see cref="Next"/>, or to give up.</returns>
-    public LogAppendResult? OnAppended(LogAppendResult result)
+    public LogAppendResult? OnAppended(LogAppendResult result, TimeSpan now)
     {
+        bool wasEarly = AwaitsEarlyAttempt;
+        AwaitsEarlyAttempt = false;
+        if (result.Outcome == WriteOutcome.Committed)
+        {
+            // After a retry, the early attempts have probably been refused. More would only be refused too.
+            _canChain = result.IsChained && (_canChain || _early.Count == 0);
+            _window.OnCommitted(_bytes, _bytes + _earlyBytes, _begunAt, now);
+            _renewedAt = _begunAt;
+            _sequence++;
+            return Finish(result);
+        }
+
+        _canChain = false;
+        _window.Shrink(_begunAt, now);
         switch (result)
         {
-            case { Outcome: WriteOutcome.Committed }:
-                _renewedAt = _begunAt;
-                return Finish(result);
+            case { Outcome: WriteOutcome.Rejected } when wasEarly:
+                // It may only have arrived out of turn.
+                return null;
             case { Outcome: WriteOutcome.Indeterminate }:
                 IsUnresolved = true;
                 return null;
@@ -115,7 +170,9 @@ internal sealed class ProducerState(TimeSpan maxIdle)
                 return LoseSession();
             case { Reason: RejectReason.SessionExpired }:
             case { Reason: RejectReason.SequenceReused or RejectReason.SequenceOutOfWindow }:
-                // A wrong sequence means that a client from another history has used the same session id.
+                // A wrong sequence means that a client from another history has used the same session id. The
+                // early batches may then have followed that client's write.
+                IsUnresolved |= _early.Count > 0 && result.Reason != RejectReason.SessionExpired;
                 _lastReason = result.Reason;
                 return LoseSession();
             default:
@@ -125,20 +182,39 @@ internal sealed class ProducerState(TimeSpan maxIdle)
     }
 
     /// <summary>Abandons the current batch, and returns its final result.</summary>
-    public LogAppendResult GiveUp() => Finish(IsUnresolved
-        ? new() { Outcome = WriteOutcome.Indeterminate }
-        : new() { Outcome = WriteOutcome.Rejected, Reason = _lastReason });
+    public LogAppendResult GiveUp()
+    {
+        bool mayBeStored = IsUnresolved || AwaitsEarlyAttempt;
+        Abandoned = mayBeStored ? _early.Count : 0;
+        BreakChain();
+        return Finish(mayBeStored
+            ? new() { Outcome = WriteOutcome.Indeterminate }
+            : new() { Outcome = WriteOutcome.Rejected, Reason = _lastReason });
+    }
 
     // A new session would not recognize a duplicate.
     private LogAppendResult? LoseSession()
     {
         (_historyId, SessionId) = (null, 0);
-        return IsUnresolved ? GiveUp() : null;
+        if (IsUnresolved)
+        {
+            return GiveUp();
+        }
+
+        BreakChain();
+        return null;
+    }
+
+    // Acknowledging only the failed sequence would let the early attempt after it execute.
+    private void BreakChain()
+    {
+        _sequence += 1 + _early.Count;
+        _early.Clear();
+        (_earlyBytes, _canChain, _wasSentEarly, AwaitsEarlyAttempt) = (0, false, false, false);
     }
 
     private LogAppendResult Finish(LogAppendResult result)
     {
-        _sequence++;
         (IsUnresolved, _lastReason) = (false, RejectReason.NoQuorum);
         return result;
     }

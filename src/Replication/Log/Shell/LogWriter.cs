@@ -20,6 +20,10 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
 
     public bool IsUpgraded => machine.PublishedHead is { IsUpgraded: true };
 
+    public bool SupportsChains => machine.PublishedHead is { IsRecorded: true };
+
+    public ChainOrder Chains { get; } = new(group);
+
     private CompletionReader<LogAppendResult> ResultOf => field ??= (in completion) => ReplyOf(completion).Result;
 
     /// <summary>Throws if a start or a command was refused for its arguments.</summary>

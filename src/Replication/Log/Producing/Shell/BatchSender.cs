@@ -6,14 +6,21 @@ using Replication.Sessions;
 
 namespace Replication.Log.Producing.Shell;
 
+/// <summary>Takes a queued batch for an early attempt, or gives a task that ends when it may be ready, or neither.
+/// </summary>
+/// <param name="index">Its place after the current batch, from 0.</param>
+/// <param name="maxBytes">The most that it may have.</param>
+internal delegate (PendingBatch? Batch, Task? Ready) EarlyBatchSource(int index, long maxBytes);
+
 /// <summary>Makes the calls that a <see cref="ProducerState"/> asks for. Not thread-safe.</summary>
 internal sealed class BatchSender(
-    IReplicatedLog log, TimeSpan deliveryTimeout, TimeProvider time, CancellationToken aborted)
+    IReplicatedLog log, TimeSpan deliveryTimeout, TimeProvider time, EarlyBatchSource source, CancellationToken aborted)
 {
     private static readonly LogMessage[] Probe = [new(new byte[1])];
     private static readonly TimeSpan SessionMargin = TimeSpan.FromMinutes(1);
 
     private readonly ProducerState _state = new(SessionMargin / 2);
+    private readonly Queue<(PendingBatch Batch, EarlyAttempt Attempt)> _early = [];
     private readonly long _origin = time.GetTimestamp();
 
     // The session must outlast the retries of a batch.
@@ -23,19 +30,24 @@ internal sealed class BatchSender(
     /// <summary>Gets whether the log has lost an enqueued record that it had committed.</summary>
     private bool HasLostRecords => _state.LostFrom is not null;
 
-    /// <summary>Sends a batch until it has a result or its time is up.</summary>
-    /// <param name="records">The batch.</param>
-    /// <param name="queuedAt">When it was queued. Time spent behind batches that commit does not count.</param>
-    /// <param name="isEnqueued">Whether later batches may follow only in a history that has this one.</param>
-    public async Task<SendOutcome> SendAsync(IReadOnlyList<LogMessage> records, long queuedAt, bool isEnqueued)
+    private TimeSpan Now => time.GetElapsedTime(_origin);
+
+    /// <summary>Sends the oldest batch, or a part of it, until it has a result or its time is up. Time spent behind
+    /// batches that commit does not count.</summary>
+    public async Task<SendOutcome> SendAsync(PendingBatch batch, IReadOnlyList<LogMessage> records)
     {
-        _state.Begin(time.GetElapsedTime(_origin));
+        _state.Begin(Now, batch.Bytes);
         try
         {
-            return new(await RetryAsync(records, queuedAt, isEnqueued).ConfigureAwait(false));
+            return new(await RetryAsync(batch, records).ConfigureAwait(false));
         }
         catch (Exception error)
         {
+            if (_state.EarlyCount > 0 && !EarlyAttempt.IsRejection(error))
+            {
+                _state.OnAppended(new() { Outcome = WriteOutcome.Indeterminate }, Now);
+            }
+
             SendOutcome outcome = new(_state.GiveUp(), ExceptionDispatchInfo.Capture(error))
             {
                 IsLoss = HasLostRecords,
@@ -51,11 +63,21 @@ internal sealed class BatchSender(
             _state.RequireRenewal();
             return outcome;
         }
+        finally
+        {
+            // These attempts followed a batch that has failed.
+            while (_early.Count > _state.EarlyCount)
+            {
+                (PendingBatch later, EarlyAttempt attempt) = _early.Dequeue();
+                later.IsIndeterminate = _state.Abandoned > 0;
+                await attempt.DisposeAsync().ConfigureAwait(false);
+            }
+        }
     }
 
-    private async Task<LogAppendResult> RetryAsync(IReadOnlyList<LogMessage> records, long queuedAt, bool isEnqueued)
+    private async Task<LogAppendResult> RetryAsync(PendingBatch batch, IReadOnlyList<LogMessage> records)
     {
-        TimeSpan left = deliveryTimeout - time.GetElapsedTime(Math.Max(queuedAt, _lastCommit));
+        TimeSpan left = deliveryTimeout - time.GetElapsedTime(Math.Max(batch.QueuedAt, _lastCommit));
         if (left <= TimeSpan.Zero)
         {
             return _state.GiveUp();
@@ -70,12 +92,12 @@ internal sealed class BatchSender(
             try
             {
                 await PrepareAsync(deadline.Token).ConfigureAwait(false);
-                LogAppendResult attempt = await log
-                    .AppendBatchAsync(records, _state.Condition, _state.Request, deadline.Token).ConfigureAwait(false);
-                if (_state.OnAppended(attempt) is { } result)
+                (bool wasEarly, bool isWhole) = (_state.AwaitsEarlyAttempt, records.Count == batch.Records.Count);
+                LogAppendResult attempt = await AttemptAsync(records, isWhole, deadline.Token).ConfigureAwait(false);
+                if (_state.OnAppended(attempt, Now) is { } result)
                 {
                     _lastCommit = result.Outcome == WriteOutcome.Committed ? time.GetTimestamp() : _lastCommit;
-                    if (isEnqueued && result.Outcome == WriteOutcome.Committed)
+                    if (batch.IsEnqueued && result.Outcome == WriteOutcome.Committed)
                     {
                         _state.Require(result.HistoryId, result.Position + records.Count - 1);
                     }
@@ -84,6 +106,11 @@ internal sealed class BatchSender(
                 }
 
                 detail = attempt.Detail ?? detail;
+                if (wasEarly)
+                {
+                    continue;
+                }
+
                 if (_state.Next == ProducerStep.Append && !backoff.ShouldRetry(FailureOf(attempt)))
                 {
                     break;
@@ -145,6 +172,40 @@ internal sealed class BatchSender(
         probe.Outcome == WriteOutcome.Rejected
             ? probe
             : probe with { Outcome = WriteOutcome.Rejected, Reason = RejectReason.NoQuorum });
+
+    private async ValueTask<LogAppendResult> AttemptAsync(
+        IReadOnlyList<LogMessage> records, bool isWhole, CancellationToken token)
+    {
+        if (!_state.AwaitsEarlyAttempt)
+        {
+            var call = log.AppendBatchAsync(records, _state.Condition, _state.Request, token).AsTask();
+
+            // Later batches must not pass the other parts of a split one.
+            return await (isWhole ? SendEarlyDuringAsync(call) : call).ConfigureAwait(false);
+        }
+
+        EarlyAttempt early = _early.Dequeue().Attempt;
+        await using var owner = early.ConfigureAwait(false);
+        using CancellationTokenRegistration link = token.Register(early.Cancel);
+        return await SendEarlyDuringAsync(early.Result).ConfigureAwait(false);
+    }
+
+    private async Task<LogAppendResult> SendEarlyDuringAsync(Task<LogAppendResult> current)
+    {
+        while (!current.IsCompleted && _state.RoomAt(Now) is > 0 and long room)
+        {
+            (PendingBatch? next, Task? ready) = source(_state.EarlyCount, room);
+            if (next is null)
+            {
+                await Task.WhenAny(current, ready ?? current).ConfigureAwait(false);
+                continue;
+            }
+
+            _early.Enqueue((next, new(log, next.Records, _state.Condition, _state.SendEarly(Now, next.Bytes))));
+        }
+
+        return await current.ConfigureAwait(false);
+    }
 
     private async ValueTask PrepareAsync(CancellationToken token)
     {

@@ -54,6 +54,12 @@ internal sealed class PendingBatch : IValueTaskSource<LogAppendResult>
     /// <summary>Gets or sets the report of a failure in or before this batch. Nothing more of it is sent.</summary>
     public FailureReport? FailedWith { get; set; }
 
+    /// <summary>Gets or sets whether it takes no more records, because it was sent early.</summary>
+    public bool IsSealed { get; set; }
+
+    /// <summary>Gets or sets whether it was sent early, and shares the unknown outcome of an earlier batch.</summary>
+    public bool IsIndeterminate { get; set; }
+
     /// <summary>Gets a task that completes, without an exception, when every record has its result.</summary>
     public Task Done => _done.Task;
 
@@ -64,7 +70,7 @@ internal sealed class PendingBatch : IValueTaskSource<LogAppendResult>
         RecordOverheadBytes + MessageHeaders.SizeOf(message.Headers) + message.Value.Length;
 
     public bool HasRoom(long bytes) =>
-        Records.Count < LogLimits.MaxBatchRecords && Bytes + bytes <= LogLimits.MaxBatchBytes;
+        !IsSealed && Records.Count < LogLimits.MaxBatchRecords && Bytes + bytes <= LogLimits.MaxBatchBytes;
 
     /// <summary>Copies a record's value, and returns the record's index.</summary>
     public short Add(LogMessage message, long bytes)
