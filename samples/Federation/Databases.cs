@@ -22,9 +22,7 @@ internal static class Databases
             """, connection);
         fill.ExecuteNonQuery();
 
-        // snippet: sqlite
         SqliteSource catalog = new(new() { Path = path, Table = "products", KeyColumn = "sku" }); // rows as JSON
-        // end
         return catalog;
     }
 

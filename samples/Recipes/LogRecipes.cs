@@ -35,7 +35,6 @@ public static class LogRecipes
 
     public static async Task<long> AppendOnceAsync(IReplicatedLog log, byte[] record)
     {
-        // snippet: session
         ClientSession session = await log.OpenSessionAsync(); // keep it for many writes
         RequestId request = session.Next();
         LogAppendResult result = await log.AppendAsync(record, request);
@@ -48,7 +47,6 @@ public static class LogRecipes
 
         session.Complete(request); // lets the cluster forget the result
         long position = result.EnsureCommitted().Position;
-        // end
         await log.CloseSessionAsync(session);
         return position;
     }

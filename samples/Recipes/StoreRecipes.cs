@@ -25,7 +25,6 @@ public static class StoreRecipes
 
     public static async Task IncrementAsync(IKeyValueStore store)
     {
-        // snippet: increment
         byte[] key = "visits"u8.ToArray();
         KeyValueWriteResult result;
         do
@@ -39,6 +38,5 @@ public static class StoreRecipes
         while (result.Outcome == WriteOutcome.ConditionFailed);
 
         result.EnsureCommitted();
-        // end
     }
 }

@@ -46,14 +46,12 @@ public sealed class JsonHelperTests
     {
         await using LocalStore store = await LocalStore.CreateInMemoryAsync();
 
-        // snippet: transaction
         var create = new KeyValueTransaction()
             .If(TxnCondition.Absent("orders/1"))
             .ThenPutJson("orders/1", new Order("tea", 2))
             .Else(TxnOperation.Get("orders/1"));
         var result = (await store.CommitAsync(create)).EnsureCommitted();
         Order? existing = result.Succeeded ? null : result.Results[0].Items[0].ValueAsJson<Order>();
-        // end
         TransactionResult again = await store.CommitAsync(create.ElsePutJson("conflicts", 1));
         await store.DeleteAsync("orders/1");
 

@@ -49,7 +49,6 @@ public sealed class OwnEngineHostTests
 
     private static Task<ReplicaHost> StartAsync(InMemoryFileSystem disk)
     {
-        // snippet: host
         DataDirectory directory = DataDirectory.Open(disk, Cluster, Node);
         ReplicaHostDefinition definition = new()
         {
@@ -62,7 +61,6 @@ public sealed class OwnEngineHostTests
             ReplicatedLogs = { "audit" },
         };
 
-        // end
         return ReplicaHost.StartAsync(definition);
     }
 

@@ -13,7 +13,6 @@ public sealed class OwnEngineTests
     private const string Ends =
         "After any end of the process or the power a whole checkpoint is there, none older than the last known, seed ";
 
-    // snippet: conformance
     private static readonly KeyValueEngineSuite Suite = new(new SortedEngineFactory());
 
     public static TheoryData<string> Cases => [.. Suite.Cases.Select(each => each.Name)];
@@ -22,7 +21,6 @@ public sealed class OwnEngineTests
     [MemberData(nameof(Cases))]
     public Task An_engine_of_sorted_states_keeps_to(string promise) => Suite.RunAsync(promise);
 
-    // end
     [Theory]
     [InlineData(nameof(LiveSnapshotEngine), Program + "11")]
     [InlineData(nameof(LiveSnapshotEngine),
