@@ -66,6 +66,8 @@ public sealed class ForwardingTests
         atEntry.Dispose();
 
         Assert.Equal(value.Length, (await get).Value.Length);
+        using var range = entry.KeyValue.RangeStream(new() { Group = "a" });
+        Assert.Equal(value, (await range.ResponseStream.ReadAllAsync().SingleAsync()).Items.Single().Value);
 
         MemoryReservation Fill(int node, MemoryUse use)
         {
