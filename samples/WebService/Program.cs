@@ -49,9 +49,12 @@ api.MapPost("/{id}/ship", async (string id, HttpResponse http) => Written(http, 
 // end
 api.MapDelete("/{id}", async (string id, [FromHeader(Name = "If-Match")] string etag, HttpResponse http) =>
     Written(http, await orders.DeleteAsync(id, etag, [OutboxEvent.Create("canceled", id)])));
+
+// snippet: read
 api.MapGet("/{id}", async (string id, HttpResponse http, CancellationToken stop) =>
     await orders.GetAsync(id, stop) is { } item ? Found(http, item) : Results.NotFound());
 api.MapGet("/", (int? size, string? next, CancellationToken stop) => orders.GetPageAsync(size ?? 100, next, stop));
+// end
 app.MapGet("/events", (IReplicatedLog events) => events.ReadAsync(1).Select(record => record.Headers));
 
 // snippet: health
@@ -70,6 +73,7 @@ static IResult Found(HttpResponse http, JsonItem<Order> item)
     return Results.Ok(item.Value);
 }
 
+// snippet: status
 static IResult Written(HttpResponse http, JsonWriteResult<Order> result) => result.Status switch
 {
     JsonWriteStatus.Succeeded => result.Item is { } item ? Found(http, item) : Results.NoContent(),
@@ -77,5 +81,8 @@ static IResult Written(HttpResponse http, JsonWriteResult<Order> result) => resu
     JsonWriteStatus.NotFound => Results.NotFound(),
     _ => Results.StatusCode(StatusCodes.Status412PreconditionFailed),
 };
+// end
 
+// snippet: order
 internal sealed record Order(string Item, int Quantity, bool Shipped = false);
+// end
