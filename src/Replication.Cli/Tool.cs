@@ -1,7 +1,7 @@
 using System.CommandLine;
-using System.CommandLine.Help;
 using Replication.Cli.Commands;
 using Replication.Cli.Gateway;
+using Replication.Cli.Help;
 using Replication.Cli.Output;
 using Replication.Cli.Runtime;
 using Replication.Cli.Settings;
@@ -22,7 +22,7 @@ internal static class Tool
     public static async Task<int> RunKvNodeAsync(string[] args)
     {
         IsKvNode = true;
-        if (args.Length == 0 || args.Any(a => a is "--help" or "-h"))
+        if (args.Length == 0 || args.Any(a => a is "--help" or "--help-all" or "-h"))
         {
             HelpText.Write(Console.Out);
             return (int)(args.Length == 0 ? ExitCode.BadSetting : ExitCode.Stopped);
@@ -73,10 +73,8 @@ internal static class Tool
     private static async Task<int> RunAsync(Command[] commands, string[] args)
     {
         // Not RootCommand: it takes its name from the assembly, and its help option would swallow the key "/h".
-        Command root = new(Name, "Runs, uses and operates a replicated key-value store.")
-        {
-            new HelpOption("--help", "-h"), new VersionOption(), CommandLine.Json,
-        };
+        Command root = new Command(Name, "Runs, uses and operates a replicated key-value store.")
+            .With([.. GroupedHelp.CreateOptions(), new VersionOption(), CommandLine.Json]);
         Array.ForEach(commands, root.Subcommands.Add);
         try
         {

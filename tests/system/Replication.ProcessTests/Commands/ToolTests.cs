@@ -176,6 +176,21 @@ public sealed class ToolTests : ToolTestBase
         Assert.Contains("replication get <KEY>", await SucceedAsync("get", "--help"), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("", "Read and write:\n  put ", "salvage")]
+    [InlineData("run", "Backups:\n  --backup-to ", "--heartbeat-interval")]
+    public async Task Long_help_is_grouped_by_task_and_leaves_out_what_is_rare(string path, string group, string rare)
+    {
+        string[] command = path.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        string common = await SucceedAsync([.. command, "--help"]);
+        string all = await SucceedAsync([.. command, "--help-all"]);
+
+        Assert.Contains(group, common, StringComparison.Ordinal);
+        Assert.DoesNotContain(rare, common, StringComparison.Ordinal);
+        Assert.Contains(rare, all, StringComparison.Ordinal);
+        Assert.DoesNotContain("\nOther:", all, StringComparison.Ordinal);
+    }
+
     private string[] Identity(string name) =>
     [
         "--authority", PathOf("ca.pem"),
