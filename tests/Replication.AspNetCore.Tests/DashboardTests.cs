@@ -92,6 +92,7 @@ public sealed class DashboardTests : Applications, IAsyncLifetime
             return state.Groups.All(group => group.Status == "Healthy")
                 && state.Samples is [.., { Reads: > 0, Writes: > 0, WriteP99: > 0 }];
         });
+        Assert.Equal("shop", healthy.ClusterName);
         Assert.Equal(["orders", "payroll"], healthy.Groups.Select(group => group.Name));
         Assert.Equal([(1, true), (2, false), (3, false)], healthy.Nodes.Select(node => (node.Id, node.IsSelf)));
         Assert.All(healthy.Groups, group =>

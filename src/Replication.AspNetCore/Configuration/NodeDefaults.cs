@@ -50,6 +50,7 @@ internal static class NodeDefaults
             string? problem = Locate(options);
             Require(problem is null, problem!);
             options.Host.ClusterId = Grpc.NodeSettingKeys.ClusterIdOf(options.ClusterName!);
+            options.Host.ClusterName = options.ClusterName;
             options.Host.NodeId = new(options.NodeId);
             foreach (ClusterMember member in options.Members)
             {

@@ -58,7 +58,7 @@ internal sealed class NestedSettings(Func<string, string> sourceOf)
 
     private IEnumerable<Assignment> Read(IConfigurationSection key) => key.Path.ToUpperInvariant().Split(':') switch
     {
-        ["CLUSTERNAME"] => [Flat("ClusterId", key, $"{NodeSettingKeys.ClusterIdOf(Text(key))}")],
+        ["CLUSTERNAME"] => [Flat("ClusterId", key, ClusterText.ForName(Text(key)))],
         ["MEMBERS"] => Members(key),
         ["HOST", "COMMITRULE"] =>
             [Custom("CommitRule", key, s => s.Host.CommitRule = CopyRuleSection.Read(key) ?? CopyRule.Majority)],

@@ -16,7 +16,7 @@ internal static class SettingTable
         new("NodeId", "ID", "id of this node, at least 1 (run: by default, the --member with this host name)",
             (s, t) => s.Host.NodeId = Node(t)),
         new("ClusterId", "UUID", "cluster id or ClusterName, the same on all nodes", (s, t) =>
-            s.Host.ClusterId = ClusterText.IdOf(t)),
+            (s.Host.ClusterId, s.Host.ClusterName) = (ClusterText.IdOf(t), t)),
         new("DataDirectory", "PATH", "where the node keeps its files", (s, t) => s.DataDirectory = Path(t)),
         new("Listen", "IP:PORT", "where to listen; port 0 takes a free one (default: the member's address)", (s, t) =>
             s.Listen = EndPoint(t)),

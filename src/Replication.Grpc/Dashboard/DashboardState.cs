@@ -15,6 +15,8 @@ internal sealed record DashboardState(string Server)
 
     public Guid? ClusterId { get; init; }
 
+    public string? ClusterName { get; init; }
+
     public string? Viewer { get; init; }
 
     public IReadOnlyList<NodeView> Nodes { get; init; } = [];

@@ -36,7 +36,7 @@ internal sealed class NodeDashboard(
         }
 
         return (
-            SurveyView.Of(survey, reporter.Host!.NodeId.Value),
+            SurveyView.Of(survey, reporter.Host!.NodeId.Value) with { ClusterName = reporter.Host.ClusterName },
             survey.Nodes.Where(member => member.Report?.Activity is not null)
                 .ToDictionary(member => member.Id, member => member.Report!.Activity));
     }

@@ -63,6 +63,8 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <summary>Gets this node.</summary>
     public NodeId NodeId => _definition.Options.NodeId;
 
+    internal string? ClusterName => _definition.Options.ClusterName;
+
     /// <summary>Gets the error that stopped the host; null while it is well.</summary>
     public Exception? Fault => _runtime.Fault;
 

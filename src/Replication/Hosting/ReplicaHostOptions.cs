@@ -18,6 +18,9 @@ public sealed class ReplicaHostOptions
     /// <summary>Gets or sets the cluster; equal on all its nodes.</summary>
     public Guid ClusterId { get; set; }
 
+    /// <summary>Gets or sets the name that <see cref="ClusterId"/> comes from, for display. A UUID is none.</summary>
+    internal string? ClusterName { get; set => field = Guid.TryParse(value, out _) ? null : value; }
+
     /// <summary>Gets or sets this node.</summary>
     public NodeId NodeId { get; set; }
 

@@ -70,14 +70,15 @@ function stored(use) {
 function draw() {
   const result = state && verdict(state);
   const status = failure ? 'Disconnected' : result?.status;
-  document.title = status ? `${status} · Replication` : 'Replication';
+  const cluster = state?.clusterName ?? (state?.clusterId && `…${state.clusterId.slice(-8)}`);
+  document.title = [status, state?.clusterName, 'Replication'].filter(Boolean).join(' · ');
   main.hidden = !state;
   main.classList.toggle('stale', failure != null);
   byId('sign-out').hidden = !token;
   byId('connection').className = failure ? 'critical' : state ? 'ok' : '';
   render(byId('connection'), failure ? 'Disconnected' : state && 'Live');
   render(byId('identity'), state &&
-    [state.server, state.clusterId && `cluster …${state.clusterId.slice(-8)}`, state.viewer].filter(Boolean).join(' · '));
+    [state.server, cluster && `cluster ${cluster}`, state.viewer].filter(Boolean).join(' · '));
   render(byId('banner'), failure ? lostBanner() : result?.problems.length > 0 &&
     html('p', { class: `banner ${result.health}` },
       html('b', {}, result.problems[0]), ' ', result.problems.slice(1).join(' ')));

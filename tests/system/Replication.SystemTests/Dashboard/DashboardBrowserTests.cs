@@ -39,6 +39,7 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
         await OpenAsync(1);
         await Expect(Page.Locator(".verdict b")).ToHaveTextAsync("Healthy");
         await Expect(Page.Locator(".region")).ToHaveTextAsync(["east", "west", "north"]);
+        await Expect(Page.Locator("#identity")).ToContainTextAsync("cluster webshop-");
         await Expect(Page.Locator("#groups .name")).ToHaveTextAsync([Markup, "kv"]);
 
         // Watch from a node that will survive, and select one store.
@@ -199,7 +200,7 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
 
     private Task<Process[]> StartRegionsAsync()
     {
-        Guid cluster = Guid.NewGuid();
+        string cluster = $"webshop-{Guid.NewGuid()}";
         string members = $"1={Address(1)},region=east,2={Address(2)},region=west,3={Address(3)},region=north";
         return Task.WhenAll(Enumerable.Range(1, 3).Select(async node =>
         {
