@@ -1,4 +1,3 @@
-using System.Runtime.ExceptionServices;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Kv;
@@ -8,13 +7,14 @@ namespace Replication.Grpc.Remote;
 /// <summary>Serves an enumeration's pages of one range at one revision from streams. Thread-safe.</summary>
 /// <remarks>Each stream asks for four times what was used of the last, so a reader that stops early wastes little.
 /// </remarks>
-internal sealed class RangeReadAhead(StoreCalls calls, ScanScope scope, TimeProvider time)
+internal sealed class RangeReadAhead(StoreCalls calls, RemoteCaller caller, ScanScope scope)
 {
     private const int Growth = 4;
 
-    // The page and then the stream have every key from the start of this range, without a gap.
+    // The items and then the stream have every key from the start of the range, without a gap.
+    private readonly List<KeyValueItem> _items = [];
     private KeyRange _range = KeyRange.All;
-    private KeyValuePage? _page;
+    private KeyValuePage? _newest;
     private RangeStream? _stream;
     private long _usedKeys;
     private int _pageKeys;
@@ -30,7 +30,7 @@ internal sealed class RangeReadAhead(StoreCalls calls, ScanScope scope, TimeProv
         shared.Query.Keys = request.Query.Reverse ? new() { Start = keys.Start } : new() { End = keys.End };
         shared.Query.Limit = 0;
         object key = (caller, shared);
-        if (scope.GetOrAdd(key, () => new RangeReadAhead(calls, scope, caller.Time)) is not { } reader
+        if (scope.GetOrAdd(key, () => new RangeReadAhead(calls, caller, scope)) is not { } reader
             || Interlocked.Exchange(ref reader._isReading, true))
         {
             return null;
@@ -52,24 +52,6 @@ internal sealed class RangeReadAhead(StoreCalls calls, ScanScope scope, TimeProv
         }
     }
 
-    // A federated union reads part of a page again, and a caller may change its limit.
-    private static KeyValuePage? PartOf(KeyValuePage page, RangeQuery query)
-    {
-        int first = 0;
-        while (first < page.Items.Count && !query.Range.Contains(page.Items[first].Key.Span))
-        {
-            first++;
-        }
-
-        int count = Math.Min(page.Items.Count - first, query.Limit);
-        return count == 0 && page.HasMore ? null : count == page.Items.Count ? page : page with
-        {
-            Items = page.Items.Skip(first).Take(count).ToArray(),
-            Count = count,
-            HasMore = page.HasMore || first + count < page.Items.Count,
-        };
-    }
-
     private async ValueTask<KeyValuePage?> ReadAsync(RangeRequest request, CancellationToken token)
     {
         token.ThrowIfCancellationRequested();
@@ -80,39 +62,68 @@ internal sealed class RangeReadAhead(StoreCalls calls, ScanScope scope, TimeProv
         }
 
         (_range, _pageKeys) = (query.Range, Math.Max(_pageKeys, query.Limit));
-        for (bool isNew = false; ;)
+        long waitStart = caller.Time.GetTimestamp();
+        KeyValuePage? page;
+        while ((page = TryBuildPage(query.Limit)) is null)
         {
-            if (_page is not null && PartOf(_page, query) is { } part)
+            bool isNew = _stream is null;
+            RangeStream stream = _stream ??= Start(request, query, waitStart);
+            if (await stream.NextAsync(token).ConfigureAwait(false) is { } next)
             {
-                _usedKeys += part.Items.Count;
-                return part;
+                _items.AddRange(next.Items);
+                (_newest, waitStart) = (next, caller.Time.GetTimestamp());
+                continue;
             }
 
-            isNew |= _stream is null;
-            RangeStream stream = _stream ??= Start(request);
-            _page = await stream.NextAsync(token).ConfigureAwait(false);
-            _stream = _page is null ? null : stream;
-
             // An earlier stream may have failed long ago, so only the failure of a new one counts.
-            if (_page is null && isNew)
+            _stream = null;
+            if (isNew)
             {
-                if (stream.Failure is { } failure)
-                {
-                    ExceptionDispatchInfo.Throw(failure);
-                }
-
+                stream.Failure?.Throw();
                 return null;
             }
         }
+
+        _usedKeys += page.Items.Count;
+        return page;
     }
 
-    private RangeStream Start(RangeRequest request)
+    // Builds the page that the node would return. A wrapper that drops the last items of a page asks for them again,
+    // and could not advance if it got only those.
+    private KeyValuePage? TryBuildPage(int limit)
+    {
+        int first = _items.FindIndex(item => _range.Contains(item.Key.Span));
+        _items.RemoveRange(0, first < 0 ? _items.Count : first);
+        if (_newest is null)
+        {
+            return null;
+        }
+
+        int count = 0;
+        for (long bytes = 0; count < _items.Count; count++)
+        {
+            bytes += _items[count].Key.Length + _items[count].Value.Length + KeyValuePage.ItemOverheadBytes;
+            if (!KeyValuePage.HasRoom(count, limit, bytes))
+            {
+                break;
+            }
+        }
+
+        bool hasRest = count < _items.Count;
+        bool wasCutBySize = count == _newest.Items.Count && count < _stream?.PageKeys;
+        return count == limit || hasRest || wasCutBySize || !_newest.HasMore
+            ? _newest with { Items = _items.GetRange(0, count), Count = count, HasMore = _newest.HasMore || hasRest }
+            : null;
+    }
+
+    private RangeStream Start(RangeRequest request, RangeQuery query, long waitStart)
     {
         request = request.Clone();
+        request.Query = (_items is [.., var last] ? query.ContinueAfter(last.Key) : query).ToApi();
         request.Query.Limit = _pageKeys;
         request.MaxPages = (uint)(Growth * Math.Max(1, _usedKeys / _pageKeys));
-        (request.MaxBytes, _usedKeys) = ((uint)scope.MaxBytes, 0);
-        RangeStream stream = new(calls, request, time);
+        (request.MaxBytes, _usedKeys, _newest) = ((uint)scope.MaxBytes, 0, null);
+        RangeStream stream = new(calls, caller.StartedAt(waitStart), request);
         scope.Run(stream.RunAsync);
         return stream;
     }

@@ -1,3 +1,4 @@
+using System.Runtime.ExceptionServices;
 using System.Threading.Channels;
 using Grpc.Core;
 using Replication.Errors;
@@ -11,7 +12,7 @@ namespace Replication.Grpc.Remote;
 /// <summary>One <c>RangeStream</c> call at a revision. Each attempt continues after the last page received.</summary>
 /// <remarks>The request limits the size, and all of it is received whether or not anyone reads it. So a slow or
 /// abandoned reader holds nothing on the node.</remarks>
-internal sealed class RangeStream(StoreCalls calls, RangeRequest first, TimeProvider time)
+internal sealed class RangeStream(StoreCalls calls, RemoteCaller caller, RangeRequest first)
     : IRemoteMethod<RangeRequest, object>
 {
     private readonly Channel<KeyValuePage> _pages = Channel.CreateUnbounded<KeyValuePage>();
@@ -19,18 +20,27 @@ internal sealed class RangeStream(StoreCalls calls, RangeRequest first, TimeProv
 
     public RemoteMethod Descriptor => KeyValueMethods.RangeStream;
 
-    /// <summary>Gets why the stream ended early; null if it did not, or if the node only declined to stream.</summary>
-    public Exception? Failure { get; private set; }
+    public int PageKeys { get; } = first.Query.Limit;
+
+    /// <summary>Gets why the stream failed; null if it is complete, was declined, or ended with its scope.</summary>
+    public ExceptionDispatchInfo? Failure { get; private set; }
 
     public async Task RunAsync(CancellationToken token)
     {
         try
         {
-            await calls.ReadAsync(this, _rest!, CallKind.LocalRead, static done => done, token).ConfigureAwait(false);
+            RemoteResult<object> result =
+                await caller.CallAsync(this, _rest!, CallKind.LocalRead, token).ConfigureAwait(false);
+
+            // A wrapper's read may outlive the enumeration, and only its own token cancels it.
+            if (result is { Response: null, IsCancelled: false })
+            {
+                throw calls.ReadFailure(result, token);
+            }
         }
         catch (Exception e)
         {
-            Failure = e;
+            Failure = ExceptionDispatchInfo.Capture(e);
         }
 
         _pages.Writer.Complete();
@@ -46,7 +56,7 @@ internal sealed class RangeStream(StoreCalls calls, RangeRequest first, TimeProv
         NodeConnection node, RangeRequest request, bool isPipelined, CallLimits options)
     {
         TimeSpan timeout = options.Timeout ?? Timeout.InfiniteTimeSpan;
-        using CancellationTokenSource end = new(timeout, time);
+        using CancellationTokenSource end = new(timeout, caller.Time);
         using CancellationTokenRegistration link = options.CancellationToken.Register(end.Cancel);
         CallAttempt attempt = CallAttempt.Begin(isUnary: true);
         try

@@ -35,6 +35,9 @@ internal sealed class RemoteCaller(
     public RemoteCaller WithoutAttemptTimeout() =>
         new(endpoints, selector, callTimeout, callTimeout, time) { IsPatient = true };
 
+    /// <summary>Gets a caller for one call whose time has run since a timestamp.</summary>
+    public RemoteCaller StartedAt(long start) => new(endpoints, selector, TimeLeft(start), attemptTimeout, time);
+
     /// <summary>Sends later calls to a leader, if it is ready.</summary>
     public void MoveTo(string group, string leader)
     {
@@ -85,8 +88,7 @@ internal sealed class RemoteCaller(
 
         try
         {
-            return await new RemoteCaller(endpoints, selector, TimeLeft(start), attemptTimeout, time)
-                .CallAsync(method, request, cancellationToken).ConfigureAwait(false);
+            return await StartedAt(start).CallAsync(method, request, cancellationToken).ConfigureAwait(false);
         }
         finally
         {

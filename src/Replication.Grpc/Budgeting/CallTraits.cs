@@ -17,8 +17,8 @@ internal static class CallTraits
         is "PipelineMany" or "Pipeline" or "WatchMany" or "HashData" or "ServerReflectionInfo" or "LeaseKeepAlive";
 
     /// <summary>Tells whether a stream only reads, and its client can continue it with another call.</summary>
-    public static bool IsResumable(string path) =>
-        MethodOf(path) is "Watch" or "watch" or "WatchMany" or "ReadChanges" or "ReadStream" or "Subscribe" or "Pull";
+    public static bool IsResumable(string path) => MethodOf(path)
+        is "Watch" or "watch" or "WatchMany" or "ReadChanges" or "RangeStream" or "ReadStream" or "Subscribe" or "Pull";
 
     /// <summary>Tells whether a stream would have to start over, and so may stall for longer.</summary>
     public static bool IsBackup(string path) => MethodOf(path) is "Export";

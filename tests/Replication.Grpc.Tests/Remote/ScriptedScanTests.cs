@@ -3,6 +3,7 @@ using System.Net;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Errors;
 using Replication.Federation;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
@@ -21,6 +22,7 @@ public sealed class ScriptedScanTests
     private static readonly string[] Keys = [.. Enumerable.Range(0, Pages * PageKeys).Select(i => $"{i:d4}")];
 
     private readonly ScriptedStore _node = new();
+    private readonly SkippingClock _clock = new();
 
     [Theory]
     [InlineData(1, "")]
@@ -78,12 +80,46 @@ public sealed class ScriptedScanTests
             KeyValuePage page = await store.ReadRangeAsync(
                 query.ContinueAfter(ByteString.CopyFromUtf8(ordered[at]).Memory), ReadConsistency.Snapshot(Revision));
 
-            Assert.InRange(page.Count, page.HasMore ? 1 : 0, query.Limit);
-            Assert.Equal(ordered.Skip(at + 1).Take((int)page.Count), page.Items.Select(item => item.KeyAsString()));
+            Assert.Equal(ordered.Skip(at + 1).Take(query.Limit), page.Items.Select(item => item.KeyAsString()));
             Assert.Equal(at + 1 + page.Count < Keys.Length, page.HasMore);
         }
 
         Assert.NotEmpty(_node.Streams);
+    });
+
+    [Fact]
+    public Task A_decorator_may_drop_the_last_items_of_a_page() => RunAsync(async store =>
+    {
+        CountingStore decorated = new(store) { Shows = key => key.EndsWith('0') };
+
+        Assert.Equal(Keys.Where(decorated.Shows), await KeysOf(decorated).ToArrayAsync());
+
+        Assert.Equal(1, _node.Reads);
+    });
+
+    [Fact]
+    public Task The_wait_for_a_broken_stream_counts_against_the_call_timeout() => RunAsync(async store =>
+    {
+        await using ScanScope scope = new();
+        TaskCompletionSource broken = new();
+        Task<KeyValuePage> waiting = await StallAsync(store, scope, broken.Task);
+
+        _clock.Skip(LoopbackCluster.Patience);
+        broken.SetException(new RpcException(new(StatusCode.Unavailable, "Stopping.")));
+
+        await Assert.ThrowsAsync<QuorumUnavailableException>(() => waiting);
+        Assert.Single(_node.Streams);
+    });
+
+    [Fact]
+    public Task A_read_that_outlives_its_enumeration_still_gets_its_page() => RunAsync(async store =>
+    {
+        ScanScope scope = new();
+        Task<KeyValuePage> waiting = await StallAsync(store, scope, new TaskCompletionSource().Task);
+
+        await scope.DisposeAsync();
+
+        Assert.Equal(Keys[PageKeys..(2 * PageKeys)], (await waiting).Items.Select(item => item.KeyAsString()));
     });
 
     [Fact]
@@ -106,32 +142,54 @@ public sealed class ScriptedScanTests
             .ReadAsync(Query with { Reverse = reverse }, default, default)
             .SelectMany(page => page.Items).Select(item => item.KeyAsString());
 
+    // Reads the first page of a stream, and returns the read that waits for the second.
+    private async Task<Task<KeyValuePage>> StallAsync(IKeyValueStore store, ScanScope scope, Task until)
+    {
+        (ScanScope.Current, _node.AfterPage) = (scope, until);
+        var level = ReadConsistency.Snapshot(Revision);
+        KeyValuePage first = await store.ReadRangeAsync(Query, level);
+        return store.ReadRangeAsync(Query.ContinueAfter(first.Items[^1].Key), level).AsTask();
+    }
+
     private async Task RunAsync(Func<IKeyValueStore, Task> test)
     {
         await using GrpcListener server = new(
             new(IPAddress.Loopback, 0), new ServiceTable().Add(_node), null, NullLoggerFactory.Instance, default);
         await server.StartAsync(default);
-        using ReplicationClient client = new(new()
+        ReplicationClientOptions options = new()
         {
             Endpoints = { new($"http://127.0.0.1:{server.Address.Port}") },
             DiscoverMembers = false,
             CallTimeout = LoopbackCluster.Patience,
             AttemptTimeout = LoopbackCluster.Patience,
             ConnectTimeout = LoopbackCluster.Patience,
-        });
+        };
+        using ReplicationClient client = new(options, time: _clock);
         await test(client.KeyValueStore("kv"));
+    }
+
+    private sealed class SkippingClock : TimeProvider
+    {
+        private long _skipped;
+
+        public void Skip(TimeSpan time) => Volatile.Write(ref _skipped, (long)time.TotalSeconds * TimestampFrequency);
+
+        public override long GetTimestamp() => base.GetTimestamp() + Volatile.Read(ref _skipped);
     }
 
     private sealed class CountingStore(IKeyValueStore store) : DelegatingKeyValueStore(store)
     {
         public int Calls { get; private set; }
 
-        public override ValueTask<KeyValuePage> ScanPageAsync(
+        public Func<string, bool> Shows { get; init; } = _ => true;
+
+        public override async ValueTask<KeyValuePage> ScanPageAsync(
             ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency = default,
             CancellationToken cancellationToken = default)
         {
             Calls++;
-            return base.ScanPageAsync(from, to, limit, consistency, cancellationToken);
+            KeyValuePage page = await base.ScanPageAsync(from, to, limit, consistency, cancellationToken);
+            return page with { Items = [.. page.Items.Where(item => Shows(item.KeyAsString()))] };
         }
     }
 
@@ -141,6 +199,8 @@ public sealed class ScriptedScanTests
             Array.ConvertAll(Keys, key => new ScanItem { Key = ByteString.CopyFromUtf8(key) });
 
         public Func<RpcException?> Fault { get; set; } = () => null;
+
+        public Task AfterPage { get; set; } = Task.CompletedTask;
 
         public int Reads { get; private set; }
 
@@ -165,6 +225,7 @@ public sealed class ScriptedScanTests
                 ScanResponse page = Fault() is { } fault ? throw fault : PageOf(rest.Query.ToStore());
                 page.Header.Level = request.Level;
                 await responseStream.WriteAsync(page);
+                await AfterPage.WaitAsync(context.CancellationToken);
                 rest = rest.After(page);
             }
         }

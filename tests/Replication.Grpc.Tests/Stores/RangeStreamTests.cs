@@ -62,6 +62,24 @@ public sealed class RangeStreamTests : SingleNodeTest
     }
 
     [Fact]
+    public async Task Pages_that_were_read_ahead_end_at_the_size_limit_wherever_they_start()
+    {
+        await FillAsync(keys: 9, valueBytes: 1 << 20);
+        IKeyValueStore store = StoreOf(isRemote: true);
+        var level = ReadConsistency.Snapshot((await Local.ReadRangeAsync(OneByOne)).Revision);
+        await using ScanScope scope = new();
+        ScanScope.Current = scope;
+
+        for (byte from = 0; from < 9; from++)
+        {
+            KeyValuePage page = await store.ScanPageAsync(new[] { from }, default, 100, level);
+
+            Assert.Equal(Enumerable.Range(from, 9 - from).Take(2), page.Items.Select(item => (int)item.Key.Span[0]));
+            Assert.Equal(from < 7, page.HasMore);
+        }
+    }
+
+    [Fact]
     public async Task A_path_in_another_letter_case_returns_the_items_too()
     {
         await FillAsync(keys: 3, valueBytes: 1);
