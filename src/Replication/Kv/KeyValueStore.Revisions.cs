@@ -211,7 +211,7 @@ public sealed partial class KeyValueStore
     /// <summary>Ends all watches, because the host stops or the store was removed.</summary>
     internal void EndWatches(Exception reason) => _watches.Dispatcher.End(reason);
 
-    internal void WakeWatches() => _watches.Signal();
+    internal void WakeWatches() => _watches.Recheck();
 
     private LeaseInfo Renewed(long id, long ttl) => new LeaseReader(_replica).Renewed(id, ttl);
 

@@ -292,6 +292,24 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task A_watch_holds_no_memory_while_it_waits_for_credit_between_batches()
+    {
+        await Kv.PutAsync(new() { Group = Group, Key = Key, Value = Large });
+        using var call = new History.HistoryClient(_channel).WatchMany();
+        ChangesRequest request = new() { Group = Group, Keys = new() { Key = Key }, FromRevision = _revision };
+        WatchCommand start = new() { Id = 1, Start = request, WindowBytes = 1 << 10 };
+        await call.RequestStream.WriteAsync(new() { Commands = { start } });
+
+        // The first value takes all the credit, so only a heartbeat can follow it.
+        using CancellationTokenSource patience = new(LoopbackCluster.Patience);
+        WatchEvent next = await call.ResponseStream.ReadAllAsync(patience.Token).SelectMany(each => each.Events)
+            .SkipWhile(each => each.Response.Length < Large.Length).Skip(1).FirstAsync();
+
+        Assert.Empty(next.Ids);
+        await UntilAsync(() => Memory.UsedBytes == 0);
+    }
+
+    [Fact]
     public async Task A_watch_that_stops_reading_within_a_batch_loses_its_memory_to_a_waiting_call()
     {
         await Kv.PutAsync(new() { Group = Group, Key = Other, Value = Large });

@@ -53,7 +53,11 @@ internal sealed class DispatchedWatches
             switch (_random.Below(6))
             {
                 case 0:
-                    Set.Dispatcher.Follow();
+                    if (!Set.Dispatcher.TrySkipUnwatched())
+                    {
+                        Set.Dispatcher.Follow();
+                    }
+
                     break;
                 case 1:
                     _open[_random.Below(_open.Count)].IsPaused = _random.Chance(0.4);

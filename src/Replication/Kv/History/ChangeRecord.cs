@@ -62,6 +62,10 @@ internal readonly struct ChangeRecord
         LittleEndian.Write(ref header, previous.Index.Value, leaseTerm);
     }
 
+    /// <summary>Reads the end of a revision from its header.</summary>
+    public static HistoryMark ReadMark(ReadOnlySpan<byte> header) =>
+        new(LittleEndian.At(header, 1), new(LittleEndian.At(header, 2)), LittleEndian.At(header, 0));
+
     public static KeyValueItem ReadPrevious(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> state) => KeyValueItem.Of(
         key, state[PreviousHeaderBytes..], new LogIndex(LittleEndian.At(state.Span, 4)), KeyRevisions.Read(state.Span),
         LittleEndian.At(state.Span, 5));

@@ -166,7 +166,7 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
     {
         ReadOnlySpan<byte> header = Read(offset, ChangeRecord.RevisionHeaderBytes).Span;
         index = new LogIndex(LittleEndian.At(header, 3));
-        return new HistoryMark(LittleEndian.At(header, 1), new(LittleEndian.At(header, 2)), LittleEndian.At(header, 0));
+        return ChangeRecord.ReadMark(header);
     }
 
     private HistoryMark MarkOfChunk(long chunk) => SystemRows.MarkOf(state.Row(SystemTable.History, chunk));

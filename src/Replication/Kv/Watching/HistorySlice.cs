@@ -1,4 +1,5 @@
 using Replication.Kv.History;
+using Replication.Kv.Shell;
 
 namespace Replication.Kv.Watching;
 
@@ -27,6 +28,34 @@ internal sealed class HistorySlice
     public HistoryMark Start { get; }
 
     public HistoryMark End { get; }
+
+    /// <summary>Gets the end of the history if there are revisions after a position, all are in the head's own
+    /// buffer, and none changes a watched key. Otherwise returns null.</summary>
+    public static HistoryMark? EndOfUnwatchedTail(StoreHead head, HistoryMark position, WatchIndex index)
+    {
+        long tailOffset = head.EndOffset - head.TailBytes;
+        if (position.Offset < tailOffset || position.Offset >= head.EndOffset || !ChangeFeed.Retains(head, position))
+        {
+            return null;
+        }
+
+        for (int at = (int)(position.Offset - tailOffset); position.Offset < head.EndOffset;)
+        {
+            position = ChangeRecord.ReadMark(head.Tail.AsSpan(at));
+            for (at += ChangeRecord.RevisionHeaderBytes; tailOffset + at < position.Offset;)
+            {
+                ChangeRecord change = new(head.Tail.AsMemory(at));
+                if (index.Contains(change.Key.Span))
+                {
+                    return null;
+                }
+
+                at += change.Length;
+            }
+        }
+
+        return position with { Revision = head.Revision };
+    }
 
     /// <summary>Lists in revision order what each watched range gets, with the position before that revision.</summary>
     public IEnumerable<(HashSet<StoreWatch> Watches, WatchMatch Match, HistoryMark Before)> Match(WatchIndex index)

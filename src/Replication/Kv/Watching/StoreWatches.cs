@@ -28,10 +28,20 @@ internal sealed class StoreWatches
 
     public int Count => Slots.Count;
 
-    /// <summary>Notes that the store has published changes, or can no longer be read. Never blocks.</summary>
+    /// <summary>Notes that the store has published changes. Never blocks.</summary>
     public void Signal()
     {
         // Either this sees the first watch, or the pass that starts for that watch sees the changes.
+        Interlocked.MemoryBarrier();
+        if (Dispatcher.HasWatches && !Dispatcher.TrySkipUnwatched())
+        {
+            _live.Signal();
+        }
+    }
+
+    /// <summary>Notes that the store may no longer be readable. Never blocks.</summary>
+    public void Recheck()
+    {
         Interlocked.MemoryBarrier();
         if (Dispatcher.HasWatches)
         {

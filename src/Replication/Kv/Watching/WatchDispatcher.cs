@@ -84,6 +84,39 @@ internal sealed class WatchDispatcher(LocalReplica replica, Action requestCatchU
         }
     }
 
+    /// <summary>Does the work of <see cref="Follow"/> if the new revisions are few and concern no live watch. It waits
+    /// for neither a lock nor the disk, so the applier can call it instead of waking another thread.</summary>
+    public bool TrySkipUnwatched()
+    {
+        if (!_following.TryEnter())
+        {
+            return false;
+        }
+
+        bool hasGate = Gate.TryEnter();
+        try
+        {
+            if (!hasGate || _horizon is not { } live || replica.Head is not { } head
+                || head.HistoryId != live.Head.HistoryId
+                || HistorySlice.EndOfUnwatchedTail(head, live.Position, _liveIndex) is not { } end)
+            {
+                return false;
+            }
+
+            _horizon = new(end, head);
+            return true;
+        }
+        finally
+        {
+            if (hasGate)
+            {
+                Gate.Exit();
+            }
+
+            _following.Exit();
+        }
+    }
+
     /// <summary>Reads one slice of history for the watches that are behind, and returns false if there were none.
     /// Errors go to the watches.</summary>
     /// <remarks>It prefers the oldest position, so that its watches reach the others and continue with them.</remarks>

@@ -16,6 +16,24 @@ internal sealed class WatchIndex
 
     public void Find(ReadOnlySpan<byte> key, List<Node> found) => Find(_root, key, found);
 
+    /// <summary>Tells whether any range contains a key. The time does not depend on how many do.</summary>
+    public bool Contains(ReadOnlySpan<byte> key)
+    {
+        for (Node? node = _root; node is not null && IsBefore(key, node.MaxEnd);)
+        {
+            // If this range starts at or before the key, so do all on its left.
+            bool hasBegun = key.SequenceCompareTo(node.Keys.From) >= 0;
+            if (hasBegun && IsBefore(key, Node.Max(node.Keys.To, node.Left)))
+            {
+                return true;
+            }
+
+            node = hasBegun ? node.Right : node.Left;
+        }
+
+        return false;
+    }
+
     private static bool IsBefore(ReadOnlySpan<byte> key, byte[] end) =>
         end.Length == 0 || key.SequenceCompareTo(end) < 0;
 
@@ -104,7 +122,7 @@ internal sealed class WatchIndex
             return this;
         }
 
-        private static byte[] Max(byte[] end, Node? node) =>
+        public static byte[] Max(byte[] end, Node? node) =>
             node is not null && end.Length > 0 && IsBefore(end, node.MaxEnd) ? node.MaxEnd : end;
     }
 }

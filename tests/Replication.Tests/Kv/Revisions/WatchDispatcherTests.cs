@@ -49,6 +49,38 @@ public sealed class WatchDispatcherTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task The_applier_skips_exactly_the_recent_revisions_that_no_range_contains()
+    {
+        Random random = new(3);
+        StoreWatch[] watches =
+        [
+            Add(new KeyRange("980", "")),
+            .. Enumerable.Range(0, 30).Select(_ => random.Next(100, 950))
+                .Select(from => Add(new KeyRange($"{from}", $"{from + random.Next(1, 25)}"))),
+        ];
+        for (int i = 0; i < 150; i++)
+        {
+            Drain();
+            long chunk = _store.Replica.Head!.TailChunk;
+            string[] keys = [$"{random.Next(100, 1000)}", $"{random.Next(100, 1000)}/"];
+            await (i % 2 == 0 ? (Task)WriteAsync(2, at => keys[at]) : WriteTogetherAsync(keys));
+            bool isWatched =
+                keys.Any(key => watches.Any(watch => watch.Keys.Range.Contains(KeyRange.Key(key).From.Span)));
+
+            bool hasSkipped = Dispatcher.TrySkipUnwatched();
+
+            Assert.Equal(!isWatched && chunk == _store.Replica.Head!.TailChunk, hasSkipped);
+            Assert.Equal(hasSkipped, Dispatcher.Horizon!.Position == Dispatcher.Feed.FindEnd().End);
+        }
+
+        async Task WriteTogetherAsync(string[] keys)
+        {
+            await _store.RunAsync([.. keys.Select(key => Put(key, "value"))]);
+            await _store.ReadAsync("start");
+        }
+    }
+
+    [Fact]
     public async Task Watches_that_resume_together_share_a_pass()
     {
         await WriteAsync(500, _ => "busy");
