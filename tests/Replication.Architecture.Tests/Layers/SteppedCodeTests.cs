@@ -17,7 +17,8 @@ public sealed class SteppedCodeTests
     /// </summary>
     private static readonly string[] ShellTypes =
     [
-        "Replication.Kv.KeyValueStore",
+        "Replication.Kv.KeyValueStore", "Replication.Kv.Watching.StoreWatches",
+        "Replication.Kv.Watching.WatchAlarm", "Replication.Kv.Watching.WatchPump",
         "Replication.Log.ReplicatedLog",
         "Replication.Log.LogProducer", "Replication.Log.LogProducerOptions",
         "Replication.Log.LogConsumer", "Replication.Log.LogConsumerOptions", "Replication.Log.ILogHandler",
@@ -37,6 +38,7 @@ public sealed class SteppedCodeTests
         "Replication.Storage.Memtables.KeyList", "Replication.Sessions.ResultCache",
         "Replication.Storage.Manifests.ManifestStore", "Replication.Storage.Compaction.Compactor",
         "Replication.Storage.Engine.Snapshots.StatePublisher", "Replication.Storage.Scrubbing.Scrubber",
+        "Replication.Kv.Watching.",
         "Replication.Kv.Leases.RenewalTimes", "Replication.Kv.History.HistoryCacheBudget",
         "Replication.Groups.Resources.MemoryQueue", "Replication.Groups.Resources.PeerWindows",
         "Replication.Groups.Prefetching.PrefetchPool",
@@ -132,8 +134,9 @@ public sealed class SteppedCodeTests
         bool isEngineLock = use.Target.StartsWith("System.Threading.Lock", StringComparison.Ordinal)
             && LockingTypes.Any(type => use.User.StartsWith(type, StringComparison.Ordinal));
 
-        // It only chooses a slot of a hash table that is never enumerated.
-        bool isSlotHash = use is { User: "Replication.Storage.Memtables.KeyList", Target: "System.HashCode" };
+        // It only chooses a slot of a hash table that is never enumerated, or the shape of a sorted tree.
+        bool isSlotHash = use.Target == "System.HashCode"
+            && use.User is "Replication.Storage.Memtables.KeyList" or "Replication.Kv.Watching.WatchedKeys";
         if (isFileSystem || isDeadline || isEngineLock || isSlotHash)
         {
             return false;

@@ -58,7 +58,7 @@ internal sealed class HistorySlice
     }
 
     /// <summary>Lists in revision order what each watched range gets, with the position before that revision.</summary>
-    public IEnumerable<(HashSet<StoreWatch> Watches, WatchMatch Match, HistoryMark Before)> Match(WatchIndex index)
+    public IEnumerable<(LinkedList<StoreWatch> Watches, WatchMatch Match, HistoryMark Before)> Match(WatchIndex index)
     {
         List<WatchIndex.Node> found = [], touched = [];
         (HistoryMark before, int next) = (Start, 0);

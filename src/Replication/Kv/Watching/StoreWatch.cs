@@ -19,6 +19,7 @@ internal sealed class StoreWatch : IDisposable
     public StoreWatch(WatchSet set, ChangeQuery query, HistoryMark start, int slotBytes)
     {
         (Set, Keys, Link) = (set, new(query.Range), new(this));
+        (StoreLink, PhaseLink, RangeLink) = (new(this), new(this), new(this));
         (IncludePrevious, RequireLeader) = (query.IncludePrevious, query.RequireLeader);
         (_firstRevision, _maxBytes, _slotBytes) = (query.FromRevision, query.MaxBytes, slotBytes);
         (Scanned, _delivered, _historyId) = (start, start, Dispatcher.Replica.Head!.HistoryId);
@@ -62,7 +63,14 @@ internal sealed class StoreWatch : IDisposable
 
     internal WatchQueue Queue { get; }
 
+    // Its places among the watches of its set, its store, its phase and its range.
     internal LinkedListNode<StoreWatch> Link { get; }
+
+    internal LinkedListNode<StoreWatch> StoreLink { get; }
+
+    internal LinkedListNode<StoreWatch> PhaseLink { get; }
+
+    internal LinkedListNode<StoreWatch> RangeLink { get; }
 
     internal bool IsListed { get; set; }
 

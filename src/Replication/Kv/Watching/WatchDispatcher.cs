@@ -23,9 +23,9 @@ internal sealed class WatchDispatcher(LocalReplica replica, Action requestCatchU
     private readonly Lock _following = new();
     private readonly WatchIndex _liveIndex = new();
     private readonly WatchIndex _behindIndex = new();
-    private readonly HashSet<StoreWatch> _watches = [];
-    private readonly HashSet<StoreWatch> _behind = [];
-    private readonly HashSet<StoreWatch> _fullWithMemory = [];
+    private readonly LinkedList<StoreWatch> _watches = [];
+    private readonly LinkedList<StoreWatch> _behind = [];
+    private readonly LinkedList<StoreWatch> _fullWithMemory = [];
     private volatile WatchHorizon? _horizon;
     private volatile bool _hasWatches;
     private Exception? _end;
@@ -174,7 +174,8 @@ internal sealed class WatchDispatcher(LocalReplica replica, Action requestCatchU
             return;
         }
 
-        _watches.Add(watch);
+        Unlink(watch.StoreLink);
+        _watches.AddLast(watch.StoreLink);
         _hasWatches = true;
         Move(watch, HasCaughtUp(watch) ? WatchPhase.Live : WatchPhase.Behind);
     }
@@ -183,13 +184,15 @@ internal sealed class WatchDispatcher(LocalReplica replica, Action requestCatchU
     public void Remove(StoreWatch watch)
     {
         Move(watch, WatchPhase.Ended);
-        _watches.Remove(watch);
+        Unlink(watch.StoreLink);
         if (_watches.Count == 0)
         {
             _hasWatches = false;
             _horizon = null;
         }
     }
+
+    private static void Unlink(LinkedListNode<StoreWatch> link) => link.List?.Remove(link);
 
     private HistorySlice Read(HistoryMark start) =>
         Feed.ReadHistory(start, (history, head) => new HistorySlice(history, head, start, StepBytes));
@@ -253,13 +256,6 @@ internal sealed class WatchDispatcher(LocalReplica replica, Action requestCatchU
                 }
             }
 
-            if (start is null)
-            {
-                // Enumerating a set takes as long as at its largest.
-                _behind.Clear();
-                _behind.TrimExcess();
-            }
-
             return start;
         }
     }
@@ -271,11 +267,11 @@ internal sealed class WatchDispatcher(LocalReplica replica, Action requestCatchU
     private void Dispatch(HistorySlice slice, WatchIndex index)
     {
         ScannedBytes += slice.End.Offset - slice.Start.Offset;
-        foreach ((HashSet<StoreWatch> watches, WatchMatch match, HistoryMark before) in slice.Match(index))
+        foreach ((LinkedList<StoreWatch> watches, WatchMatch match, HistoryMark before) in slice.Match(index))
         {
-            // A hash set allows removals while it is enumerated.
-            foreach (StoreWatch watch in watches)
+            for (LinkedListNode<StoreWatch>? link = watches.First; link is not null;)
             {
+                (StoreWatch watch, link) = (link.Value, link.Next);
                 if (!Serves(slice, watch) || !watch.Needs(match))
                 {
                     continue;
@@ -296,8 +292,9 @@ internal sealed class WatchDispatcher(LocalReplica replica, Action requestCatchU
 
     private void Advance(HistorySlice slice)
     {
-        foreach (StoreWatch watch in _behind)
+        for (LinkedListNode<StoreWatch>? link = _behind.First; link is not null;)
         {
+            (StoreWatch watch, link) = (link.Value, link.Next);
             if (Serves(slice, watch))
             {
                 watch.AdvanceTo(slice.End);
@@ -329,7 +326,7 @@ internal sealed class WatchDispatcher(LocalReplica replica, Action requestCatchU
             return false;
         }
 
-        _fullWithMemory.Remove(stalled);
+        Unlink(stalled.PhaseLink);
         stalled.ShrinkQueue();
         return queue.TryGrow();
     }
@@ -337,19 +334,18 @@ internal sealed class WatchDispatcher(LocalReplica replica, Action requestCatchU
     private void Move(StoreWatch watch, WatchPhase phase)
     {
         IndexOf(watch.Phase)?.Remove(watch);
-        _behind.Remove(watch);
-        _fullWithMemory.Remove(watch);
+        Unlink(watch.PhaseLink);
         watch.Phase = phase;
         IndexOf(phase)?.Add(watch);
         if (phase == WatchPhase.Behind)
         {
-            _behind.Add(watch);
+            _behind.AddLast(watch.PhaseLink);
             watch.Set.MarkActive(watch);
             requestCatchUp();
         }
         else if (phase == WatchPhase.Full && watch.Queue.Limit > 2 * WatchQueue.MinLimit)
         {
-            _fullWithMemory.Add(watch);
+            _fullWithMemory.AddLast(watch.PhaseLink);
         }
     }
 

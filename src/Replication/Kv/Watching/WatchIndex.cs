@@ -43,7 +43,7 @@ internal sealed class WatchIndex
         int order = watch.Keys.CompareTo(node.Keys);
         if (order == 0)
         {
-            node.Watches.Add(watch);
+            node.Watches.AddLast(watch.RangeLink);
             return node;
         }
 
@@ -67,7 +67,7 @@ internal sealed class WatchIndex
                 : node.Link(node.Left, Remove(node.Right!, watch));
         }
 
-        node.Watches.Remove(watch);
+        node.Watches.Remove(watch.RangeLink);
         return node.Watches.Count > 0 ? node : Join(node.Left, node.Right);
     }
 
@@ -102,7 +102,7 @@ internal sealed class WatchIndex
     {
         public WatchedKeys Keys { get; } = keys;
 
-        public HashSet<StoreWatch> Watches { get; } = [];
+        public LinkedList<StoreWatch> Watches { get; } = [];
 
         /// <summary>Gets or sets the range's part of the revision that is being matched.</summary>
         public WatchMatch? Match { get; set; }
