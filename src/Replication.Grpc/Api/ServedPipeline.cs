@@ -205,12 +205,8 @@ internal sealed class ServedPipeline
                 continue;
             }
 
-            // Writes start in the order of their arrival.
-            if (call is { Get: null, Range: null })
-            {
-                _frames.Flush();
-            }
-
+            // A store's calls start in the order of their arrival.
+            _frames.Flush();
             _ = count > 1 ? AnswerGetsAsync([.. calls.Slice(i, count)], null, deadline) : StartAsync(call, deadline);
         }
 
