@@ -199,7 +199,8 @@ public sealed class ReplicaHostOptions
     /// a flush takes less time and no memory, but what a member lacks beyond <see cref="EntryCacheBytesMax"/> is read
     /// from the disk. Durability and the bytes on the disk are the same either way.</summary>
     /// <remarks>The group waits for such reads, up to 16 MiB at a time. Where many groups share the log, their entries
-    /// lie apart and far more is read: leave it off there, and on disks that read slowly.</remarks>
+    /// lie apart and far more is read: leave it off there, and on disks that read slowly. Flushes that overlap use the
+    /// page cache.</remarks>
     /// <value>The default value is false.</value>
     public bool DirectLogWrites { get; set; }
 

@@ -13,6 +13,8 @@ internal sealed class FaultyDisk(IFileSystem inner) : IFileSystem
 
     public int Hits { get; private set; }
 
+    public int DirectWrites { get; private set; }
+
     /// <summary>Gets what syncs wait for: a disk that hangs.</summary>
     public ManualResetEventSlim SyncsGoOn { get; } = new(initialState: true);
 
@@ -51,6 +53,12 @@ internal sealed class FaultyDisk(IFileSystem inner) : IFileSystem
         }
 
         public void Write(long offset, ReadOnlySpan<byte> source) => file.Write(offset, source);
+
+        public void WriteDirect(long offset, ReadOnlySpan<byte> source)
+        {
+            disk.DirectWrites++;
+            file.WriteDirect(offset, source);
+        }
 
         public void Sync()
         {

@@ -31,7 +31,7 @@ public sealed class WalLoopTests
             {
                 for (int term = 1; term <= Batches; term++)
                 {
-                    Assert.Null(await WriteAsync(loop, group, term));
+                    Assert.Null(await WriteAsync(loop, group, term, mayOverlap: term % 20 != 0));
                 }
             })));
             disk.FailsSyncs = true;
@@ -46,10 +46,34 @@ public sealed class WalLoopTests
         Assert.Equal(writers, after.Recovered.Values.Count(group => group.HardState.CurrentTerm.Value == Batches));
     }
 
-    private static Task<Exception?> WriteAsync(WalLoop loop, int group, int term)
+    [Fact]
+    public async Task The_writer_waits_for_no_direct_write_while_flushes_overlap()
+    {
+        FaultyDisk disk = new(new InMemoryFileSystem());
+        RecordLogOptions options = new() { Directory = "wal", BegunFlushesMax = 3, DirectWrites = true };
+        using WriteAheadLog log = WriteAheadLog.Open(new SegmentRecordLogFactory(), disk, options);
+        WalLoop loop = new(log, options, new MonotonicClock(TimeProvider.System), _ => { });
+        loop.Start([]);
+        try
+        {
+            int term = 0;
+            foreach (bool mayOverlap in (bool[])[false, true, true, false])
+            {
+                int before = disk.DirectWrites;
+                Assert.Null(await WriteAsync(loop, 1, ++term, mayOverlap));
+                Assert.Equal(mayOverlap, disk.DirectWrites == before);
+            }
+        }
+        finally
+        {
+            await loop.StopAsync();
+        }
+    }
+
+    private static Task<Exception?> WriteAsync(WalLoop loop, int group, int term, bool mayOverlap = true)
     {
         TaskCompletionSource<Exception?> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        PersistBatch batch = new(new SteppedInbox()) { MayOverlap = term % 20 != 0 };
+        PersistBatch batch = new(new SteppedInbox()) { MayOverlap = mayOverlap };
         batch.Wal.Completed = (_, error) => ended.SetResult(error);
         batch.Wal.SetHardState(new GroupId(group), new HardState(new Term(term), NodeId.None));
         loop.Post(batch);

@@ -36,8 +36,8 @@ internal sealed class BatchPacing(GroupContext group, GroupLogWriter writer)
     public void Proposing(int callers, int pendingCallers)
     {
         // On a slow disk the callers split into two sets that alternate. If they are few and the last wait succeeded,
-        // wait for both sets. Otherwise expect the set before this one. With overlapping flushes, a few callers can each
-        // have their own.
+        // wait for both sets. Otherwise expect the set before this one. With overlapping flushes, a few callers can
+        // each have their own.
         int all = callers + pendingCallers;
         _expected = Executor.FlushesOverlap && callers <= Executor.FlushesMax ? 0
             : !Executor.IsDiskSlow ? callers

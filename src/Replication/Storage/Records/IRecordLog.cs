@@ -156,7 +156,7 @@ public sealed class RecordLogOptions
     public int GrowthBytes { get; init; }
 
     /// <summary>Gets whether segments are written by <see cref="IFile.WriteDirect"/>: for a log that is flushed often
-    /// and seldom read.</summary>
+    /// and seldom read. <see cref="IRecordLog.BeginFlush"/> writes through the page cache.</summary>
     /// <value>The default value is false.</value>
     public bool DirectWrites { get; init; }
 

@@ -136,6 +136,7 @@ internal abstract class RecordLog : IRecordLog
             throw new InvalidOperationException("A flush that was begun is not completed.");
         }
 
+        Segments.FlushesOverlap = false;
         if (TailAddress == DurableAddress)
         {
             return;
@@ -162,6 +163,7 @@ internal abstract class RecordLog : IRecordLog
                 $"BegunFlushesMax is {_begunFlushesMax}, and as many flushes are not completed.");
         }
 
+        Segments.FlushesOverlap = true;
         try
         {
             WriteWholeSectors();

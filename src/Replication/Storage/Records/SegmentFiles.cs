@@ -56,6 +56,10 @@ internal sealed class SegmentFiles : IDisposable
     /// <summary>Gets or sets the first segment that may become a spare, which keeps its old bytes.</summary>
     public long FirstReusable { get; set; }
 
+    /// <summary>Gets or sets whether flushes overlap. Writes then use the page cache: a direct write waits for the
+    /// disk, and meanwhile the owner can neither begin nor complete another flush.</summary>
+    public bool FlushesOverlap { get; set; }
+
     /// <summary>Gets the numbers of the files there are, in order.</summary>
     public IList<long> Segments => _open.Keys;
 
@@ -228,7 +232,7 @@ internal sealed class SegmentFiles : IDisposable
 
     private void Write(IFile file, long offset, ReadOnlySpan<byte> source)
     {
-        if (_writesDirect)
+        if (_writesDirect && !FlushesOverlap)
         {
             file.WriteDirect(offset, source);
         }
