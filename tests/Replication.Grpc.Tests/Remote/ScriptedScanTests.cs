@@ -90,7 +90,7 @@ public sealed class ScriptedScanTests
     [Fact]
     public Task A_decorator_may_drop_the_last_items_of_a_page() => RunAsync(async store =>
     {
-        CountingStore decorated = new(store) { Shows = key => key.EndsWith('0') };
+        CountingStore decorated = new(store) { Shows = key => int.Parse(key, provider: null) % 7 == 0 };
 
         Assert.Equal(Keys.Where(decorated.Shows), await KeysOf(decorated).ToArrayAsync());
 
