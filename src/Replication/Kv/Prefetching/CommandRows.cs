@@ -1,5 +1,4 @@
 using MessagePack;
-using Replication.Codecs;
 using Replication.Geo.Merging;
 using Replication.Geo.State;
 using Replication.Groups.Prefetching;
@@ -99,12 +98,11 @@ internal static class CommandRows
 
         try
         {
-            StrictReader reader = new(command[1..]);
-            int count = Math.Min(reader.ReadArrayHeader(), MaxRows);
+            int count = Math.Min(KeyValueCommandCodec.ReadCount(ref command), MaxRows);
             rows.EnsureCapacity(count);
             for (int i = 0; i < count; i++)
             {
-                rows.Add(new(KeyValueCommandCodec.ReadOperation(ref reader, out _).Key));
+                rows.Add(new(KeyValueCommandCodec.ReadOperation(ref command, out _).Key));
             }
         }
         catch (MessagePackSerializationException)

@@ -36,7 +36,7 @@ internal sealed class CacheShard(int slabBytes, long maxSlabs, long maxWriteByte
         }
 
         Hits++;
-        place.WasUsed = true;
+        (place.WasUsed, place.AwaitsWrite) = (!place.AwaitsWrite, false);
         return new BlockLease(place.Bytes.AsSpan(place.Offset, place.Length), _lock, null);
     }
 
@@ -61,7 +61,7 @@ internal sealed class CacheShard(int slabBytes, long maxSlabs, long maxWriteByte
                 _ring.Enqueue(_filling);
             }
 
-            _places.Add(key, _filling.Append(block));
+            _places.Add(key, _filling.Append(block) with { AwaitsWrite = isForWrite });
             _filling.Blocks.Add((key, file, isForWrite));
             CountWriteBytes(_filling, isForWrite ? needed : 0);
         }
@@ -120,7 +120,9 @@ internal sealed class CacheShard(int slabBytes, long maxSlabs, long maxWriteByte
         _writeBytes += change;
     }
 
-    private record struct Place(byte[] Bytes, int Offset, int Length, bool WasUsed);
+    // The write for which a block was prefetched earns it no second chance. Otherwise every old block would have one,
+    // and a sweep would pass them all and evict the blocks that the next writes need.
+    private record struct Place(byte[] Bytes, int Offset, int Length, bool WasUsed, bool AwaitsWrite = false);
 
     private sealed class Slab(byte[] bytes)
     {

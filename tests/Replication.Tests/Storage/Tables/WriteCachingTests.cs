@@ -25,6 +25,27 @@ public sealed class WriteCachingTests
         Assert.InRange(cache.AllocatedBytes, 14 << 20, 24 << 20);
     }
 
+    [Theory]
+    [InlineData(16 << 20)]
+    [InlineData(1 << 30)]
+    public void Prefetched_blocks_stay_in_the_cache_until_their_writes(int capacityBytes)
+    {
+        const int WindowBlocks = 1024;
+        BlockCache cache = new(capacityBytes, maxWriteBytes: 16 << 20);
+        (CachedFile file, byte[] block) = (cache.Register(), new byte[4096]);
+
+        for (int next = 0; next < 20_000; next++)
+        {
+            cache.Add(file, next * block.Length, block, isForWrite: true);
+            if (next >= WindowBlocks)
+            {
+                cache.Find(file, (next - WindowBlocks) * block.Length).Dispose();
+            }
+        }
+
+        Assert.Equal(0, cache.Misses);
+    }
+
     [Fact]
     public void A_disk_counts_as_slow_after_a_few_slow_reads_and_not_after_one_pause()
     {
