@@ -1,10 +1,14 @@
+using Replication.Errors;
+using Replication.Groups.Shell;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Files;
 using Replication.Storage.Records;
+using Replication.Storage.Tables;
 using Replication.Tests.StateMachines;
 
 namespace Replication.Tests.Groups;
@@ -13,15 +17,19 @@ public sealed class HistoryFlushTests
 {
     private const int LimitBytes = 128 << 10;
 
-    private readonly SteppedCluster _cluster = new(
-        nodes: 1, settings: boot => new() { BootId = boot, CheckpointLogBytes = LimitBytes });
+    private readonly SteppedCluster _cluster = new(nodes: 1, settings: boot => new()
+    {
+        BootId = boot,
+        CheckpointLogBytes = LimitBytes,
+        Snapshots = new() { DiskReserveBytes = SteppedCluster.DiskReserveBytes },
+    });
 
     public HistoryFlushTests()
     {
         Node.OpenMachine = () =>
         {
             Engine = (LsmEngine)new LsmEngineFactory(new() { TableBytes = 64 << 10, InlineBytes = 0 })
-                .Open(Node.Files, new SegmentRecordLogFactory(), "store", new());
+                .Open(Node.Files, new SegmentRecordLogFactory(), "store", new() { IsRepairedByOwner = true });
             return new SessionedStateMachine(new KvStateMachine(Engine, Node.Files));
         };
         Restart();
@@ -69,6 +77,49 @@ public sealed class HistoryFlushTests
         Assert.Equal(history, ReadHistory());
     }
 
+    [Fact]
+    public void A_requested_checkpoint_is_not_postponed()
+    {
+        OverwriteUntil(() => Engine.HasFlushedHistory);
+
+        Node.Post(new CheckpointCommand(Node.Group));
+        _cluster.RunFor(0.1);
+
+        Assert.Equal(Node.Status.AppliedId, Engine.CheckpointId);
+    }
+
+    [Fact]
+    public void A_nearly_full_disk_gets_only_whole_checkpoints()
+    {
+        long freeBytes = (SteppedCluster.DiskReserveBytes / 16 * 17) + (4 * LimitBytes);
+        Node.Disk.CapacityBytes -= Node.Disk.GetFreeBytes() - freeBytes;
+        _cluster.RunFor(2);
+        LogId first = Engine.CheckpointId;
+
+        OverwriteUntil(() => Engine.HasFlushedHistory || Engine.CheckpointId != first);
+
+        Assert.False(Engine.HasFlushedHistory);
+    }
+
+    [Fact]
+    public void Damaged_history_that_no_checkpoint_lists_is_rebuilt_from_the_log()
+    {
+        OverwriteUntil(() => Engine.HasFlushedHistory);
+        byte[] history = ReadHistory();
+        Table segment = Engine.Published.Current.Spilled!.AllTables.First();
+        using (IFile file = Node.Files.Open(segment.Path, FileOpenMode.Existing))
+        {
+            file.Write(TableFormat.HeaderBytes, "damage"u8);
+        }
+
+        Assert.Throws<StorageCorruptedException>(ReadHistory);
+        _cluster.RunFor(10);
+
+        Assert.Null(Node.Group.Repair!.Damage);
+        Assert.Equal(history, ReadHistory());
+        Assert.DoesNotContain(FilePath.Name(segment.Path), Node.Files.List("store"));
+    }
+
     [Theory]
     [InlineData(60_000, 20, 40, 0, 9, true)]
     [InlineData(120_000, 40, 16, 60, 9, true)]
@@ -113,7 +164,7 @@ public sealed class HistoryFlushTests
 
     private byte[] ReadHistory()
     {
-        using EngineSnapshot state = Engine.Published.Capture();
+        using EngineSnapshot state = Engine.Published.Capture(ReadMode.Uncached);
         return [.. state.Rows(KeySpace.System, default, default).SelectMany(at => state.RecordOf(at).Value.ToArray())];
     }
 }

@@ -6,7 +6,9 @@ using Replication.Kv.EtcdMode;
 using Replication.Kv.Machine;
 using Replication.Kv.Prefetching;
 using Replication.Kv.Transactions;
+using Replication.StateMachines;
 using Replication.Storage.Engine;
+using Replication.Storage.Engine.States;
 using Replication.Storage.Files;
 using Replication.Storage.Tables;
 using Replication.Tests.StateMachines;
@@ -95,6 +97,27 @@ public sealed class PrefetchedRowsTests : IDisposable
 
         _replica.Restart();
         Assert.Null(_source.Fetch(new(Bytes("75"))));
+    }
+
+    [Fact]
+    public void Nothing_is_read_from_the_state_that_a_repair_has_abandoned()
+    {
+        TestEntry entry = Entry(_replica.AppliedId.Index.Value + 1, 2, Command(Put("11", "new")));
+        _replica.Apply(entry);
+        IBackgroundWork reload = _replica.Machine.CaptureInstall(KeyValueStateFiles.OwnCheckpoint);
+        reload.Run();
+        reload.Completed();
+
+        Assert.False(FetchReads());
+        _replica.Apply(entry);
+        Assert.True(FetchReads());
+
+        bool FetchReads()
+        {
+            long before = _source.DiskReads;
+            Fetch([new(Bytes("75"))]);
+            return _source.DiskReads > before;
+        }
     }
 
     private static byte[] Payload(StoreCommandKind kind, params long[] numbers) =>

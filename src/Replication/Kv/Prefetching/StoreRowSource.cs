@@ -29,7 +29,8 @@ internal sealed class StoreRowSource(LsmEngine engine) : IRowSource
 
     public List<RowHint>? Fetch(in RowHint row)
     {
-        if (_folder.Damage is not null)
+        // While a repair replays the log, the published state may still hold the spilled table that was damaged.
+        if (_folder.Damage is not null || engine.Published.IsAbandoned)
         {
             return null;
         }

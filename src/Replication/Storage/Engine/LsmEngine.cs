@@ -314,6 +314,7 @@ internal sealed class LsmEngine : IRevisionEngine
         {
             State.Tables.Dispose();
             _rows.Abandon();
+            Published.Abandon();
             (_rows, _isInstalling) = (new AppliedRows(Store.Pin()) { Budget = _rows.Budget }, false);
             Metadata = installed.Metadata;
             (IsTorn, _checkpointFailure) = (false, null);

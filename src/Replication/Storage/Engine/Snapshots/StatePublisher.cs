@@ -16,6 +16,7 @@ internal sealed class StatePublisher
     private readonly long _window;
     private volatile EngineState _current;
     private volatile bool _keepsPast;
+    private volatile bool _isAbandoned;
 
     public StatePublisher(EngineState first, TimeSpan window)
     {
@@ -25,6 +26,9 @@ internal sealed class StatePublisher
     }
 
     public EngineState Current => _current;
+
+    /// <summary>Gets whether an installation has replaced the owner's state, and nothing was published since.</summary>
+    public bool IsAbandoned => _isAbandoned;
 
     /// <summary>Gets about the memory of the kept states, without their rows.</summary>
     public long PastBytes => (long)_past.Count * StateBytes;
@@ -40,6 +44,7 @@ internal sealed class StatePublisher
         }
 
         _current = applied.Copy();
+        _isAbandoned = false;
         if (hasOtherTables)
         {
             before.Dispose();
@@ -50,6 +55,8 @@ internal sealed class StatePublisher
             Prune();
         }
     }
+
+    public void Abandon() => _isAbandoned = true;
 
     /// <summary>Notes that the owner's state lasted until an entry that is about to be applied.</summary>
     public void Leave(EngineState applied, HybridTimestamp until)
