@@ -3,6 +3,7 @@ using System.Text;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
+using Replication.Log.Producing.Shell;
 using Replication.Primitives;
 
 namespace Replication.Transfer;
@@ -101,7 +102,7 @@ internal sealed class LogImport : Import
         (int index, int chainFrom) = (0, 0);
         foreach (List<StagedRecord> batch in ReadBatches(0, 1, cancellationToken))
         {
-            if (_mark.Count == end && index >= chainFrom && BatchCount - index >= MinChainBatches)
+            if (_log is IOwnedLog && _mark.Count == end && index >= chainFrom && BatchCount - index >= MinChainBatches)
             {
                 chainFrom = index + BatchesBetweenChains;
                 var commits = ImportChain.SendAsync(_log, Predict(index, cancellationToken), cancellationToken);

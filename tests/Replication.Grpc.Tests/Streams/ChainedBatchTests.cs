@@ -1,3 +1,4 @@
+using System.Reflection;
 using System.Text;
 using System.Threading.Channels;
 using Replication.Grpc.Tests.Stores;
@@ -96,6 +97,37 @@ public sealed class ChainedBatchTests : SingleNodeTest
     }
 
     [Fact(Timeout = Limit)]
+    public async Task Batches_that_find_their_session_expired_are_stored_once_in_a_new_one()
+    {
+        (InterceptedLog log, LogProducer producer) = await StartAsync();
+        Call[] calls = await SendAsync(producer, "a", "b", "c");
+        log.OnBatch = send => send();
+
+        await calls[0].DeliverAsync();
+        await log.CloseSessionAsync(log.Session!, default);
+        await calls[1].DeliverAsync();
+        await calls[2].DeliverAsync();
+
+        Assert.Equal([2L, 3, 4], (await Task.WhenAll(_appends)).Select(result => result.Position));
+        Assert.Equal("0 a b c", await log.TextAsync());
+    }
+
+    [Fact(Timeout = Limit)]
+    public async Task A_wrapper_that_stops_waiting_for_a_stored_batch_causes_no_duplicate()
+    {
+        (InterceptedLog log, LogProducer producer) = await StartAsync(isWrapped: true);
+        Call first = (await SendAsync(producer, "a"))[0];
+        log.OnBatch = send => send();
+        _time.Advance();
+        Task<LogAppendResult> second = producer.SendAsync("b");
+
+        await first.Send();
+        first.Response.SetCanceled();
+
+        Assert.Equal((3, "0 a b"), ((await second).Position, await log.TextAsync()));
+    }
+
+    [Fact(Timeout = Limit)]
     public async Task A_batch_does_not_follow_one_whose_condition_failed()
     {
         await UntilAsync(() => !Host.ReplicatedLog("log").WriteBasis.IsNone);
@@ -144,11 +176,11 @@ public sealed class ChainedBatchTests : SingleNodeTest
         definition.Options.KeyValue.ValueBytesMax = 10_000;
     }
 
-    private async Task<(InterceptedLog, LogProducer)> StartAsync(bool isRemote = true)
+    private async Task<(InterceptedLog, LogProducer)> StartAsync(bool isRemote = true, bool isWrapped = false)
     {
         await UntilAsync(() => !Host.ReplicatedLog("log").WriteBasis.IsNone);
         InterceptedLog log = new(LogOf(isRemote));
-        LogProducer producer = log.CreateProducer(new()
+        LogProducer producer = (isWrapped ? Wrapper.Of(log) : log).CreateProducer(new()
         {
             TimeProvider = _time,
             OnRecordFailed = (record, error) =>
@@ -178,6 +210,22 @@ public sealed class ChainedBatchTests : SingleNodeTest
         return [.. calls];
     }
 
+    /// <summary>An application's own implementation of the interface.</summary>
+    public class Wrapper : DispatchProxy
+    {
+        private IReplicatedLog? _log;
+
+        public static IReplicatedLog Of(IReplicatedLog log)
+        {
+            IReplicatedLog wrapper = Create<IReplicatedLog, Wrapper>();
+            ((Wrapper)wrapper)._log = log;
+            return wrapper;
+        }
+
+        protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) =>
+            targetMethod!.Invoke(_log, args);
+    }
+
     private sealed record Call(Func<Task<LogAppendResult>> Send, TaskCompletionSource<LogAppendResult> Response)
     {
         public async Task<LogAppendResult> DeliverAsync()
@@ -188,7 +236,7 @@ public sealed class ChainedBatchTests : SingleNodeTest
     }
 
     /// <summary>Moves only in steps of 20 ms, and keeps real timers.</summary>
-    private sealed class ManualClock : TimeProvider
+    internal sealed class ManualClock : TimeProvider
     {
         private long _now;
 

@@ -69,6 +69,41 @@ public sealed class StreamFailoverTests
         Assert.Matches("^a b lost( b| lost)* c d$", consumer.Seen);
     }
 
+    [Fact(Timeout = Limit)]
+    public async Task Batches_in_flight_during_a_failover_reach_the_new_primary_once_and_in_order()
+    {
+        await using Scene scene = new(1);
+        await scene.StartAsync();
+        InterceptedLog log = new(scene.Log);
+        ChainedBatchTests.ManualClock time = new();
+        await using LogProducer producer = log.CreateProducer(new() { TimeProvider = time });
+        await LoopbackCluster.UntilAsync(async () => (await producer.SendAsync("0")).IsChained);
+        await scene.CopyAsync();
+        TaskCompletionSource promoted = Signal();
+        List<Task<LogAppendResult>> appends = [];
+        foreach (string record in (string[])["a", "b", "c"])
+        {
+            TaskCompletionSource sent = Signal();
+            log.OnBatch = async send =>
+            {
+                sent.TrySetResult();
+                await promoted.Task;
+                return await send();
+            };
+            time.Advance();
+            appends.Add(producer.SendAsync(record));
+            await sent.Task;
+        }
+
+        await scene.Primary.StopAllAsync();
+        await scene.PromoteAsync(links => links.FailoverAsync(Scene.Link));
+        await Scene.RetryAsync(() => scene.Log.GetInfoAsync().AsTask());
+        promoted.SetResult();
+
+        Assert.All(await Task.WhenAll(appends), result => result.EnsureCommitted());
+        Assert.Matches("^(0 )+a b c$", await log.TextAsync());
+    }
+
     private static void LoseNextResponse(InterceptedLog log, Func<LogAppendResult, Task> happen) =>
         log.OnBatch = async send =>
         {

@@ -180,8 +180,9 @@ internal sealed class BatchSender(
         {
             var call = log.AppendBatchAsync(records, _state.Condition, _state.Request, token).AsTask();
 
-            // Later batches must not pass the other parts of a split one.
-            return await (isWhole ? SendEarlyDuringAsync(call) : call).ConfigureAwait(false);
+            // Later batches must not pass the other parts of a split one. An application's wrapper may not expect
+            // concurrent calls, and may throw for a batch that is stored, whose successors would then be sent twice.
+            return await (isWhole && log is IOwnedLog ? SendEarlyDuringAsync(call) : call).ConfigureAwait(false);
         }
 
         EarlyAttempt early = _early.Dequeue().Attempt;
