@@ -34,6 +34,20 @@ public sealed class ProducerWindowTests
         Assert.Equal(expected, most);
     }
 
+    [Theory]
+    [InlineData(0, 8)]
+    [InlineData(80, 8)]
+    [InlineData(250, 3)]
+    [InlineData(700, 2)]
+    public void The_first_full_batch_widens_the_window_by_its_speed(int milliseconds, int batches)
+    {
+        SendWindow window = new();
+
+        window.OnCommitted(BatchBytes, BatchBytes, default, TimeSpan.FromMilliseconds(milliseconds));
+
+        Assert.Equal(0, window.RoomBeside(batches * BatchBytes));
+    }
+
     [Fact]
     public void A_chained_command_has_fixed_bytes()
     {

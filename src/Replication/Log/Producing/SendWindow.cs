@@ -31,7 +31,9 @@ internal sealed class SendWindow
         }
         else if (now - _shrunkAt >= GrowthPause)
         {
-            _bytes = Math.Clamp(bytesInFlight + bytes, _bytes, MaxBytes);
+            // Until the first setback, allow as many such batches as would commit in time even one after another.
+            long batches = _shrunkAt < TimeSpan.Zero ? (long)Math.Min(MaxBatches, Slow / (now - sentAt)) : 0;
+            _bytes = Math.Clamp(Math.Max(bytesInFlight + bytes, batches * bytes), _bytes, MaxBytes);
         }
     }
 
