@@ -28,7 +28,10 @@ internal static class LinkPart
         ReplicationSystem source = await run.StartAsync(new ReplicationSystem(run.Options, build));
         ReplicationSystem target = await run.StartAsync(new ReplicationSystem(run.Options, build));
         using ReplicationClient writer = new(new() { Endpoints = { await source.LeaderAsync() } });
-        using ReplicationClient reader = new(new() { Endpoints = { await target.LeaderAsync() } });
+
+        // Without discovery, the count comes from the replica that has shown the last key.
+        using ReplicationClient reader =
+            new(new() { Endpoints = { await target.LeaderAsync() }, DiscoverMembers = false });
         (ClusterAddress from, ClusterAddress to) = (await DistantAsync(source), await DistantAsync(target));
         (GroupLinks links, IKeyValueStore copy) = (reader.Links(Store), reader.KeyValueStore(Store));
         if (merges)
@@ -41,7 +44,7 @@ internal static class LinkPart
             await CopyAsync("link-copy", "first", () => links.CreateAsync(new(Link, from) { Target = to }));
         }
 
-        for (int pass = 0; pass < run.Count(3); pass++)
+        for (int pass = 0; pass < run.Count(2); pass++)
         {
             await links.PauseAsync(Link);
             await CopyAsync(merges ? "link-merge" : "link-backlog", $"key{pass}", () => links.ResumeAsync(Link));
