@@ -103,7 +103,7 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
         {
             CheckHistory(context.Id, new(command.Span));
         }
-        else if (command.Span is [CommandEnvelope.RecordedFormat, ..])
+        else if (command.Span is [CommandEnvelope.RecordedFormat, not (byte)CommandKind.ChainedCommand, ..])
         {
             oracle.Proposals.Proposed(StateHash.Of(command.Span));
             node.Cluster.Repairs.Drops?.Applied(context.Id.Index, machine.Grant);
