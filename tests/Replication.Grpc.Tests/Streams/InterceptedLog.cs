@@ -21,6 +21,8 @@ internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog, IOwne
 
     public ProducerSet? Producers { get; init; }
 
+    public bool HasInfo { get; init; }
+
     public string Name => log.Name;
 
     public async ValueTask<LogAppendResult> AppendBatchAsync(
@@ -67,7 +69,7 @@ internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog, IOwne
         log.SubscribeAsync(from, cancellationToken);
 
     public ValueTask<LogInfo> GetInfoAsync(ReadConsistency consistency, CancellationToken cancellationToken) =>
-        log.GetInfoAsync(consistency, cancellationToken);
+        HasInfo ? log.GetInfoAsync(consistency, cancellationToken) : throw new NotSupportedException();
 
     public ValueTask<LogAppendResult> TrimAsync(long before, RequestId request, CancellationToken cancellationToken) =>
         log.TrimAsync(before, request, cancellationToken);
