@@ -27,7 +27,7 @@ public sealed class UnfinishedNodeChangeTests
         using CancellationTokenSource interrupt = new();
         Task adding = cluster[1].Cluster.AddNodeAsync(_members[1] with { NodeId = new(7) }, interrupt.Token);
         await UntilAsync(async () => adding.IsCompleted || MembersOf(cluster) == "(1 7:Learner)"
-            || (await cluster[1].Cluster.ListNodesAsync()).Count == 2);
+            || (!holdsUpgrade && (await cluster[1].Cluster.ListNodesAsync()).Count == 2));
 
         await interrupt.CancelAsync();
 
