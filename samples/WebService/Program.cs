@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Mvc;
 using OpenTelemetry;
 using Replication;
+using Replication.Errors;
 
 var builder = WebApplication.CreateBuilder(args);
 
@@ -36,6 +37,10 @@ var api = app.MapGroup("/orders").AddEndpointFilter(async (context, next) =>
     catch (ArgumentException error) // An invalid id, ETag, token or page size.
     {
         return Results.Problem(error.Message, statusCode: StatusCodes.Status400BadRequest);
+    }
+    catch (Exception error) when (error is WriteFailedException or QuorumUnavailableException)
+    {
+        return Results.Problem(error.Message, statusCode: StatusCodes.Status503ServiceUnavailable);
     }
 });
 
