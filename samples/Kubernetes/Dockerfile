@@ -17,7 +17,8 @@ COPY app .
 FROM ${SDK_IMAGE} AS build
 WORKDIR /source
 COPY . .
-RUN dotnet publish src/Replication.Cli -c Release -o /app --use-current-runtime -p:Native=true
+RUN dotnet publish src/Replication.Cli -c Release -o /app --use-current-runtime -p:Native=true \
+    && mv /app/replication.dbg /
 
 FROM runtime
 COPY --from=build /app .

@@ -118,6 +118,7 @@ internal sealed class PodRunner : IAsyncDisposable
         Directory.CreateDirectory(Path.Combine(context, "samples"));
         await RunAsync("cp", "-r", Manifests.Folder, Path.Combine(context, "samples"));
         await RunAsync("cp", "-r", toolDirectory, Path.Combine(context, "app"));
+        File.Delete(Path.Combine(context, "app", "replication.dbg"));
         await RunAsync(
             "docker", "build", "--quiet", "--network=none", "--target=prebuilt", $"--tag={_name}",
             $"--file={context}/samples/Kubernetes/Dockerfile",
