@@ -293,6 +293,7 @@ public sealed class ReplicationClient : IDisposable
     /// <summary>Closes the connections. Writes under way end as Indeterminate, reads with an exception.</summary>
     public void Dispose()
     {
+        Producers.Abort();
         _selector.Dispose();
         _endpoints.Dispose();
     }

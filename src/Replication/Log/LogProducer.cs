@@ -29,8 +29,12 @@ public sealed class LogProducer : IAsyncDisposable
         Detail = "the records of cancelled calls fill the producer's buffer",
     };
 
-    private static readonly LogAppendResult Stopping =
-        new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.Stopping, Detail = "the node is stopping" };
+    private static readonly LogAppendResult Stopping = new()
+    {
+        Outcome = WriteOutcome.Rejected,
+        Reason = RejectReason.Stopping,
+        Detail = "the node is stopping, or the client was disposed before its producer",
+    };
 
     private static readonly SendOutcome NotSent = new(Stopping with { Detail = "an earlier enqueued record failed" });
 

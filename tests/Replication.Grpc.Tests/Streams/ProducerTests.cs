@@ -12,6 +12,18 @@ namespace Replication.Grpc.Tests.Streams;
 
 public sealed class ProducerTests : SingleNodeTest
 {
+    [Fact(Timeout = Limit)]
+    public async Task A_producer_does_not_retry_through_a_disposed_client()
+    {
+        await using LogProducer producer = LogOf(isRemote: true).CreateProducer();
+        (await producer.AppendAsync(new byte[1])).EnsureCommitted();
+
+        Client.Dispose();
+
+        LogAppendResult late = await producer.AppendAsync(new byte[1]);
+        Assert.Equal((WriteOutcome.Rejected, RejectReason.Stopping), (late.Outcome, late.Reason));
+    }
+
     [Theory(Timeout = Limit)]
     [InlineData(true, 200)]
     [InlineData(true, 25_000)]

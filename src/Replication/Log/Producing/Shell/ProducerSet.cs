@@ -61,6 +61,13 @@ internal sealed class ProducerSet(ILogger logger)
         await FlushAsync().ConfigureAwait(false);
     }
 
+    /// <summary>Refuses new records and fails the others, without waiting.</summary>
+    public void Abort()
+    {
+        _isStopping = true;
+        _ = _aborted.CancelAsync();
+    }
+
     private LogProducer[] Busy()
     {
         lock (_lock)
