@@ -40,10 +40,17 @@ internal static class BaselineParts
     public static async Task WriteMemoryAsync(PartRun run)
     {
         run.Options = PartRun.OptionsFor(run.Count(3_000_000));
-        foreach ((string name, ReplicationSystem system) in await FillAsync(run))
+
+        // One cluster at a time: compaction outlasts a pass, and would take CPU time from the other.
+        foreach ((string name, string build) in new[] { ("baseline", run.Baseline), ("replication", run.Tool) })
         {
-            await run.CompareAsync(passes: 1, seconds: 10, new Subject($"large-put/{name}", system, Pipelined));
+            ReplicationSystem system = await run.StartAsync(new ReplicationSystem(run.Options, build));
+            await Scenario.FillAsync(system, "key", run.Options.PutKeys, Pipelined.ValueBytes, batchSize: 500);
+            Subject puts = new($"large-put/{name}", system, Pipelined);
+            await run.WarmUpAsync(5, puts);
+            await run.CompareAsync(passes: 1, seconds: 10, puts);
             run.Record($"write-memory/{name}", system.Nodes.Max(node => ServerProcess.PeakMiB(node.ProcessId)));
+            await run.StopAllAsync();
         }
     }
 

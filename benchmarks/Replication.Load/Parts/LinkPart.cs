@@ -15,6 +15,8 @@ internal static class LinkPart
 
     public static async Task RunAsync(PartRun run)
     {
+        // The first pair of clusters shares the cores with the compiler of this process.
+        await MeasureAsync(run, "warm-up", run.Baseline, merges: false);
         foreach (bool merges in (bool[])[false, true])
         {
             await MeasureAsync(run, "replication", run.Tool, merges);
