@@ -194,8 +194,7 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         Probe.DiskRolledBack or Probe.OlderStartRefused or Probe.OlderLogRefused => faults.Contains(FaultKind.Rollback),
         Probe.VoteAskedAgainAfterRestart or Probe.VoteArrivedTwice or Probe.VoteOfEarlierElection =>
             config is { FlushMicroseconds: >= 10_000, HasCrashLoops: true },
-        Probe.TruncatedWhileWritten => config is { Nodes: > 2, OperationsPerSecond: < 30, HasSizedValues: false }
-            and { IsPlaced: false } and ({ LeaseMilliseconds: > 0 } or { FlushMicroseconds: >= 10_000 }),
+        Probe.TruncatedWhileWritten => config is { Faults: FaultClasses.Pauses, FlushMicroseconds: >= 10_000 },
         Probe.PowerLostWithinOverlap => config is { FlushMicroseconds: >= 10_000, LogFlushesMax: > 1 },
         Probe.LargestValueRead => config.ValueBytesMax == KeyValueFormat.ValueBytesMax,
         Probe.ConditionOnLongKey => config.KeyPaddingBytes > 4_000,

@@ -80,7 +80,7 @@ internal static class FeatureProfiles
     public static SimulationConfig Elections(ulong seed)
     {
         RandomStream random = new(seed, RandomPurpose.Knobs, 5);
-        return new SimulationConfig
+        SimulationConfig config = new()
         {
             Seed = seed,
             OperationsPerSecond = 15,
@@ -93,6 +93,16 @@ internal static class FeatureProfiles
             Faults = FaultClasses.Kills | (random.Chance(0.5) ? FaultClasses.Messages : FaultClasses.DiskTrouble),
             HasCrashLoops = true,
             FaultIntervalMilliseconds = random.LogBetween(100, 400),
+        };
+
+        // After a pause, a leader takes the writes that waited, and hears of its successor before they are flushed.
+        return random.Chance(0.6) ? config : config with
+        {
+            OperationsPerSecond = 60,
+            Network = NetworkMode.Connections,
+            Faults = FaultClasses.Pauses,
+            HasCrashLoops = false,
+            FaultIntervalMilliseconds = 500,
         };
     }
 
