@@ -16,7 +16,8 @@ public sealed partial class DirectWriteTests
     public async Task The_log_of_one_store_is_written_past_the_page_cache_and_every_log_is_synced(
         bool isOn, params string[] options)
     {
-        await using LoadedCluster cluster = await LoadedCluster.InitializeAsync(options);
+        // strace can slow flushes so much that they overlap, and overlapping flushes use the page cache.
+        await using LoadedCluster cluster = await LoadedCluster.InitializeAsync([.. options, "--log-flushes-max", "1"]);
         await cluster.Nodes.StartAllAsync();
         cluster.StartLoad();
         await cluster.MoreWritesAsync(20);
