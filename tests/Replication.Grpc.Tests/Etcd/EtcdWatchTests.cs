@@ -138,6 +138,39 @@ public sealed class EtcdWatchTests
     }
 
     [Fact]
+    public async Task Each_watch_of_a_stalled_stream_gets_all_its_events_or_learns_of_the_compaction()
+    {
+        const int Watches = 40, Writes = 20;
+        await using EtcdCluster cluster = await StartAsync();
+        using WatchProbe stream = new(cluster.Watches());
+        long first = await cluster.PutAsync("k"), last = first + Writes;
+        Dictionary<long, long> open = [];
+        for (int i = 0; i < Watches; i++)
+        {
+            open[(await stream.CreateAsync("k", new() { PrevKv = true })).WatchId] = first;
+        }
+
+        // The events exceed the largest HTTP/2 window, and nobody reads them yet.
+        for (int i = 0; i < Writes; i++)
+        {
+            await cluster.PutAsync("k", new('v', 20_000));
+        }
+
+        await cluster.Kv().CompactAsync(new() { Revision = last });
+
+        while (open.Count > 0)
+        {
+            WatchResponse response = await stream.NextAsync();
+            Assert.All(response.Events, change => Assert.Equal(++open[response.WatchId], change.Kv.ModRevision));
+            Assert.Equal(response.Canceled ? last : 0, response.CompactRevision);
+            if (response.Canceled || open[response.WatchId] == last)
+            {
+                open.Remove(response.WatchId);
+            }
+        }
+    }
+
+    [Fact]
     public async Task A_revision_is_split_only_on_request()
     {
         await using EtcdCluster cluster = await StartAsync();

@@ -89,6 +89,32 @@ public sealed class CallPipelineTests
     }
 
     [Fact]
+    public async Task The_response_to_a_canceled_call_does_not_reach_the_next_one()
+    {
+        TaskCompletionSource received = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using GrpcListener node = await OlderNode.StartAsync(async (calls, answers, _) =>
+        {
+            await calls.MoveNext();
+            ulong first = calls.Current.Id;
+            received.SetResult();
+            await calls.MoveNext();
+            await answers.WriteAsync(new PipelinedAnswer { Id = first, Write = new() { DataCopies = 1 } });
+            await answers.WriteAsync(new PipelinedAnswer { Id = calls.Current.Id, Write = new() { DataCopies = 2 } });
+            await Record.ExceptionAsync(() => calls.MoveNext());
+        });
+        using NodeChannel channel = new(new DnsEndPoint("127.0.0.1", node.Address.Port), new NodeChannelOptions());
+        using CallPipeline pipeline = new(channel, TimeProvider.System);
+        using CancellationTokenSource cancel = new();
+        Task canceled = CallAsync(pipeline, new(Patience, cancel.Token));
+        await received.Task.WaitAsync(Patience);
+
+        await cancel.CancelAsync();
+
+        await Assert.ThrowsAsync<OperationCanceledException>(() => canceled);
+        Assert.Equal(2, (await CallAsync(pipeline, new(Patience))).Write.DataCopies);
+    }
+
+    [Fact]
     public async Task A_first_attempt_with_an_unknown_outcome_is_resent_under_its_stamp()
     {
         List<RequestId> stamps = [];

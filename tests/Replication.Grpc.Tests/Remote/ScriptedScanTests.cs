@@ -53,6 +53,18 @@ public sealed class ScriptedScanTests
     });
 
     [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public Task A_stream_that_fails_after_its_last_page_is_not_repeated(bool reverse) => RunAsync(async store =>
+    {
+        _node.FailsAtEnd = true;
+
+        Assert.Equal(reverse ? Keys.Reverse() : Keys, await KeysOf(store, reverse).ToArrayAsync());
+
+        Assert.Equal((1, "4 16 64"), (_node.Reads, string.Join(' ', _node.Streams)));
+    });
+
+    [Theory]
     [InlineData(true, 1)]
     [InlineData(false, Pages - 1)]
     public Task An_older_or_busy_node_is_read_page_by_page(bool isOlder, int streams) => RunAsync(async store =>
@@ -200,6 +212,8 @@ public sealed class ScriptedScanTests
 
         public Func<RpcException?> Fault { get; set; } = () => null;
 
+        public bool FailsAtEnd { get; set; }
+
         public Task AfterPage { get; set; } = Task.CompletedTask;
 
         public int Reads { get; private set; }
@@ -227,6 +241,11 @@ public sealed class ScriptedScanTests
                 await responseStream.WriteAsync(page);
                 await AfterPage.WaitAsync(context.CancellationToken);
                 rest = rest.After(page);
+            }
+
+            if (FailsAtEnd)
+            {
+                throw new RpcException(new(StatusCode.Unavailable, "Stopping."));
             }
         }
 

@@ -181,6 +181,44 @@ public class ReadPaperTests
         Assert.True(reply is { ReadId: 44, Confirmed: true, Index.Value: 1, To.Value: 3 });
     }
 
+    // The network may deliver a request twice, and replies to the round of its first copy late.
+    [Fact]
+    public void A_repeated_request_lets_no_old_reply_confirm_a_later_read()
+    {
+        SingleCore core = SettledLeader(voters: 5);
+        long round = core.Receive(Request(from: 3, readId: 44)).Sent.OfType<Heartbeat>().First().Round;
+        core.Receive(BeatReply(2, term: 1, round));
+        Assert.Single(core.Receive(BeatReply(4, term: 1, round)).Sent.OfType<ReadIndexReply>());
+        core.Step(new ReadRequested(7));
+
+        core.Receive(Request(from: 3, readId: 44));
+        for (int from = 2; from <= 5; from++)
+        {
+            RaftOutput output = core.Receive(BeatReply(from, term: 1, round));
+            Assert.Empty(output.Reads);
+            Assert.Empty(output.Sent.OfType<ReadIndexReply>());
+        }
+
+        core.Receive(BeatReply(2, term: 1, round + 1));
+        Assert.Equal([7], core.Receive(BeatReply(4, term: 1, round + 1)).Reads.Select(read => read.ReadId));
+    }
+
+    // The only voter is a majority, but the reply must still go to the node that asked.
+    [Fact]
+    public void A_single_voter_answers_the_request_of_its_learner()
+    {
+        SingleCore core = SettledLeader(voters: 1);
+        core.Change(Group([1], 2));
+        core.AcknowledgeAll(2);
+
+        RaftOutput asked = core.Receive(Request(from: 2, readId: 44, core.Term.Value));
+
+        ReadIndexReply reply = Assert.Single(asked.Sent.OfType<ReadIndexReply>());
+        Assert.True(reply is { ReadId: 44, Confirmed: true, To.Value: 2 });
+        Assert.Equal(core.Status.CommitIndex, reply.Index);
+        Assert.Empty(asked.Reads);
+    }
+
     // A follower that asks in this term has voted for nobody later: with the leader it is a majority of three.
     [Fact]
     public void A_followers_request_confirms_its_own_read_and_no_other()
