@@ -53,7 +53,11 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
         ReadOnlyMemory<byte> record, RequestId request = default, CancellationToken cancellationToken = default)
     {
         // The node checks its own limit, but would not receive a message this large.
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(record.Length, LogCommandCodec.RecordBytesMax);
+        if (record.Length > LogCommandCodec.RecordBytesMax)
+        {
+            LogBatch.CheckRecord(record, maxRecordBytes: null);
+        }
+
         LogAppendRequest message = new()
         {
             Group = Name,
@@ -109,7 +113,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
         IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,
         CancellationToken cancellationToken = default)
     {
-        _ = LogBatch.Check(records, condition, LogCommandCodec.RecordBytesMax);
+        _ = LogBatch.Check(records, condition, maxRecordBytes: null);
         LogAppendBatchRequest message = new()
         {
             Group = Name,

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
+using Replication.Errors;
 using Replication.Kv;
 using Replication.Parsing;
 using Replication.Primitives;
@@ -63,7 +64,7 @@ internal static class KeyCommands
         (context.Arguments.GetValue(Value), context.Arguments.GetValue(ValueFile)) switch
         {
             (string given, null) => Literal(given),
-            (null, string path) => ReadFile(path),
+            (null, string path) => ReadValueFile(path, "value"),
             _ => throw new NodeException(ExitCode.BadSetting, "Give either VALUE or --file PATH."),
         };
 
@@ -165,16 +166,30 @@ internal static class KeyCommands
     private static byte[] KeyOf(ClientContext context) =>
         Encoding.UTF8.GetBytes(context.Arguments.GetRequiredValue(Key));
 
-    public static byte[] ReadFile(string path)
+    /// <summary>Reads a file that is one value or one log record.</summary>
+    public static byte[] ReadValueFile(string path, string noun) =>
+        ReadFile(path, noun, SizeLimits.OfValue(noun, MaxFileBytes, limit: null));
+
+    /// <summary>Reads a file, or standard input, that must fit into one request.</summary>
+    /// <param name="path">The path, or "-".</param>
+    /// <param name="noun">What the file holds.</param>
+    /// <param name="limit">Names the limit and the remedy if the file is too large.</param>
+    public static byte[] ReadFile(string path, string noun, string limit)
     {
         try
         {
             using Stream input = path == "-" ? Console.OpenStandardInput() : File.OpenRead(path);
             byte[] buffer = new byte[MaxFileBytes + 1];
             int length = input.ReadAtLeast(buffer, buffer.Length, throwOnEndOfStream: false);
-            return length <= MaxFileBytes
-                ? buffer[..length]
-                : throw new NodeException(ExitCode.BadSetting, $"--file {path} is over 4 MiB. Split the data.");
+            if (length <= MaxFileBytes)
+            {
+                return buffer[..length];
+            }
+
+            // A pipe or a device has no length, and may never end.
+            string size = input.CanSeek && input.Length >= length ? $"{input.Length}" : $"more than {MaxFileBytes}";
+            string source = path == "-" ? "standard input" : $"'{path}'";
+            throw new ArgumentException($"The {noun} in {source} has {size} bytes; {limit}");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

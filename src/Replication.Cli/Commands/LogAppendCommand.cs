@@ -81,8 +81,9 @@ internal static class LogAppendCommand
             ([_, string extra, ..], _, false) => throw new ArgumentException(
                 $"\"{extra}\" is one argument too many. Quote text that contains spaces, or add --batch."),
             ({ Length: > 0 } values, null, _) => [.. values.Select(KeyCommands.Literal)],
-            ([], string path, false) => [KeyCommands.ReadFile(path)],
-            ([], string path, true) => LogText.Lines(KeyCommands.ReadFile(path)),
+            ([], string path, false) => [KeyCommands.ReadValueFile(path, "record")],
+            ([], string path, true) => LogText.Lines(
+                KeyCommands.ReadFile(path, "batch", $"the limit is {LogLimits.MaxBatchBytes}. Split the batch.")),
             _ => throw new ArgumentException("Give either VALUE or --file PATH."),
         };
 }

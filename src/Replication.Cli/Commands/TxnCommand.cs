@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Transactions;
+using Replication.Errors;
 using Replication.Kv;
 using Replication.Parsing;
 
@@ -69,7 +70,8 @@ internal static class TxnCommand
             Console.Error.WriteLine($"{TxnParser.Syntax}\nType the transaction, then Ctrl+D (Ctrl+Z on Windows).");
         }
 
-        return Decode(KeyCommands.ReadFile(path ?? "-"));
+        const string Limit = $"the tool reads at most 4 MiB, and {SizeLimits.AnyBatchLimit}. Split the transaction.";
+        return Decode(KeyCommands.ReadFile(path ?? "-", "transaction", Limit));
     }
 
     private static IEnumerable<string> Lines(TxnOperation operation, TxnOperationResult result)

@@ -155,9 +155,16 @@ internal sealed class RemoteMethod<TRequest, TResponse>(
         Pipeline.Wrap is not null && IsLarge?.Invoke(request) != true && request.CalculateSize() <= PipelinedBytesMax;
 
     public async ValueTask<TResponse> CallAsync(
-        NodeConnection node, TRequest request, bool isPipelined, CallLimits options) => !isPipelined
-        ? await node.Channel.UnaryAsync(Stub, request, options).ConfigureAwait(false)
-        : Pipeline.Unwrap(await node.CallAsync(Pipeline.Wrap(request), options).ConfigureAwait(false));
+        NodeConnection node, TRequest request, bool isPipelined, CallLimits options)
+    {
+        if (isPipelined)
+        {
+            return Pipeline.Unwrap(await node.CallAsync(Pipeline.Wrap(request), options).ConfigureAwait(false));
+        }
+
+        RequestSize.Check(request);
+        return await node.Channel.UnaryAsync(Stub, request, options).ConfigureAwait(false);
+    }
 
     private static bool HasRevision(ReadOptions? options) => options is not null
         && (options.Revision != 0 || options.HistoryId != 0 || options.Fallbacks.Any(f => HasRevision(f.Options)));

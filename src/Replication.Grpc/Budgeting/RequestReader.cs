@@ -4,6 +4,7 @@ using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 using Replication.Groups.Resources;
+using Replication.Grpc.Remote;
 using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Budgeting;
@@ -76,9 +77,13 @@ internal sealed class RequestReader(CallMemory call, RequestCosts costs) : PipeR
             bool isFree = !isCompressed && (length <= FreeBytes
                 || (length <= FreeStreamBytes && CallTraits.IsDuplex(call.Path) && !call.Budget.Calls.IsHalfFull));
 
-            // gRPC refuses an oversized message by its header.
-            return isFree || read.IsCanceled || _held is not null || _hasEnded || length > BoundedGzip.MaxMessageBytes
-                ? read
+            if (isFree || read.IsCanceled || _held is not null || _hasEnded)
+            {
+                return read;
+            }
+
+            return length > BoundedGzip.MaxMessageBytes
+                ? RefuseOversized(read, length)
                 : await AdmitAsync(read, length, isCompressed, cancellationToken).ConfigureAwait(false);
         }
         finally
@@ -115,6 +120,19 @@ internal sealed class RequestReader(CallMemory call, RequestCosts costs) : PipeR
         return reader.TryRead(out byte flag) && reader.TryReadBigEndian(out int length)
             ? (flag == 1, unchecked((uint)length))
             : default;
+    }
+
+    // gRPC would refuse the message by its header too, but names neither its size nor the limit. The etcd port has a
+    // lower limit, and leaves the refusal to gRPC.
+    private ReadResult RefuseOversized(ReadResult read, long length)
+    {
+        if (CallTraits.IsEtcd(call.Path))
+        {
+            return read;
+        }
+
+        _body.AdvanceTo(read.Buffer.End);
+        throw new RpcException(new Status(StatusCode.ResourceExhausted, RequestSize.Explain(length)));
     }
 
     private async Task<ReadResult> AdmitAsync(ReadResult read, long length, bool isCompressed, CancellationToken token)

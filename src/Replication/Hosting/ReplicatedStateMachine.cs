@@ -142,7 +142,8 @@ public sealed class ReplicatedStateMachine<TMachine>
         if (command.Length > CommandBytesMax)
         {
             throw new ArgumentException(
-                $"The command has {command.Length} bytes; CommandBytesMax is {CommandBytesMax}.", nameof(command));
+                $"The command has {command.Length} bytes; CommandBytesMax is {CommandBytesMax}. Split the command.",
+                nameof(command));
         }
     }
 

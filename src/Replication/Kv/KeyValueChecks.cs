@@ -20,7 +20,8 @@ internal static class KeyValueChecks
         if (operations.Length > limits.BatchOperationsMax)
         {
             throw new ArgumentException(
-                $"The batch has {operations.Length} operations; BatchOperationsMax is {limits.BatchOperationsMax}.");
+                $"The batch has {operations.Length} operations; BatchOperationsMax is {limits.BatchOperationsMax}. "
+                    + "Split the batch.");
         }
 
         for (int i = 0; i < operations.Length; i++)
@@ -31,7 +32,7 @@ internal static class KeyValueChecks
             {
                 throw new ArgumentException(
                     $"The value{At(operations.Length == 1 ? -1 : i)} has {operation.Value.Length} bytes; " +
-                    $"ValueBytesMax is {limits.ValueBytesMax}.");
+                    SizeLimits.OfValue("value", operation.Value.Length, limits.ValueBytesMax));
             }
 
             if (operation.Version.Value < 0)
@@ -43,8 +44,10 @@ internal static class KeyValueChecks
         int size = KeyValueCommandCodec.SizeBytes(operations, limits.ValueBytesMax);
         if (size > limits.BatchBytesMax)
         {
-            throw new ArgumentException(
-                $"The batch has {size} bytes encoded; BatchBytesMax is {limits.BatchBytesMax}. Split the batch, or "
+            throw new ArgumentException(operations.Length == 1
+                ? $"The write has {size} bytes encoded; BatchBytesMax is {limits.BatchBytesMax}, and limits single "
+                    + "writes too. Split the value, or raise the limit on every node."
+                : $"The batch has {size} bytes encoded; BatchBytesMax is {limits.BatchBytesMax}. Split the batch, or "
                     + "use RequireVersion instead of comparing a large value.");
         }
 
@@ -66,7 +69,7 @@ internal static class KeyValueChecks
         if (key.Length > limits.KeyBytesMax)
         {
             throw new ArgumentException(
-                $"The key{At(position)} has {key.Length} bytes; KeyBytesMax is {limits.KeyBytesMax}.");
+                $"The key{At(position)} has {key.Length} bytes; KeyBytesMax is {limits.KeyBytesMax}. Shorten the key.");
         }
 
         if (limits.Partition.Count > 1)

@@ -244,7 +244,7 @@ public sealed class LogProducer : IAsyncDisposable
     {
         if (message is not { Value.Length: > 0 and <= LogCommandCodec.RecordBytesMax, Headers: null })
         {
-            LogBatch.Check([message], default, LogCommandCodec.RecordBytesMax);
+            LogBatch.Check([message], default, maxRecordBytes: null);
         }
 
         message = message with { Headers = MessageHeaders.CopyWithTrace(message.Headers) };

@@ -341,14 +341,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     internal void CheckBatch(IReadOnlyList<LogMessage> records, LogAppendCondition condition) =>
         LogBatch.Check(records, condition, _recordBytesMax);
 
-    internal void CheckRecord(ReadOnlyMemory<byte> record)
-    {
-        if (record.IsEmpty || record.Length > _recordBytesMax)
-        {
-            throw new ArgumentException(
-                $"The record has {record.Length} bytes; it must have 1 to {_recordBytesMax}.", nameof(record));
-        }
-    }
+    internal void CheckRecord(ReadOnlyMemory<byte> record) => LogBatch.CheckRecord(record, _recordBytesMax);
 
     /// <summary>Gets the position after the last record, once this node meets a consistency level.</summary>
     internal ValueTask<long> GetEndAsync(

@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Kv.Leases;
 
 namespace Replication.Kv.Transactions;
@@ -66,6 +67,6 @@ internal static class TransactionChecks
     {
         KeyValueChecks.CheckKey(key, limits, position: -1);
         return value.Length <= limits.ValueBytesMax ? key.Length + value.Length : throw new ArgumentException(
-            $"The value has {value.Length} bytes; ValueBytesMax is {limits.ValueBytesMax}.");
+            $"The value has {value.Length} bytes; {SizeLimits.OfValue("value", value.Length, limits.ValueBytesMax)}");
     }
 }

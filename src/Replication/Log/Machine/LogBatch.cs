@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using MessagePack;
 using Replication.Codecs;
+using Replication.Errors;
 using Replication.Groups.Formats;
 using Replication.StateMachines;
 
@@ -24,9 +25,24 @@ internal ref struct LogBatch
     public static bool IsOne(ReadOnlySpan<byte> command) =>
         command is [GroupFormat.Upgraded, (byte)LogCommandKind.Batch, ..];
 
+    /// <summary>Validates the size of a single record.</summary>
+    /// <param name="record">The record.</param>
+    /// <param name="maxRecordBytes">The node's limit; null if it is unknown, so that only the format's applies.</param>
+    /// <exception cref="ArgumentException">It is empty or too large.</exception>
+    public static void CheckRecord(ReadOnlyMemory<byte> record, int? maxRecordBytes)
+    {
+        if (FindSizeProblem(record.Length, maxRecordBytes) is { } problem)
+        {
+            throw new ArgumentException($"The record has {problem}", nameof(record));
+        }
+    }
+
     /// <summary>Validates a caller's batch, and returns the size of its command.</summary>
+    /// <param name="records">The records.</param>
+    /// <param name="condition">The condition.</param>
+    /// <param name="maxRecordBytes">As for <see cref="CheckRecord"/>.</param>
     /// <exception cref="ArgumentException">It exceeds a limit.</exception>
-    public static int Check(IReadOnlyList<LogMessage> records, LogAppendCondition condition, int maxRecordBytes)
+    public static int Check(IReadOnlyList<LogMessage> records, LogAppendCondition condition, int? maxRecordBytes)
     {
         ArgumentNullException.ThrowIfNull(records);
         if (condition is { ExpectedPosition: < 1 } or { ExpectedHistoryId: < 0 })
@@ -47,13 +63,12 @@ internal ref struct LogBatch
         {
             (ReadOnlyMemory<byte> value, IReadOnlyDictionary<string, string>? headers) = records[i];
             long textBytes = 0;
-            string? problem = value.IsEmpty || value.Length > maxRecordBytes
-                ? $"{value.Length} bytes; it must have 1 to {maxRecordBytes}"
-                : headers is null ? null : HeaderCodec.Check(headers, out textBytes);
+            string? problem = FindSizeProblem(value.Length, maxRecordBytes)
+                ?? (headers is not null && HeaderCodec.Check(headers, out textBytes) is { } bad ? $"{bad}." : null);
             if (problem is not null)
             {
                 throw new ArgumentException(
-                    $"{(count == 1 ? "The record" : $"Record {i + 1} of the batch")} has {problem}.", nameof(records));
+                    $"{(count == 1 ? "The record" : $"Record {i + 1} of the batch")} has {problem}", nameof(records));
             }
 
             bytes += value.Length + textBytes;
@@ -162,4 +177,11 @@ internal ref struct LogBatch
         _rest = _rest[(int)end..];
         return true;
     }
+
+    private static string? FindSizeProblem(int bytes, int? limit) =>
+        bytes > (limit ?? LogCommandCodec.RecordBytesMax)
+            ? $"{bytes} bytes; {SizeLimits.OfValue("record", bytes, limit)}"
+        : bytes > 0 ? null
+        : limit is null ? "0 bytes; it must have at least 1."
+        : $"0 bytes; it must have 1 to {limit}.";
 }

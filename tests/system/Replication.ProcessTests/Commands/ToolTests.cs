@@ -44,6 +44,22 @@ public sealed class ToolTests : ToolTestBase
     }
 
     [Fact]
+    public Task A_large_file_is_refused_with_its_size_and_the_limit() => WithDevAsync(["--nodes=1"], async () =>
+    {
+        const string Limit = "--value-bytes-max (ValueBytesMax) is";
+        string path = PathOf("large"), size = $"in '{path}' has 5000000 bytes;";
+        await File.WriteAllBytesAsync(path, new byte[5_000_000]);
+
+        await FailAsync(2, $"The value {size} {Limit} 1 MiB by default", "put", "k", "--file", path);
+        await FailAsync(2, $"The record {size} {Limit} 1 MiB by default", "log", "append", "log", "--file", path);
+        await FailAsync(2, $"The batch {size} the limit is 1048576", "log", "append", "log", "--batch", "--file", path);
+        await FailAsync(2, $"The transaction {size} the tool reads at most 4 MiB", "txn", "--file", path);
+
+        await File.WriteAllBytesAsync(path, new byte[1_500_000]);
+        await FailAsync(2, $"The value has 1500000 bytes; {Limit} 1048576. Split", "put", "k", "--file", path);
+    });
+
+    [Fact]
     public Task Logs_are_appended_to_read_and_followed() => WithDevAsync(["--nodes=1", "--logs=events"], async () =>
     {
         Assert.Equal("1\n", await SucceedAsync("log", "append", "events", "a\n"));
