@@ -16,6 +16,7 @@ namespace Replication.Catalog;
 internal sealed class FoundingRound(long id, NodeId self, IReadOnlyList<NodeId> nodes, GroupRecord candidate)
 {
     private readonly SortedSet<NodeId> _missing = [.. nodes];
+    private readonly NodeId[] _voters = [.. nodes.Where(candidate.Founders!.IsVoter)];
     private IReadOnlyList<NodeId> _absent = [];
     private long _highestPromise;
     private CatalogVote _highestAccepted = CatalogVote.None;
@@ -36,8 +37,11 @@ internal sealed class FoundingRound(long id, NodeId self, IReadOnlyList<NodeId> 
     public bool IsPreempted { get; private set; }
 
     /// <summary>Gets whether the survey has shown that there is no catalog: a majority has accepted none.</summary>
+    /// <remarks>A majority of the voters is enough, so that learners are not needed for a read. A founding needs every
+    /// node except a minority of a new cluster's founders, which all vote, so it includes one of those voters.
+    /// </remarks>
     public bool FoundNone => Request.Ballot == 0 && Decided is null && _highestAccepted.Accepted is null
-        && _missing.Count * 2 < nodes.Count;
+        && (HasMajorityReplied(nodes) || HasMajorityReplied(_voters));
 
     public void Receive(NodeId from, FoundingReply reply)
     {
@@ -83,6 +87,8 @@ internal sealed class FoundingRound(long id, NodeId self, IReadOnlyList<NodeId> 
             Ask(new FoundingRequest(id, (((_highestPromise >> 32) + 1) << 32) | (uint)self.Value, null));
         }
     }
+
+    private bool HasMajorityReplied(IReadOnlyList<NodeId> among) => among.Count(_missing.Contains) * 2 < among.Count;
 
     private void Advance()
     {

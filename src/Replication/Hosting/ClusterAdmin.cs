@@ -146,8 +146,10 @@ public sealed class ClusterAdmin
         {
             return await _calls.ReadAsync(balance: false, cancellationToken).ConfigureAwait(false);
         }
-        catch (QuorumUnavailableException)
+        catch (ReplicationException e)
+            when (e is QuorumUnavailableException or CatalogException { Error: CatalogError.MembersNotReady })
         {
+            // Before the catalog is founded, a missing majority shows as members that are not ready.
             return await _calls.ReadStaleAsync(cancellationToken).ConfigureAwait(false);
         }
     }

@@ -27,7 +27,7 @@ public sealed class UnfinishedNodeChangeTests
         using CancellationTokenSource interrupt = new();
         Task adding = cluster[1].Cluster.AddNodeAsync(_members[1] with { NodeId = new(7) }, interrupt.Token);
         await UntilAsync(async () => adding.IsCompleted || MembersOf(cluster) == "(1 7:Learner)"
-            || (!holdsUpgrade && (await cluster[1].Cluster.ListNodesAsync()).Count == 2));
+            || (await cluster[1].Cluster.ListNodesAsync()).Count == 2);
 
         await interrupt.CancelAsync();
 
@@ -129,6 +129,42 @@ public sealed class UnfinishedNodeChangeTests
 
         Assert.Equal("(1)", MembersOf(cluster));
         Assert.Null(cluster[1].CatalogGroup);
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task Unreachable_learners_can_be_listed_and_removed_while_the_upgrade_is_held(int learners)
+    {
+        await using LoopbackCluster cluster =
+            new(_members) { Founders = 1, Define = node => node.Options.HoldUpgrade = true };
+        await cluster.StartAsync(1);
+        ClusterMember[] absent = _members[1..(1 + learners)];
+        await RepeatAsync(() => cluster[1].ChangeMembershipAsync(Store, new() { Learners = absent }));
+        using ReplicationClient client = new(new() { Endpoints = { _members[0].Address }, CallTimeout = Patience });
+
+        foreach (Hosting.ClusterAdmin admin in new[] { cluster[1].Cluster, client.Cluster })
+        {
+            Assert.Equal(1 + learners, (await admin.ListNodesAsync()).Count);
+            Assert.True((await admin.GetPlacementAsync()).IsCurrent);
+        }
+
+        Assert.Equal(Store, Assert.Single(await client.ListStoresAsync()).Name);
+        await RepeatAsync(() => client.Cluster.RemoveNodeAsync(new(2)));
+        Assert.DoesNotContain('2', MembersOf(cluster));
+        Assert.Null(cluster[1].CatalogGroup);
+    }
+
+    [Fact]
+    public async Task Without_a_majority_of_voters_a_held_cluster_lists_the_nodes_that_it_knows()
+    {
+        await using LoopbackCluster cluster = new(_members) { Define = node => node.Options.HoldUpgrade = true };
+        await cluster.StartAsync(1, 2, 3);
+        await Task.WhenAll(cluster[2].DisposeAsync().AsTask(), cluster[3].DisposeAsync().AsTask());
+
+        Hosting.ClusterPlacement placement = await cluster[1].Cluster.GetPlacementAsync();
+
+        Assert.Equal((3, false), (placement.Nodes.Count, placement.IsCurrent));
     }
 
     private static string MembersOf(LoopbackCluster cluster) => cluster[1].Status(Store).Raft.Membership.ToString();
