@@ -47,6 +47,10 @@ internal sealed class BlockCache
     /// <summary>Tells whether a tree of this size should stay in the cache, with its overwritten rows.</summary>
     public bool CanHold(long liveBytes) => liveBytes <= Math.Min(CapacityBytes / 4, MaxWriteBytes / 2);
 
+    /// <summary>Tells whether the tables of a tree of this size should have hash indexes. A larger tree would use up
+    /// the memory that all trees share for them.</summary>
+    public bool CanIndex(long liveBytes) => liveBytes <= CapacityBytes / 2;
+
     public CachedFile Register() => new(this, Interlocked.Increment(ref _lastFileId));
 
     /// <inheritdoc cref="CachedFile.TryReserve"/>

@@ -90,6 +90,7 @@ internal sealed class CompactionStep(
         {
             IsIndex = job.Tree == Manifest.IndexTree,
             CachesData = job.Tree < Manifest.UncountedTree && store.Folder.Cache.CanHold(_tree.Counts.RowBytes),
+            BuildsHashIndex = job.Tree < Manifest.UncountedTree && store.Folder.Cache.CanIndex(_tree.Counts.RowBytes),
             BeforeWrite = beforeWrite,
         };
         using Cursor rows = CursorOver(job.Inputs.Select(run => run.Tables).Append(lower));

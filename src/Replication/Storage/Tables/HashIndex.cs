@@ -3,7 +3,7 @@ using Replication.Storage.Caching;
 namespace Replication.Storage.Tables;
 
 /// <summary>Leads from a key's hash straight to its row, in place of the filter and three binary searches. It exists
-/// only in memory, for the tables of small stores that this process wrote.</summary>
+/// only in memory, for tables that this process wrote; see <see cref="BlockCache.CanIndex"/>.</summary>
 internal sealed class HashIndex
 {
     public const int BytesPerRow = 2 * sizeof(ulong);

@@ -26,6 +26,9 @@ internal sealed class RunWriter(TableFolder folder, long generation) : IDisposab
     /// <summary>Gets whether the rows enter the cache, so that a small store never reads the disk.</summary>
     public bool CachesData { get; init; }
 
+    /// <summary>Gets whether each table gets a <see cref="HashIndex"/>, if the cache has room for it.</summary>
+    public bool BuildsHashIndex { get; init; }
+
     /// <summary>Gets what is called with the size of each write to the disk. It may throw to end the work.</summary>
     public Action<int>? BeforeWrite { get; init; }
 
@@ -33,6 +36,7 @@ internal sealed class RunWriter(TableFolder folder, long generation) : IDisposab
         new(folder, generation, BeforeWrite), folder.Sizes.BlockBytes, IsStream || IsIndex ? null : _hashes, CachesData)
     {
         IsIndex = IsIndex,
+        BuildsHashIndex = BuildsHashIndex,
     };
 
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload)

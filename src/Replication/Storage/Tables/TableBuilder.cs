@@ -28,6 +28,9 @@ internal sealed class TableBuilder(BlockWriter blocks, int blockBytes, List<ulon
     /// <inheritdoc cref="RunWriter.IsIndex"/>
     public bool IsIndex { get; init; }
 
+    /// <inheritdoc cref="RunWriter.BuildsHashIndex"/>
+    public bool BuildsHashIndex { get; init; }
+
     public BlockWriter Blocks => blocks;
 
     /// <summary>Gets the size of its rows before compression, without values that are stored apart.</summary>
@@ -78,7 +81,7 @@ internal sealed class TableBuilder(BlockWriter blocks, int blockBytes, List<ulon
             MeanOffset = (long)(_offsets / _rows),
             ValueUses = [.. _valueUses.Select(use => (use.Key, use.Value))],
         });
-        if (cachesData && hashes is not null && !table.Info.IsInline)
+        if (BuildsHashIndex && hashes is not null && !table.Info.IsInline)
         {
             table.AddHashIndex(CollectionsMarshal.AsSpan(hashes), _dataBlocks);
         }

@@ -114,6 +114,30 @@ public sealed class EngineBoundsTests
         Assert.Equal(0, cache.OpenFiles.Count);
     }
 
+    [Theory]
+    [InlineData(400, 1, 1)]
+    [InlineData(400, 4, 1)]
+    [InlineData(600, 1, 4)]
+    public void A_lookup_needs_one_block_in_a_store_of_up_to_half_the_cache(int keys, int flushes, int blocks)
+    {
+        BlockCache cache = new(1 << 20);
+        using ModelledEngine pair = new(_files, new TableSizes(), cache);
+        for (int flush = 0; flush < flushes; flush++)
+        {
+            Fill(pair, keys, valueBytes: 1_000);
+        }
+
+        Assert.False(cache.CanHold(pair.Engine.DataBytes));
+        Assert.Single(pair.Engine.Store.Current.Trees[(int)KeySpace.User].Runs);
+        long before = cache.Hits + cache.Misses;
+        for (int key = 0; key < keys; key++)
+        {
+            Assert.NotNull(pair.Engine.Find(KeySpace.User, ModelState.BytesOf(KeyOf(key))));
+        }
+
+        Assert.Equal(blocks * keys, cache.Hits + cache.Misses - before);
+    }
+
     private static string KeyOf(int number) => $"k{number:D6}";
 
     private void Fill(ModelledEngine pair, int keys, int valueBytes)

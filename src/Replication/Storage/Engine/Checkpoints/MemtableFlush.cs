@@ -74,6 +74,7 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
         {
             BeforeWrite = BeforeWrite,
             CachesData = tree < Manifest.UncountedTree && folder.Cache.CanHold(counts[tree].RowBytes),
+            BuildsHashIndex = tree < Manifest.UncountedTree && folder.Cache.CanIndex(counts[tree].RowBytes),
         };
         using MemtableCursor rows = new(memtable, writes, reverse: false);
         for (bool hasRow = rows.Seek(default); hasRow; hasRow = rows.MoveNext())
