@@ -23,7 +23,8 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
         WithBaseline("Pipelined puts/s, 256 in flight", "release-256", 1.4),
         WithBaseline("Pipelined puts/s, 4,096 in flight", "release-4096", 2),
         WithBaseline("Overwrites/s with data ten times the cache and 0.5 ms injected into each read", "cold", 6),
-        WithBaseline("Overwrites/s of 3,000,000 keys", "large-put", 0.9),
+        WithBaseline("Overwrites/s of 3,000,000 keys, from 5 s after their load", "large-put", 0.9),
+        WithBaseline("The same, after 25 s of overwrites", "large-put-later", 0.9),
         WithBaseline("Peak memory of a node after those, MiB", "write-memory", 0) with { IsTime = true },
     ];
 

@@ -42,13 +42,17 @@ internal static class BaselineParts
         run.Options = PartRun.OptionsFor(run.Count(3_000_000));
 
         // One cluster at a time: compaction outlasts a pass, and would take CPU time from the other.
-        foreach ((string name, string build) in new[] { ("baseline", run.Baseline), ("replication", run.Tool) })
+        foreach ((string name, string build) in run.InTurn(2, ("baseline", run.Baseline), ("replication", run.Tool)))
         {
             ReplicationSystem system = await run.StartAsync(new ReplicationSystem(run.Options, build));
             await Scenario.FillAsync(system, "key", run.Options.PutKeys, Pipelined.ValueBytes, batchSize: 500);
             Subject puts = new($"large-put/{name}", system, Pipelined);
             await run.WarmUpAsync(5, puts);
             await run.CompareAsync(passes: 1, seconds: 10, puts);
+
+            // By then every block has been read, so it is in the page cache even if idle pages were reclaimed.
+            await run.WarmUpAsync(10, puts);
+            await run.CompareAsync(passes: 2, seconds: 5, puts with { Figure = $"large-put-later/{name}" });
             run.Record($"write-memory/{name}", system.Nodes.Max(node => ServerProcess.PeakMiB(node.ProcessId)));
             await run.StopAllAsync();
         }

@@ -17,10 +17,15 @@ internal static class LinkPart
     {
         // The first pair of clusters shares the cores with the compiler of this process.
         await MeasureAsync(run, "warm-up", run.Baseline, merges: false);
-        foreach (bool merges in (bool[])[false, true])
+        (string Name, string Build)[] systems = [("replication", run.Tool), ("baseline", run.Baseline)];
+        foreach ((string name, string build) in run.InTurn(3, systems))
         {
-            await MeasureAsync(run, "replication", run.Tool, merges);
-            await MeasureAsync(run, "baseline", run.Baseline, merges);
+            await MeasureAsync(run, name, build, merges: false);
+        }
+
+        foreach ((string name, string build) in systems)
+        {
+            await MeasureAsync(run, name, build, merges: true);
         }
     }
 
