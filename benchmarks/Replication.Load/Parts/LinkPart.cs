@@ -63,6 +63,9 @@ internal static class LinkPart
         {
             await Scenario.FillAsync(source, prefix, keys, StoreParts.Puts.ValueBytes, batchSize: 500);
             (await writer.KeyValueStore(Store).PutAsync(prefix, "last")).EnsureCommitted();
+
+            // A checkpoint follows 5 s after heavy writes, which here are the fill and the previous copy.
+            await Task.Delay(run.Seconds(5.5));
             await run.MeasureAsync($"{figure}/{name}", keys, async () =>
             {
                 using CancellationTokenSource limit = new(TimeSpan.FromMinutes(2));
