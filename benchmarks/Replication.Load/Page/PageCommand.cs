@@ -22,7 +22,7 @@ internal static class PageCommand
                 string.Join(',', PartProcess.Parts.Keys)),
             Symbols.Flag("--trial", $"Writes to {TrialFolder}. --native may then be Replication.Cli.dll."),
             Symbols.Flag("--smoke", "A trial with tiny loads, whose figures mean nothing."),
-            Symbols.Number("--minutes", "Time limit of the run. One part may use a quarter of it.", 1, 600, 54),
+            Symbols.Number("--minutes", "Time limit of the run. One part may use a quarter of it.", 1, 600, 58),
         };
         command.SetAction(line => RunAsync(line));
         return command;
