@@ -16,7 +16,8 @@ internal static class TestRows
 
     public static Table[] Write(TableFolder folder, IEnumerable<string> keys, bool cachesData = false)
     {
-        using RunWriter writer = new(folder, folder.Generation) { CachesData = cachesData, BuildsHashIndex = cachesData };
+        using RunWriter writer =
+            new(folder, folder.Generation) { CachesData = cachesData, BuildsHashIndex = cachesData };
         foreach (string key in keys)
         {
             writer.Add(Bytes(key), PayloadOf(key));
