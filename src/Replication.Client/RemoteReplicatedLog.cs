@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
@@ -55,7 +56,9 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
         // The node checks its own limit, but would not receive a message this large.
         if (record.Length > LogCommandCodec.RecordBytesMax)
         {
-            LogBatch.CheckRecord(record, maxRecordBytes: null);
+            throw new ArgumentOutOfRangeException(
+                nameof(record),
+                $"The record has {record.Length} bytes; {SizeLimits.OfValue("record", record.Length, limit: null)}");
         }
 
         LogAppendRequest message = new()

@@ -8,13 +8,14 @@ namespace Replication.Grpc.Remote;
 /// <summary>Refuses a request that no node would receive. A node names its own limits for any smaller one.</summary>
 internal static class RequestSize
 {
-    /// <exception cref="ArgumentException">The request exceeds the message limit.</exception>
+    /// <exception cref="ReplicationException">The request exceeds the message limit. Programs written against
+    /// earlier releases catch this type.</exception>
     public static void Check(IMessage request)
     {
         int bytes = request.CalculateSize();
         if (bytes > BoundedGzip.MaxMessageBytes)
         {
-            throw new ArgumentException(ExplainValue(request) ?? ExplainTotal(request, bytes));
+            throw new ReplicationException(ExplainValue(request) ?? ExplainTotal(request, bytes));
         }
     }
 

@@ -348,7 +348,7 @@ public class RemoteKeyValueStoreTests
         await Assert.ThrowsAsync<ArgumentException>(() =>
             client.KeyValueStore("orders").PutAsync(default, Bytes("v")).AsTask());
         await Assert.ThrowsAsync<ArgumentException>(() => client.KeyValueStore("nope").GetAsync(Bytes("k")).AsTask());
-        await Assert.ThrowsAsync<ArgumentException>(
+        await Assert.ThrowsAsync<ReplicationException>(
             () => client.KeyValueStore("orders").PutAsync(Bytes("k"), new byte[5 << 20]).AsTask());
     }
 

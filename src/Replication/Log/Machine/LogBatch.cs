@@ -26,10 +26,8 @@ internal ref struct LogBatch
         command is [GroupFormat.Upgraded, (byte)LogCommandKind.Batch, ..];
 
     /// <summary>Validates the size of a single record.</summary>
-    /// <param name="record">The record.</param>
-    /// <param name="maxRecordBytes">The node's limit; null if it is unknown, so that only the format's applies.</param>
     /// <exception cref="ArgumentException">It is empty or too large.</exception>
-    public static void CheckRecord(ReadOnlyMemory<byte> record, int? maxRecordBytes)
+    public static void CheckRecord(ReadOnlyMemory<byte> record, int maxRecordBytes)
     {
         if (FindSizeProblem(record.Length, maxRecordBytes) is { } problem)
         {
@@ -40,7 +38,7 @@ internal ref struct LogBatch
     /// <summary>Validates a caller's batch, and returns the size of its command.</summary>
     /// <param name="records">The records.</param>
     /// <param name="condition">The condition.</param>
-    /// <param name="maxRecordBytes">As for <see cref="CheckRecord"/>.</param>
+    /// <param name="maxRecordBytes">The node's limit; null if it is unknown, so that only the format's applies.</param>
     /// <exception cref="ArgumentException">It exceeds a limit.</exception>
     public static int Check(IReadOnlyList<LogMessage> records, LogAppendCondition condition, int? maxRecordBytes)
     {
