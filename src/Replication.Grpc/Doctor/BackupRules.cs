@@ -6,6 +6,8 @@ namespace Replication.Grpc.Doctor;
 /// <summary>The rules about the backup schedule. Pure.</summary>
 internal static class BackupRules
 {
+    private const string TakeOver = "'replication backup create --to LOCATION --take-over'";
+
     // Nodes look at the location every minute.
     private const long CatchUpMs = 3 * TimeSpan.MillisecondsPerMinute;
     private const long FirstBackupMs = 5 * TimeSpan.MillisecondsPerMinute;
@@ -28,7 +30,7 @@ internal static class BackupRules
                     : "Backups are scheduled, but no node knows of a good one.",
                 health.IsRunning
                     ? "A backup is running. If it does not finish, check the storage."
-                    : "Look for event 3864 in the nodes' logs, and run 'replication backup list'.");
+                    : "Look for event 3864 in the nodes' logs, and run 'replication backup list LOCATION'.");
         }
 
         foreach (var same in health.Failures.GroupBy(failure => failure.Error, failure => failure.Node))
@@ -46,8 +48,8 @@ internal static class BackupRules
                 FindingKind.LostBackup, Severity.Warning,
                 $"Backup {survey.Nodes.Max(node => node.Report?.Backup?.LostNumber)} has vanished from the location "
                     + $"of {Amounts.Nodes(witnesses)}. Earlier backups may be gone too.",
-                "Check that the location is mounted, and run 'replication backup list'. New backups may be going to "
-                    + "a local disk. If you deleted them on purpose, run 'replication backup create --take-over'.")
+                "Check that the location is mounted, and run 'replication backup list LOCATION'. New backups may be "
+                    + $"going to a local disk. If you deleted them on purpose, run {TakeOver}.")
             { Nodes = witnesses };
         }
 
@@ -57,8 +59,7 @@ internal static class BackupRules
                 FindingKind.BackupLineage, Severity.Warning,
                 "Another lineage owns the backup location, as after a restore. This cluster's backups are kept "
                     + "separately, and a default restore may not use them.",
-                "If this cluster replaces the owner, run 'replication backup create --take-over'. Otherwise give it "
-                    + "another --backup-to, or none.");
+                $"If this cluster replaces the owner, run {TakeOver}. Otherwise give it another --backup-to, or none.");
         }
 
         HashSet<int> voters = [.. survey.Groups.SelectMany(Survey.MembersOf)

@@ -1,4 +1,5 @@
 using Replication.Grpc.Surveys;
+using Replication.Primitives;
 
 namespace Replication.Grpc.Doctor;
 
@@ -23,6 +24,7 @@ internal sealed record Diagnosis(
         Survey before, Survey after, IReadOnlyList<GroupHealth> groups, IReadOnlyList<DataComparison> comparisons,
         IEnumerable<SkippedCheck> skipped, TimeSpan horizon)
     {
+        HashSet<string> placed = [.. after.Placement.Groups.Select(group => group.Group)];
         IEnumerable<Finding> findings = NodeRules.Check(before, after, groups)
             .Concat(groups.SelectMany(GroupRules.Check))
             .Concat(groups.Where(group => !group.IsUnchecked)
@@ -35,15 +37,28 @@ internal sealed record Diagnosis(
             .Concat(comparisons.SelectMany(DataRules.Check))
             .GroupBy(finding => (finding.Evidence, finding.Remedy))
             .Select(same => same.First() with { Groups = [.. same.SelectMany(finding => finding.Groups)] })
+            .Select(finding => WithNames(finding, placed))
             .OrderBy(finding => finding.Severity).ThenByDescending(BlocksOtherRemedies).ThenBy(finding => finding.Kind);
         IEnumerable<SkippedCheck> omissions = NodeRules.Skipped(after).Concat(groups.SelectMany(GroupRules.Skipped))
             .Concat(skipped)
             .Concat(comparisons.SelectMany(DataRules.Skipped))
             .GroupBy(check => (check.Reason, Amounts.Nodes(check.Nodes)))
             .Select(same => same.First() with { Groups = [.. same.SelectMany(check => check.Groups)] });
-        return new(after.Nodes.Count, groups.Count, [.. findings], [.. omissions], comparisons)
+        return new(after.Nodes.Count, groups.Count, [.. findings], [.. omissions], comparisons) { Placed = placed };
+    }
+
+    // Remedies get their names after the merge, so that a thousand stores do not give a thousand findings.
+    private static Finding WithNames(Finding finding, HashSet<string> placed)
+    {
+        string[] stores =
+            [.. finding.Groups.Select(name => placed.Contains(name) ? PartitionName.StoreOf(name) : name).Distinct()];
+        string remedy = finding.Remedy
+            .Replace("--fill GROUP", $"--fill {string.Join(',', finding.Groups)}", StringComparison.Ordinal);
+        return finding with
         {
-            Placed = after.Placement.Groups.Select(group => group.Group).ToHashSet(),
+            Remedy = stores is [string store] ? remedy
+                .Replace("store update NAME", $"store update {store}", StringComparison.Ordinal)
+                .Replace("store delete NAME", $"store delete {store}", StringComparison.Ordinal) : remedy,
         };
     }
 

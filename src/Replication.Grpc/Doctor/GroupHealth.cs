@@ -21,6 +21,12 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     /// <summary>Gets the members, without the target of a move.</summary>
     public IEnumerable<Member> Members => Survey.MembersOf(view).Where(member => !Survey.IsArriving(view, member));
 
+    /// <summary>Gets the replica count that a placed group should have; 0 for other groups.</summary>
+    public int IntendedReplicas => after.Placement.Groups.FirstOrDefault(group => group.Group == Name)?.Replicas ?? 0;
+
+    /// <summary>Gets the members whose nodes are down.</summary>
+    public int[] DownMembers => [.. Members.Select(member => member.NodeId).Where(after.IsDown)];
+
     /// <summary>Gets whether the group had a leader in either survey, or is newer than the first.</summary>
     public bool HasLeader => _earlier is null || KnowsLeader(view) || KnowsLeader(_earlier);
 

@@ -6,18 +6,17 @@ using Membership = Replication.Raft.Members.Membership;
 
 namespace Replication.Grpc.Doctor;
 
-/// <summary>The rules about one group's leader, fault tolerance, replicas and links. Pure.</summary>
+/// <summary>The rules about one group's leader, fault tolerance and replicas. Pure.</summary>
 internal static class GroupRules
 {
-    private static readonly TimeSpan MaxRpo = TimeSpan.FromMinutes(1);
-
     private static readonly Finding UnfinishedRestore = new(
         FindingKind.UnfinishedRestore, Severity.Warning,
         "A restored copy is not complete. It serves nothing, and backups leave it out.",
-        "If 'replication backup restore-store' is no longer running, repeat it, or run 'replication store delete'.");
+        "If 'replication backup restore-store' is no longer running, repeat it, or run 'replication store delete "
+            + "NAME'.");
 
     public static IEnumerable<Finding> Check(GroupHealth group) =>
-        Leader(group).Concat(Tolerance(group)).Concat(Replicas(group)).Concat(Links(group.View))
+        Leader(group).Concat(Tolerance(group)).Concat(Replicas(group)).Concat(GeoRules.Check(group.View))
             .Concat(IsRestoring(group.View) ? [UnfinishedRestore] : [])
             .Select(finding => finding with { Groups = [group.Name] });
 
@@ -43,7 +42,7 @@ internal static class GroupRules
     private static Finding NoLeader(GroupHealth group)
     {
         string recovery = group.Record is not null
-            ? group.ClusterRecovery ?? "run 'replication recover --lost-nodes IDS'."
+            ? group.ClusterRecovery ?? RecordRules.RecoveryWithout(group.DownMembers)
             : group.View.Members.Placed
                 ? "save the store's remaining data and replace it; see 'Recovery' in the manual."
             : "run 'replication recover-quorum'. Add a new node with 'replication members'.";
@@ -55,9 +54,9 @@ internal static class GroupRules
                 ? ("Its replicas were lost in a quorum recovery, so all calls fail.",
                     group.Record is null
                         ? $"To use the store again, {recovery}"
-                        : "Run 'replication recover --fill GROUP' with a backup, or '--empty GROUP'.")
+                        : "Run 'replication recover --fill GROUP' with a backup. Without one, use --empty instead.")
             : ("The nodes that responded have not been added to the group.",
-                "Start the group's members, or add these nodes with 'replication node add'.");
+                "Start the group's members, or add these nodes with 'replication node add ADDRESS'.");
         if (group.Members.Any() && group.Members.All(member => group.DamageOf(member.NodeId) is not null))
         {
             remedy = Errors.StorageCorruptedException.WithoutPeer;
@@ -99,12 +98,15 @@ internal static class GroupRules
         }
 
         return group.View.Members.Placed && !group.LacksNodes
-                ? "If it is under-replicated, fix that. Otherwise run 'replication store update NAME --replicas 3'."
+                ? voters.Length < group.IntendedReplicas
+                    ? "It lacks some of its replicas. Follow them with 'replication rebalance --status'."
+                    : $"Run 'replication store update NAME --replicas {Math.Max(3, voters.Length + 1)}'."
             : group.Record is { Voters: >= 3 } record && record.Pinned.Contains(group.Name)
                 ? "Run 'replication store update NAME --replicas all'."
             : voters.Length == 1 && group.Members.Count() == 2
-                ? "Add a third node with 'replication node add'. The second is a learner until then."
-            : "Add voters with 'replication node add'. Use at least three, and one more than a commit rule needs.";
+                ? "Add a third node with 'replication node add ADDRESS'. The second is a learner until then."
+            : "Add voters with 'replication node add ADDRESS'. Use at least three, and one more than a commit rule "
+                + "needs.";
     }
 
     private static bool Commits(Membership membership, CopyRule rule, Func<int, bool> works)
@@ -172,20 +174,4 @@ internal static class GroupRules
             }
         }
     }
-
-    // Only the leader talks to the other cluster.
-    private static IEnumerable<Finding> Links(GroupReport view) =>
-        from link in view.Links
-        where view.Status.Role == GroupStatus.Types.Role.Leader
-        let rpo = TimeSpan.FromMilliseconds(link.RpoMs)
-        where link.IsPaused || link.Error.Length > 0 || rpo > MaxRpo
-        select new Finding(
-            FindingKind.LaggingLink, Severity.Warning,
-            $"Link '{link.Name}' to {string.Join(", ", link.PeerEndpoints)} "
-                + (link.IsPaused ? "is paused" : link.Error.Length > 0 ? "fails" : "is behind")
-                + $", and its RPO is {(link.HasRpoMs ? Amounts.Of(rpo) : "unknown")}. {link.Error}".TrimEnd(),
-            link.IsPaused
-                ? "Run 'replication link resume'."
-                : "Run 'replication link status' and 'replication doctor' on both clusters, and check the network "
-                    + "between them. A failover now would lose the writes within the RPO.");
 }

@@ -90,7 +90,7 @@ internal static class NodeRules
             node.Report!.Groups.Any(view => view.Members.Members.Count > 0)
                 ? "Stop it, and remove it from the clients' endpoints. To use it again, delete its data directory, "
                     + "start it empty, and run 'replication node add ADDRESS'."
-                : "Add it with 'replication node add', or stop it and remove it from the clients' endpoints.")
+                : "Add it with 'replication node add ADDRESS', or stop it and remove it from the clients' endpoints.")
         { Nodes = [node.Id] };
 
     private static bool IsOutside(Survey survey, int node) =>
@@ -102,7 +102,7 @@ internal static class NodeRules
     private static IEnumerable<Finding> Disk(SurveyedNode node)
     {
         const string Remedy = "Check the volume for errors, throttling and other users, or move the data directory "
-            + "to a faster one. Meanwhile keep leaders off the node with 'replication transfer-leader'.";
+            + "to a faster one. Meanwhile keep leaders off the node with 'replication transfer-leader ID'.";
         if (node.Report is not { Flushes: { } flushes })
         {
             yield break;

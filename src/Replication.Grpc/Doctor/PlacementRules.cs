@@ -50,17 +50,18 @@ internal static class PlacementRules
             $"Working replicas: {working} of {placed.Replicas}."
                 + (down.Length > 0 ? $" No response from {Amounts.Nodes(down)}." : ""),
             down.Length > 0
-                ? HowToRepair(survey, hasMajority: working > down.Length)
+                ? HowToRepair(survey, down, hasMajority: working > down.Length)
                 : $"{HowToGrow(survey)} The missing replicas are then created automatically.")
         { Nodes = down, Groups = [placed.Group] };
 
     // Only a group with a majority can replace a replica.
-    private static string HowToRepair(Survey survey, bool hasMajority) => "Start the node. If it is lost for good, "
+    private static string HowToRepair(Survey survey, int[] down, bool hasMajority) =>
+        "Start the node. If it is lost for good, "
         + (RecordRules.RecoveryOf(survey) ?? (RecordRules.RecordOf(survey) is not null, hasMajority) switch
         {
-            (true, true) => "run 'replication node replace ID ADDRESS', or 'node drain' to do without it.",
-            (true, false) => "run 'replication recover --lost-nodes IDS'.",
-            (false, true) => "replace its replicas with 'replication node drain'.",
+            (true, true) => $"run 'replication node replace {down[0]} ADDRESS', or 'node drain' to do without it.",
+            (true, false) => RecordRules.RecoveryWithout(down),
+            (false, true) => $"replace its replicas with 'replication node drain {down[0]}'.",
             (false, false) => "see 'Recovery' in the manual.",
         });
 
@@ -74,7 +75,7 @@ internal static class PlacementRules
         ];
         return down.Length > 0
             ? $"Start {Amounts.Nodes(down)}; during a restore, restore each one's share first."
-            : "Add nodes with 'replication node add'.";
+            : "Add nodes with 'replication node add ADDRESS'.";
     }
 
     private static IEnumerable<Finding> Moves(ClusterPlacement placement)

@@ -70,7 +70,7 @@ internal static class QuotaRules
             FindingKind.DiskQuota, room <= 0 ? Severity.Critical : Severity.Warning,
             $"Node {node.NodeId} has {Amounts.Bytes(node.DiskAvailableBytes)} of disk space available, and a reserve "
                 + $"of {Amounts.Bytes(node.DiskReserveBytes)}.{forecast}",
-            "Enlarge the volume, or delete keys, trim logs and run 'replication compact'.");
+            "Enlarge the volume, or delete keys, trim logs and run 'replication compact REVISION'.");
     }
 
     private static string? Forecast(long room, Growth[] hosted, Func<Growth, double> rateOf, TimeSpan horizon)

@@ -45,8 +45,12 @@ internal static class RecordRules
         (int Id, bool Votes)[] down = Array.FindAll(nodes, node => survey.IsDown(node.Id));
         return down.Length == 0 || 2 * down.Count(node => node.Votes) < nodes.Count(node => node.Votes) ? null
             : record is null ? "see 'Continue from one node' under 'Recovery' in the manual."
-            : $"run 'replication recover --lost-nodes {string.Join(',', down.Select(node => node.Id))}'.";
+            : RecoveryWithout([.. down.Select(node => node.Id)]);
     }
+
+    /// <summary>Gives the command that gives up these nodes, as the end of a sentence.</summary>
+    public static string RecoveryWithout(int[] nodes) =>
+        $"run 'replication recover --lost-nodes {(nodes is [] ? "IDS" : string.Join(',', nodes))}'.";
 
     /// <summary>Lists the groups that a node keeps without running them, or belongs to but has never had the code of.
     /// </summary>
@@ -150,7 +154,7 @@ internal static class RecordRules
                     ? $"To finish it, restart {Amounts.Nodes(holding)} without '--hold-upgrade true' and "
                         + "'--enable-revisions false'. Define or remove any dormant group that has no name."
                     : "Run release 0.4 there without '--hold-upgrade true', or remove a lost node with "
-                        + "'replication node remove'.")
+                        + "'replication node remove ID'.")
             { Nodes = blocking };
         }
     }

@@ -14,12 +14,28 @@ public sealed class LinkFindingTests : TwoSiteTest
         Assert.Equal(["kv", "log"], single.Only(NoFaultTolerance).Groups);
 
         await West.Links.PauseAsync("dr");
-        await ExpectLinkAsync("is paused");
+        Diagnosis paused = await ExpectLinkAsync("is paused");
+        Assert.Equal("Run 'replication link resume dr --store kv'.", paused.Only(LaggingLink).Remedy);
 
         await West.Links.ResumeAsync("dr");
         await West.Client.ExpectAsync([NoFaultTolerance]);
         await East.Nodes.DisposeAsync();
         await ExpectLinkAsync("fails");
+    }
+
+    [Fact]
+    public async Task A_fenced_cluster_is_told_to_fail_back()
+    {
+        await West.FollowAsync(East);
+        await West.Links.FailoverAsync("dr");
+
+        Diagnosis fenced = await East.Client.ExpectAsync(
+            [LaggingLink, NoFaultTolerance], d => d.Only(LaggingLink).Severity == Severity.Critical);
+
+        Assert.StartsWith(
+            "Run 'replication link failback dr --store kv'", fenced.Only(LaggingLink).Remedy, StringComparison.Ordinal);
+        await East.Links.FailbackAsync("dr");
+        await East.Client.ExpectAsync([NoFaultTolerance]);
     }
 
     private Task<Diagnosis> ExpectLinkAsync(string state) => West.Client.ExpectAsync(

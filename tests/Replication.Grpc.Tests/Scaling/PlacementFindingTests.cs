@@ -133,9 +133,9 @@ public sealed class PlacementFindingTests
     }
 
     [Theory]
-    [InlineData(1, new[] { 3 }, "node replace")]
+    [InlineData(1, new[] { 3 }, "node replace 3 ADDRESS")]
     [InlineData(1, new[] { 2, 3 }, "recover --lost-nodes")]
-    [InlineData(0, new[] { 3 }, "node drain")]
+    [InlineData(0, new[] { 3 }, "node drain 3")]
     [InlineData(0, new[] { 2, 3 }, "in the manual")]
     public void The_remedy_for_lost_nodes_is_one_that_the_cluster_accepts(int record, int[] down, string remedy)
     {
@@ -165,7 +165,7 @@ public sealed class PlacementFindingTests
     }
 
     [Theory]
-    [InlineData(1, "Add voters")]
+    [InlineData(1, "Add voters with 'replication node add ADDRESS'")]
     [InlineData(2, "Add a third node")]
     public void A_small_cluster_is_told_to_grow(int nodes, string remedy)
     {
@@ -181,6 +181,18 @@ public sealed class PlacementFindingTests
         Finding finding = Assert.Single(
             FindingsOf(new([new(1, "", NodeState.Reported) { Report = report }])),
             each => each.Kind == FindingKind.NoFaultTolerance);
+
+        Assert.StartsWith(remedy, finding.Remedy, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(2, "Run 'replication store update orders --replicas 3'.")]
+    [InlineData(4, "It lacks some of its replicas.")]
+    public void A_store_is_told_to_raise_its_count_only_if_it_has_all_its_replicas(int intended, string remedy)
+    {
+        Survey survey = SurveyOf(Still with { Groups = [new(Partition, [new(1), new(2)]) { Replicas = intended }] });
+
+        Finding finding = Assert.Single(FindingsOf(survey), each => each.Kind == FindingKind.NoFaultTolerance);
 
         Assert.StartsWith(remedy, finding.Remedy, StringComparison.Ordinal);
     }
