@@ -27,15 +27,18 @@ public sealed class CertificateFiles
 
     internal CertificateFiles Copy() => (CertificateFiles)MemberwiseClone();
 
-    /// <summary>Gets a copy whose paths have a node's id in place of <c>{id}</c>.</summary>
+    /// <summary>Gets a copy whose paths have a node's id in place of <c>{id}</c>. A node that has no id yet (0)
+    /// waits with the certificate of the lowest id that has one.</summary>
     internal CertificateFiles ForNode(int id)
     {
         const string Placeholder = "{id}";
+        const int MaxSoughtId = 10_000;
         if (id == 0 && CertificatePath?.Contains(Placeholder, StringComparison.Ordinal) == true)
         {
-            throw new ArgumentException(
-                $"Certificate path '{CertificatePath}' needs a node id. List this host among the members, or set "
-                + "NodeId to an id that has a certificate.");
+            int lowest = Enumerable.Range(1, MaxSoughtId).FirstOrDefault(n => File.Exists(ForNode(n).CertificatePath));
+            return lowest > 0 ? ForNode(lowest) : throw new ArgumentException(
+                $"Certificate path '{CertificatePath}' matches no file for an id from 1 to {MaxSoughtId}. Install a "
+                + "node certificate there, or set NodeId to an id that has one.");
         }
 
         CertificateFiles copy = Copy();

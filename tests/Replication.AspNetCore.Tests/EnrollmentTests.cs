@@ -233,9 +233,10 @@ public sealed class EnrollmentTests : Applications
     }
 
     [Theory]
-    [InlineData("node{id}.pfx")]
-    [InlineData("own.pfx")]
-    public async Task Over_tls_and_a_policy_the_node_asks_for_the_certificate_of_its_new_id(string file)
+    [InlineData("node{id}.pfx", "NodeId=1")]
+    [InlineData("node{id}.pfx", "")]
+    [InlineData("own.pfx", "NodeId=1")]
+    public async Task Over_tls_and_a_policy_the_node_asks_for_the_certificate_of_its_new_id(string file, string id)
     {
         Guid cluster = Guid.NewGuid();
         using TestAuthority authority = new();
@@ -271,7 +272,7 @@ public sealed class EnrollmentTests : Applications
 
         string PathOf(string name) => Path.Combine(Root.Path, name);
 
-        string Secure(string certificate) => $"ClusterName={cluster} NodeId=1 Members:1={Address(1, "https")} "
+        string Secure(string certificate) => $"ClusterName={cluster} {id} Members:1={Address(1, "https")} "
             + $"Certificate={PathOf(certificate)} Authority={PathOf("ca.pem")} Policy=policy.yaml";
 
         void Issue(string name, int node)
