@@ -64,7 +64,9 @@ internal static class RecordRules
 
     private static IEnumerable<Finding> FindingsOf(Survey survey) => Dormant(survey).Concat(Conflicts(survey))
         .Concat(Recovery(survey)).Concat(Deleted(survey))
-        .Concat(RecordOf(survey) is { } record ? Pinned(survey, record).Concat(Regions(record)) : Gate(survey));
+        .Concat(RecordOf(survey) is { } record
+            ? Pinned(survey, record).Concat(Regions(survey, record))
+            : Gate(survey));
 
     private static IEnumerable<IGrouping<T, int>> NodesBy<T>(Survey survey, Func<ClusterRecord, IEnumerable<T>> read) =>
         from node in survey.Nodes
@@ -127,13 +129,33 @@ internal static class RecordRules
             $"Run 'replication store update {name} --replicas all'.")
         { Groups = [name] };
 
-    private static IEnumerable<Finding> Regions(ClusterRecord record) =>
-        from region in record.CrowdedRegions
-        select new Finding(
+    private static IEnumerable<Finding> Regions(Survey survey, ClusterRecord record)
+    {
+        if (record.CrowdedRegions.Count > 0)
+        {
+            return record.CrowdedRegions.Select(region => Concentrated(
+                region, "nodes in other regions could take its votes", "Run 'replication rebalance'."));
+        }
+
+        // Voters in three regions are meant to survive the loss of one.
+        string[] regions =
+        [
+            .. survey.Groups.Where(view => !view.Members.Placed && !record.Pinned.Contains(view.Status.Group)).Take(1)
+                .SelectMany(view => view.Members.Members).Where(member => member.Role != Member.Types.Role.Learner)
+                .Select(member => member.Region),
+        ];
+        return from region in regions.CountBy(name => name)
+               where !regions.Contains("") && regions.Distinct().Count() >= 3 && 2 * region.Value > regions.Length
+               select Concentrated(
+                   region.Key, "the voters are in three or more regions",
+                   "Add a node in another region with 'replication node add ADDRESS'. It takes one of the votes.");
+
+        static Finding Concentrated(string region, string although, string remedy) => new(
             FindingKind.ConcentratedVoters, Severity.Warning,
             $"The loss of region '{region}' would stop the catalog and the groups that are on every node, although "
-                + "nodes in other regions could take its votes.",
-            "Run 'replication rebalance'.");
+                + $"{although}.",
+            remedy);
+    }
 
     // A cluster with a custom engine or transport never passes the gate, which is no fault.
     private static IEnumerable<Finding> Gate(Survey survey)

@@ -227,11 +227,8 @@ internal sealed class NodePlan(PlacementView view, IPlacementNode node, Placemen
             : choice.Spread(members, id => id == successor.Id || IsChosen(id));
     }
 
-    private RaftMember[] Grown(IReadOnlyList<RaftMember> members)
-    {
-        VoterChoice choice = ChoiceAmong(members);
-        return choice.Spread(choice.Grow(members), IsChosen);
-    }
+    private RaftMember[] Grown(IReadOnlyList<RaftMember> members) =>
+        ChoiceAmong(members).GrowAndSpread(members, IsChosen);
 
     private VoterChoice ChoiceAmong(IReadOnlyList<RaftMember> members) => VoterChoice.Among(
         members,

@@ -40,6 +40,29 @@ public sealed class RecordRulesTests
         Assert.Equal(expected, string.Concat(RecordReporter.FindCrowded(state, Raft.Quorums.CopyRule.Majority)));
     }
 
+    [Theory]
+    [InlineData("aaabc", "", true)]
+    [InlineData("aabbc", "", false)]
+    [InlineData("aaabb", "", false)]
+    [InlineData("aaa", "bc", false)]
+    public void Voters_in_three_regions_must_survive_the_loss_of_each(string voters, string learners, bool needsNode)
+    {
+        GroupReport group = new() { Status = new() { Group = "kv" }, Members = new() };
+        group.Members.Members.AddRange((voters + learners).Select((region, at) => new Member
+        {
+            NodeId = at + 1,
+            Region = $"{region}",
+            Role = at < voters.Length ? Member.Types.Role.Voter : Member.Types.Role.Learner,
+        }));
+        NodeReport report = new() { Record = new() { Version = 1 }, Groups = { group } };
+        Survey survey = new([new(1, "", Surveys.NodeState.Reported) { Report = report }]);
+
+        Finding[] findings = [.. RecordRules.Check(survey, survey, [])];
+
+        Assert.Equal(needsNode ? [FindingKind.ConcentratedVoters] : [], findings.Select(finding => finding.Kind));
+        Assert.All(findings, each => Assert.Contains("node add ADDRESS", each.Remedy, StringComparison.Ordinal));
+    }
+
     private static string Check(params ClusterRecord?[] records) => string.Concat(
         RecordRules.Check(SurveyOf(records), SurveyOf(records), []).Select(f => $"{f.Kind} {string.Concat(f.Nodes)}"));
 

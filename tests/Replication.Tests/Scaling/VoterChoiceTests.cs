@@ -51,6 +51,15 @@ public sealed class VoterChoiceTests
     public void Votes_move_only_if_more_region_losses_are_survived(string before, string after, int unfit = 0) =>
         Assert.Equal(after, TextOf(ChoiceOf(before, unfit).Spread(Parse(before), _ => false)));
 
+    [Theory]
+    [InlineData("AAAbc", "AaaBC")]
+    [InlineData("AaaBC", "AaaBC")]
+    [InlineData("AaaBCb", "AAaBCB")]
+    [InlineData("AAAbb", "AAABB")]
+    [InlineData("Abc", "ABC")]
+    public void Five_votes_never_cost_a_region_that_three_survive(string before, string after) =>
+        Assert.Equal(after, TextOf(ChoiceOf(before, 0).GrowAndSpread(Parse(before), _ => false)));
+
     [Fact]
     public void A_learner_with_priority_zero_is_not_promoted() => Assert.Equal(
         "AAAab", TextOf(ChoiceOf("AAAab", 0).Grow([.. Parse("AAAa"), Parse("AAAab")[4] with { Priority = 0 }])));

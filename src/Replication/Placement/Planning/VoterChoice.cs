@@ -63,6 +63,15 @@ internal sealed class VoterChoice(IReadOnlyList<NodeId> fit, params CopyRule[] r
         return best;
     }
 
+    /// <summary>Grows and spreads the votes. Three stay three if they survive the loss of more regions than five would.
+    /// </summary>
+    /// <inheritdoc cref="Spread"/>
+    public RaftMember[] GrowAndSpread(IReadOnlyList<RaftMember> members, Func<NodeId, bool> isFixed)
+    {
+        (RaftMember[] grown, RaftMember[] kept) = (Spread(Grow(members), isFixed), Spread(members, isFixed));
+        return Votes(kept) == 3 && Survived(kept) > Survived(grown) ? kept : grown;
+    }
+
     /// <summary>Gives a node's place to another, which may be a member already.</summary>
     /// <returns>Null if the result cannot form a group.</returns>
     public RaftMember[]? Replace(IReadOnlyList<RaftMember> members, NodeId node, RaftMember successor)
