@@ -108,7 +108,10 @@ internal sealed class NodeTracker(PlacementContext context)
             {
                 IsReachable = isReachable,
                 IsDead = !isReachable && peer.Absence > context.Settings.DeadAfter,
-                IsDraining = state.Draining.Contains(id),
+
+                // A removed node stays in the catalog's members for a while, in which its drain can be canceled.
+                IsDraining = state.Draining.Contains(id)
+                    || (members.Find(id) is not null && state.Roster.Find(id)?.State == NodeState.Removed),
                 IsJoining = state.Roster.Find(id)?.State == NodeState.Joining,
                 IsDiskFull = isSelf ? context.Space.IsFull : peer.Report is { IsDiskFull: true },
                 Silence = isSelf ? TimeSpan.Zero : peer.Silence,

@@ -97,6 +97,21 @@ public sealed class VoterReplacementTests
         Assert.Contains(text, Assert.Single(leader.Lines), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_removed_node_gets_no_replicas_while_the_catalog_still_lists_it(bool isRemoved)
+    {
+        Leader leader = new();
+        Membership members = new(leader.Members);
+        Roster roster = Roster.Of(members);
+        NodeRecord self = new(leader.Members[0], isRemoved ? NodeState.Removed : NodeState.Active);
+        var state = leader.State with { Roster = roster with { Nodes = roster.Nodes.SetItem(self.Id, self) } };
+        NodeTracker tracker = new(new(leader, new(TimeSpan.FromSeconds(1), default, default), leader));
+
+        Assert.Equal(!isRemoved, tracker.View(state, members).HealthOf(self.Id).IsUsable);
+    }
+
     [Fact]
     public void A_node_waits_while_another_has_the_turn()
     {
