@@ -27,6 +27,9 @@ internal static partial class RunCommand
             ThreadSettings.Apply();
         }
 
+        // The default writer splits a line every 256 characters, so with 2>&1 an event could land inside a log line.
+        Console.SetError(
+            new StreamWriter(Console.OpenStandardError(), Console.Error.Encoding, 16 << 10) { AutoFlush = true });
         OwnIdentity.Resolve(settings);
         RequiredSettings.Check(settings, needsNodeId: !OwnIdentity.MayBeUnlisted(settings));
         AccessSettings.RequireAuditLog(settings);
