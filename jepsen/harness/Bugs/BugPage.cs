@@ -14,8 +14,7 @@ internal static class BugPage
 
         This generated report shows which bugs the harness detects. Each bug is a patch to a copy of the sources,
         from [bugs](bugs) or from the [simulator's set](../docs/contribute/planted-bugs.md).
-        Five patched nodes run under the
-        row's workload and faults until a checker reports an invalid history. The unpatched code must not fail the
+        Patched nodes run under the row's workload and faults until a check fails. The unpatched code must not fail the
         same run. Undetected bugs stay in the table as *not found*. Bugs that need a duplicated message or an exact
         schedule are left to the simulator.
 

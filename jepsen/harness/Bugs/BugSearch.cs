@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Harness.Operations;
 using Harness.Runs;
 using Harness.Workloads;
 using KvProcesses.Processes;
@@ -74,6 +75,7 @@ internal sealed class BugSearch(string repository, int runsMax, string directory
     }
 
     private static string ProgramOf(TestOptions options) => Path.GetFileName(
-        DeploymentTable.Workloads.Contains(options.Workload) ? KvNodeProgram.Assembly : WorkloadTable.Make(
+        options.Workload == OperationsRun.Workload ? "Replication.Cli.dll"
+        : DeploymentTable.Workloads.Contains(options.Workload) ? KvNodeProgram.Assembly : WorkloadTable.Make(
             options.Workload, new WorkloadSettings(options.Level, IsSound: true, options.Driver)).Program.Assembly);
 }

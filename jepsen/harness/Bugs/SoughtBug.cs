@@ -32,10 +32,11 @@ internal sealed record SoughtBug(PlantedBug Bug, TestOptions Options)
         // A text that is gone would otherwise be found out late, or never.
         bug.Plant(repository);
         return new SoughtBug(bug, TestOptions.Parse(
-            $"{common} {entry.Options}".Split(' ', StringSplitOptions.RemoveEmptyEntries)));
+            (entry.Alone ?? $"{common} {entry.Options}").Split(' ', StringSplitOptions.RemoveEmptyEntries)));
     }
 
     private sealed record PlanFile(string Common, IReadOnlyList<Entry> Bugs);
 
-    private sealed record Entry(string Bug, string Options);
+    // "options" adds to the common options, and "alone" replaces them.
+    private sealed record Entry(string Bug, string? Options, string? Alone);
 }

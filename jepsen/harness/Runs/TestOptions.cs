@@ -1,7 +1,10 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using System.Globalization;
 using Harness.Drivers;
 using Harness.Nemeses;
+using Harness.Operations;
+using Harness.Operations.Steps;
 using Harness.Workloads;
 using Replication.Tooling;
 
@@ -58,8 +61,13 @@ internal sealed record TestOptions
     public string? Output { get; init; }
 
     /// <summary>Gets the command that makes this run again.</summary>
-    public string Command => string.Create(CultureInfo.InvariantCulture,
-        $"dotnet run -c Release --project jepsen/harness -- test --driver {Driver} --nodes {Nodes}"
+    public string Command => "dotnet run -c Release --project jepsen/harness -- test "
+        + (Workload == OperationsRun.Workload
+            ? $"--workload {Workload} --nemesis {NemesisText} --seed {Seed}" : LoadArguments)
+        + $"{(Program is null ? "" : " --program ")}{Program}";
+
+    private string LoadArguments => string.Create(CultureInfo.InvariantCulture,
+        $"--driver {Driver} --nodes {Nodes}"
         + $"{(Witnesses == 0 ? "" : $" --witnesses {Witnesses}")}{(Learners == 0 ? "" : $" --learners {Learners}")}"
         + $" --workload {Workload}{(HasArbiter ? " --arbiter" : "")}"
         + $" --level {Level} --client {Client} --nemesis {NemesisText}"
@@ -67,7 +75,7 @@ internal sealed record TestOptions
         + $"{(ExtraSeconds == Defaults.ExtraSeconds ? "" : $" --extra-time {ExtraSeconds}")}"
         + $"{(UntilInvalid ? " --until-invalid" : "")}"
         + $"{(BulkMebibytes is null ? "" : " --bulk ")}{BulkMebibytes}"
-        + $"{(OkMinimum is null ? "" : " --ok-minimum ")}{OkMinimum}{(Program is null ? "" : " --program ")}{Program}");
+        + $"{(OkMinimum is null ? "" : " --ok-minimum ")}{OkMinimum}");
 
     /// <summary>Gets the names of the nemeses as the command line takes them.</summary>
     public string NemesisText => Nemeses.Count == 0 ? "none" : string.Join(',', Nemeses);
@@ -83,8 +91,10 @@ internal sealed record TestOptions
             Defaults.Nodes),
         Symbols.Number("--witnesses", "The last nodes vote without data; fewer than half of the votes.", 0, 4, 0),
         Symbols.Number("--learners", "The last nodes before the witnesses have no vote.", 0, 8, 0),
-        Symbols.Choice("--workload", "What clients do.", [.. WorkloadTable.Names, .. DeploymentTable.Workloads],
-            Defaults.Workload),
+        Symbols.Choice("--workload", "What clients do.",
+            [.. WorkloadTable.Names, .. DeploymentTable.Workloads, OperationsRun.Workload], Defaults.Workload),
+        Symbols.Number("--steps", "Steps that the operations workload draws, unless --nemesis lists them in order: "
+            + $"{string.Join(", ", StepTable.Names)}.", 1, 100, 10),
         Symbols.Flag("--arbiter", "Gives the link of the geo workload an arbiter in a third region."),
         Symbols.Choice("--level", "Read level; not for counter, lease or watch. consistent-prefix must fail the check.",
             ReadLevels.Names, Defaults.Level),
@@ -122,6 +132,16 @@ internal sealed record TestOptions
     public static TestOptions From(ParseResult line)
     {
         string workload = line.GetRequiredValue<string>("--workload");
+        if (workload == OperationsRun.Workload)
+        {
+            return OfOperations(line);
+        }
+
+        if (!IsOmitted("--steps"))
+        {
+            throw new FormatException($"--steps needs --workload {OperationsRun.Workload}, not {workload}.");
+        }
+
         IReadOnlyList<string>? own = DeploymentTable.NemesesOf(workload);
         TestOptions options = new()
         {
@@ -149,6 +169,31 @@ internal sealed record TestOptions
         return options.Checked() with { Seed = (ulong?)line.GetValue<int?>("--seed") ?? options.Seed };
 
         bool IsOmitted(string name) => line.GetResult(name) is not { Tokens.Count: > 0 };
+    }
+
+    private static TestOptions OfOperations(ParseResult line)
+    {
+        string[] given = [.. line.CommandResult.Children.OfType<OptionResult>()
+            .Where(option => !option.Implicit).Select(option => option.Option.Name)];
+        bool isListed = given.Contains("--nemesis");
+        string[] known = ["--workload", isListed ? "--nemesis" : "--steps", "--seed", "--program", "--output"];
+        ulong seed = (ulong?)line.GetValue<int?>("--seed") ?? Defaults.Seed;
+        IReadOnlyList<string> steps = isListed
+            ? ParseNemeses(line.GetRequiredValue<string>("--nemesis"), StepTable.Names)
+            : StepTable.Draw(seed, line.GetValue<int>("--steps"), Environment.IsPrivilegedProcess);
+        string? problem = given.Except(known).FirstOrDefault() is { } other
+            ? $"takes only {string.Join(", ", known[1..])}. Omit {other}"
+            : StepTable.ProblemOf(steps, seed);
+        return problem is not null
+            ? throw new FormatException($"The workload {OperationsRun.Workload} {problem}.")
+            : new()
+            {
+                Workload = OperationsRun.Workload,
+                Nemeses = steps,
+                Seed = seed,
+                Program = line.GetValue<string>("--program") is { } program ? Path.GetFullPath(program) : null,
+                Output = line.GetValue<string>("--output"),
+            };
     }
 
     private TestOptions Checked() =>

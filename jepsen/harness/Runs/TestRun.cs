@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Harness.Drivers;
 using Harness.Histories;
 using Harness.Nemeses;
+using Harness.Operations;
 using Harness.Snapshots;
 using Harness.Workloads;
 using KvProcesses.Workloads;
@@ -25,6 +26,11 @@ internal sealed class TestRun(TestOptions options, string directory, Action<stri
     public async Task<TestResult> RunAsync(CancellationToken interrupted = default)
     {
         say(options.Command);
+        if (options.Workload == OperationsRun.Workload)
+        {
+            return await new OperationsRun(options, directory, say).RunAsync(interrupted).ConfigureAwait(false);
+        }
+
         using Recorder recorder = new(Path.Combine(directory, "history.jsonl"));
         await using IDeployment deployment = DeploymentTable.Make(options, directory);
         await deployment.StartAsync().ConfigureAwait(false);

@@ -1,0 +1,43 @@
+using System.Diagnostics;
+using Replication.Errors;
+
+namespace Harness.Operations;
+
+/// <summary>Waits for a state that the product must reach by itself.</summary>
+internal static class Eventually
+{
+    public static TimeSpan Patience { get; } = TimeSpan.FromSeconds(90);
+
+    /// <summary>Repeats a check until it has no objection.</summary>
+    /// <param name="check">The name of the check.</param>
+    /// <param name="objection">Says what is wrong, or returns null.</param>
+    /// <exception cref="ViolationException">The objection has lasted too long.</exception>
+    public static async Task HoldsAsync(string check, Func<Task<string?>> objection)
+    {
+        Stopwatch waited = Stopwatch.StartNew();
+        while (await AskAsync(objection) is { } problem)
+        {
+            if (waited.Elapsed > Patience)
+            {
+                throw new ViolationException(check, $"After {Patience.TotalSeconds} s: {problem}");
+            }
+
+            await Task.Delay(TimeSpan.FromSeconds(Math.Clamp(waited.Elapsed.TotalSeconds / 4, 0.1, 2)));
+        }
+    }
+
+    public static Task HoldsAsync(string check, Func<string?> objection) =>
+        HoldsAsync(check, () => Task.FromResult(objection()));
+
+    private static async Task<string?> AskAsync(Func<Task<string?>> objection)
+    {
+        try
+        {
+            return await objection();
+        }
+        catch (ReplicationException error)
+        {
+            return $"{error.GetType().Name}: {error.Message}";
+        }
+    }
+}

@@ -1,0 +1,7 @@
+namespace Harness.Operations;
+
+/// <summary>A check has failed, which ends the run.</summary>
+internal sealed class ViolationException(string check, string message) : Exception(message)
+{
+    public string Check { get; } = check;
+}

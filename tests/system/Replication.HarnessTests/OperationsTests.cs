@@ -1,0 +1,32 @@
+using Harness.Runs;
+using Harness.Soak;
+using KvProcesses.Processes;
+using Replication.Testing.Checkers;
+using Xunit.Abstractions;
+
+namespace Replication.HarnessTests;
+
+[Collection("Clusters")]
+public sealed class OperationsTests(ITestOutputHelper output)
+{
+    [Fact]
+    public Task A_secure_cluster_gets_a_new_node_from_the_doctor_and_then_a_new_store()
+    {
+        TestOptions options =
+            TestOptions.Parse(["--workload", "operations", "--nemesis", "replace-node,deploy", "--seed", "2"]);
+        return ShortRun.AssertVerdictAsync(new(options, "valid", InCi: true), options.Command, output);
+    }
+
+    [Fact]
+    [Trait("Size", "Full")]
+    public async Task Every_client_of_the_soak_test_works_and_every_series_is_measured()
+    {
+        using TemporaryDirectory directory = new("replication-soak");
+
+        IReadOnlyList<NamedVerdict> verdicts =
+            await SoakRun.RunAsync(ToolProgram.Location, directory.Path, TimeSpan.FromMinutes(1), default);
+
+        Assert.True(verdicts[0] is { Check: "clients", Verdict.Validity: Validity.Valid }, $"{verdicts[0]}");
+        Assert.Equal((4 * 4) + 3, verdicts.Count(named => named.Verdict.Validity == Validity.Unknown));
+    }
+}
