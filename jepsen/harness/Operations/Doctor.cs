@@ -42,7 +42,7 @@ internal sealed partial class Doctor(Shell shell, Secrets secrets, Losses losses
     /// <summary>Runs the commands that the doctor prints for some kinds of findings, until none is left.</summary>
     /// <param name="site">The cluster.</param>
     /// <param name="kinds">The findings that the step can have caused. Others must end by themselves.</param>
-    /// <param name="provide">Gives the address of an empty node, if a command needs one.</param>
+    /// <param name="provide">Gives the addresses that a command needs. Without it, such commands do not apply.</param>
     public async Task FollowAsync(Site site, IReadOnlyCollection<string> kinds, Func<Task<string>>? provide = null)
     {
         HashSet<string> tried = [];
@@ -52,8 +52,8 @@ internal sealed partial class Doctor(Shell shell, Secrets secrets, Losses losses
             && (report.Findings.Any(each => kinds.Contains(each.Kind)) || report.Error.Length > 0))
         {
             // A finding must last for two examinations, because some are the passing effect of the last command.
-            Finding? next = report.Findings.FirstOrDefault(
-                each => kinds.Contains(each.Kind) && each.Commands().Length > 0);
+            Finding? next = report.Findings.FirstOrDefault(each => kinds.Contains(each.Kind)
+                && each.Commands() is [var first, ..] && (provide is not null || !Address().IsMatch(first)));
             string? key = next is null ? null : KeyOf(next);
             if (key is not null && key == before && tried.Count < MaxCommands && tried.Add(key))
             {
@@ -86,14 +86,7 @@ internal sealed partial class Doctor(Shell shell, Secrets secrets, Losses losses
         {
             string command = printed.Replace("LOCATION", Names.Backups, StringComparison.Ordinal)
                 + (printed.StartsWith("backup ", StringComparison.Ordinal) ? secrets.KeyOption : "");
-            if (command.Contains("ADDRESS", StringComparison.Ordinal))
-            {
-                string address = provide is null
-                    ? throw new ViolationException(Check, $"The doctor asks for a node that is not needed: {finding}")
-                    : await provide();
-                command = command.Replace("ADDRESS", address, StringComparison.Ordinal);
-            }
-
+            command = Address().IsMatch(command) ? Address().Replace(command, await provide!()) : command;
             await RunAsync(site, $"{command} --json", finding);
         }
 
@@ -104,7 +97,7 @@ internal sealed partial class Doctor(Shell shell, Secrets secrets, Losses losses
     {
         // A command that can lose data first says so, and names the option that gives consent.
         ProgramResult result = await shell.TryAsync(site.CommandOf(command));
-        if (result.ExitCode == 2 && Consent().Matches(result.Error) is [.., var consent])
+        if (result.ExitCode != 0 && Consent().Matches(result.Error) is [.., var consent])
         {
             command += $" {consent.Value}";
             result = await shell.TryAsync(site.CommandOf(command));
@@ -144,6 +137,9 @@ internal sealed partial class Doctor(Shell shell, Secrets secrets, Losses losses
             [.. json.GetProperty("skipped").EnumerateArray().Where(each => !each.GetProperty("expected").GetBoolean())],
             "");
     }
+
+    [GeneratedRegex("ADDRESS(ES)?")]
+    private static partial Regex Address();
 
     [GeneratedRegex("--accept-data-loss [0-9a-f-]{36}|--yes")]
     private static partial Regex Consent();

@@ -36,7 +36,10 @@ internal static class GeoRules
             _ when link.Error.Length > 0 || rpo > MaxRpo => (
                 link.Error.Length > 0 ? "fails" : "is behind",
                 "Run 'replication link status' and 'replication doctor' on both clusters, and check the network "
-                    + "between them. A failover now would lose the writes within the RPO."),
+                    + "between them. A failover now would lose the writes within the RPO."
+                    + (view.GeoRole != LinkRole.Standby || link.Error.Length == 0 ? ""
+                        : " If the primary was restored or has other addresses, run "
+                            + $"'replication link update {arguments} --source ADDRESSES'.")),
             _ => null,
         };
         return problem is not var (state, remedy) ? null : new(

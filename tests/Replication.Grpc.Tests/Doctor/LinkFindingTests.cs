@@ -20,7 +20,8 @@ public sealed class LinkFindingTests : TwoSiteTest
         await West.Links.ResumeAsync("dr");
         await West.Client.ExpectAsync([NoFaultTolerance]);
         await East.Nodes.DisposeAsync();
-        await ExpectLinkAsync("fails");
+        string remedy = (await ExpectLinkAsync("fails")).Only(LaggingLink).Remedy;
+        Assert.EndsWith("link update dr --store kv --source ADDRESSES'.", remedy, StringComparison.Ordinal);
     }
 
     [Fact]

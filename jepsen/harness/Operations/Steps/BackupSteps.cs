@@ -83,7 +83,7 @@ internal static class BackupSteps
 
         await run.Doctor.ExpectAsync(east, "backup-lineage");
         await run.Doctor.FollowAsync(east, ["backup-lineage"]);
-        await LossSteps.RepairAsync(run, [.. lost[1..].Select(machine => machine.Region)]);
+        await LossSteps.RepairAsync(run, [.. lost[1..].Select(machine => machine.Region)], isRestored: true);
     }
 
     private static async Task<JsonElement[]> RestoreOntoAsync(Deployment run, Site site, Machine machine)

@@ -63,8 +63,11 @@ internal static class LinkSteps
     }
 
     /// <summary>Makes the standby follow a primary that has begun a new history, if there is a standby.</summary>
-    public static Task RepairStandbyAsync(Deployment run) =>
-        run.West is null ? Task.CompletedTask : run.Doctor.FollowAsync(run.West, OfLinks);
+    /// <remarks>Only a restore makes the primary forget its links. Otherwise they must find its new nodes unaided.
+    /// </remarks>
+    public static Task RepairStandbyAsync(Deployment run, bool isRestored) => run.West is null
+        ? Task.CompletedTask
+        : run.Doctor.FollowAsync(run.West, OfLinks, isRestored ? () => Task.FromResult(run.East.Endpoints) : null);
 
     private static async Task ForAllAsync(Site site, string command)
     {

@@ -83,12 +83,12 @@ internal static class LossSteps
     }
 
     /// <summary>Follows the doctor, with new machines in these regions in turn.</summary>
-    public static async Task RepairAsync(Deployment run, IReadOnlyList<string> regions)
+    public static async Task RepairAsync(Deployment run, IReadOnlyList<string> regions, bool isRestored = false)
     {
         int made = 0;
         await run.Doctor.FollowAsync(
             run.East, OfLostNodes, () => run.East.StartEmptyAsync(regions[made++ % regions.Count]));
-        await LinkSteps.RepairStandbyAsync(run);
+        await LinkSteps.RepairStandbyAsync(run, isRestored);
     }
 
     private static async Task LoseAsync(Deployment run, Machine[] lost)
