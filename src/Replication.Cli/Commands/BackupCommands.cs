@@ -244,11 +244,7 @@ internal static class BackupCommands
         IReadOnlyList<RestoredGroup> groups = await RunAsync(
             parsed, parsed.GetValue(Location)!, "Restoring", (storage, stop) => BackupArchive.RestoreAsync(
                 storage, new PhysicalFileSystem(settings.DataDirectory), settings.Host.ClusterId, node, options, stop));
-        PrintRows(parsed,
-        [
-            .. groups.Select(group =>
-                WithLayout(RowOf(group.Name, group.Kind, group.Position), group.Replicas, group.Partitions.Count)),
-        ]);
+        PrintRows(parsed, [.. groups.Select(RowOf)]);
         Warn(groups.SelectMany(group => group.Warnings));
         EpochOption.WarnAfterRestore(options.Epoch);
         await Console.Error.WriteLineAsync(
@@ -337,6 +333,15 @@ internal static class BackupCommands
         }
 
         return WithLayout(row, group.Replicas, group.Partitions.Count);
+    }
+
+    // The operator reads the time as the start of the loss, so it is that of the partition which was copied first.
+    private static JsonObject RowOf(RestoredGroup group)
+    {
+        StorePosition position = group.Partitions.Count == 0
+            ? group.Position
+            : new(0, 0, 0, new(group.Partitions.Min(part => part.Position.Timestamp.Value)));
+        return WithLayout(RowOf(group.Name, group.Kind, position), group.Replicas, group.Partitions.Count);
     }
 
     private static JsonObject WithLayout(JsonObject row, int? replicas, int partitions)

@@ -57,6 +57,24 @@ public sealed class CatalogCommandTests : ToolTestBase
     });
 
     [Fact]
+    public async Task A_restore_prints_the_time_up_to_which_every_partition_has_its_writes()
+    {
+        JsonNode? backup = null;
+        await WithDevAsync(["--nodes=1"], async () =>
+        {
+            await SucceedAsync("store", "create", "p", "--partitions=2", "--replicas=1");
+            await SucceedAsync("put", "k", "v", "--store=p");
+            backup = await JsonAsync("backup", "create", "--to", PathOf("backups"), "--groups=p");
+        });
+
+        JsonNode restored = await JsonAsync(
+            "backup", "restore", PathOf("backups"), "--node-id=1", $"--cluster-id={Guid.NewGuid()}",
+            "--data-directory", PathOf("restored"), "--member=1=127.0.0.1:7001");
+
+        Assert.Equal((string)backup!["time"]!, (string?)restored["time"]);
+    }
+
+    [Fact]
     public async Task A_restore_onto_one_node_obeys_residency()
     {
         await WithDevAsync(
