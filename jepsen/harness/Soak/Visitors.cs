@@ -68,7 +68,7 @@ internal sealed class Visitors(Site site, IReadOnlyList<Uri> etcdPorts)
 
     private static async Task LeaseAsync(ReplicationClient client, CancellationToken leave)
     {
-        IKeyValueStore store = client.KeyValueStore(Names.Store);
+        RemoteKeyValueStore store = client.KeyValueStore(Names.Store);
         await store.PutStringAsync($"presence/{Guid.NewGuid()}", "online", Absence, cancellationToken: leave);
         await store.OpenSessionAsync(Absence, leave);
         await using var held = await store.AcquireLockAsync($"job-{Guid.NewGuid()}", cancellationToken: leave);

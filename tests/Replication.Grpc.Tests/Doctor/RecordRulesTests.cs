@@ -54,7 +54,7 @@ public sealed class RecordRulesTests
             Region = $"{region}",
             Role = at < voters.Length ? Member.Types.Role.Voter : Member.Types.Role.Learner,
         }));
-        NodeReport report = new() { Record = new() { Version = 1 }, Groups = { group } };
+        Grpc.Api.V1.NodeReport report = new() { Record = new() { Version = 1 }, Groups = { group } };
         Survey survey = new([new(1, "", Surveys.NodeState.Reported) { Report = report }]);
 
         Finding[] findings = [.. RecordRules.Check(survey, survey, [])];

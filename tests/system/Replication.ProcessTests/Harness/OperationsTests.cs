@@ -108,7 +108,7 @@ public sealed class OperationsTests
     public void A_remedy_gives_its_first_command_that_changes_something(string remedy, string commands) => Assert.Equal(
         commands, string.Join('|', new Finding("", [], ["kv", "orders#0/3", "orders#1/3"], "", remedy).Commands()));
 
-    [LinuxFact]
+    [Fact]
     public async Task The_script_repeats_the_commands_that_changed_something()
     {
         using TemporaryDirectory first = new("replication-shell"), second = new("replication-shell");
