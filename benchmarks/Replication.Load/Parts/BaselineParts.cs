@@ -20,7 +20,7 @@ internal static class BaselineParts
         {
             Subject[] subjects = [.. systems.Select(each => new Subject($"{name}/{each.Name}", each.System, load))];
             await run.WarmUpAsync(3, subjects);
-            await run.CompareAsync(passes: 5, seconds: load.IsWrite ? 2.5 : 1, subjects);
+            await run.CompareAsync(passes: load.IsWrite ? 5 : 9, seconds: load.IsWrite ? 2.5 : 2, subjects);
         }
     }
 
