@@ -74,6 +74,31 @@ public sealed class LongBackupTests
             _source.Released.OrderBy(hold => hold.Group, StringComparer.Ordinal));
     }
 
+    [Fact]
+    public async Task A_backup_that_loses_its_number_to_another_writer_takes_the_next()
+    {
+        _storage.Before = (call, token) => call == $"create {BackupLocation.DataName(1, 1)}"
+            ? BackupWriter.CreateAsync(_source, _storage.Connect(), new(), _source.Time, token)
+            : Task.CompletedTask;
+
+        Assert.Equal(2, (await BackUpAsync()).Number);
+        Assert.Equal("1 2", await _storage.DescribeAsync());
+    }
+
+    [Theory]
+    [InlineData(false, 1)]
+    [InlineData(true, 4)]
+    public async Task A_first_file_that_keeps_failing_ends_the_backup(bool isTaken, int attempts)
+    {
+        int creates = 0;
+        _storage.FailOn(call => call.StartsWith("create ", StringComparison.Ordinal)
+            && ++creates > 0 && (!isTaken || _storage.Files.TryAdd(call["create ".Length..], [])));
+
+        BackupException error = await Assert.ThrowsAsync<BackupException>(BackUpAsync);
+
+        Assert.Equal((MemoryStorage.Outage.Message, attempts), (error.Message, creates));
+    }
+
     private Task<BackupInfo> BackUpAsync() => BackupWriter.CreateAsync(_source, _storage, new(), _source.Time, default);
 
     private sealed class InstantDelays : FakeTimeProvider

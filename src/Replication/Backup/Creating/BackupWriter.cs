@@ -14,6 +14,7 @@ internal sealed class BackupWriter(
     IBackupSource source, IBackupStorage storage, BackupLocation location, DataFileCodec codec, TimeProvider time)
 {
     private const int MaxParallelReleases = 32;
+    private const int MaxLostNumbers = 3;
 
     private static readonly TimeSpan CleanupTimeout = TimeSpan.FromSeconds(30);
 
@@ -36,6 +37,7 @@ internal sealed class BackupWriter(
 
         // The cluster's lineage shows only in its exports, so an increment tries the chain of each in turn.
         HashSet<int?> tried = [];
+        int lostNumbers = 0;
         while (true)
         {
             BackupLocation location = await BackupLocation.OpenAsync(storage, token).ConfigureAwait(false);
@@ -51,6 +53,14 @@ internal sealed class BackupWriter(
                 // A schedule verifies a partial backup before it reports the failure.
                 BackupInfo backup = await writer.RunAsync(options, chain, token).ConfigureAwait(false);
                 return backup.Failure is null || options.Attempt is not null ? backup : throw backup.Failure;
+            }
+            catch (Exception) when (writer is { _isWriting: true, _lastPart: 0 } && !token.IsCancellationRequested)
+            {
+                // The first file reserves the number. If another writer came first, this one takes the next.
+                if (++lostNumbers > MaxLostNumbers || !await writer.IsNumberTakenAsync(token).ConfigureAwait(false))
+                {
+                    throw;
+                }
             }
             catch (BackupException error) when (error.Error is BackupError.FullBackupRequired or BackupError.Damaged)
             {
@@ -159,6 +169,9 @@ internal sealed class BackupWriter(
 
         return manifest.ToInfo() with { Warnings = warnings, Failure = DescribeMissing() };
     }
+
+    private async Task<bool> IsNumberTakenAsync(CancellationToken token) =>
+        (await BackupLocation.OpenAsync(storage, token).ConfigureAwait(false)).LastNumber >= _number;
 
     private BackupException? DescribeMissing() => _missing.Values.FirstOrDefault() is not { } cause ? null : new(
         (cause as BackupException)?.Error ?? BackupError.Unavailable,
