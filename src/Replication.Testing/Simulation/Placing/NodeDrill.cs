@@ -160,10 +160,14 @@ internal sealed class NodeDrill(SimulatedCluster cluster, Action<Func<string?>> 
                 .Select(group => $"{RosterOracle.Describe(Roster.Find(group.Id)!)} has {MembersOf(group)}")
                 .FirstOrDefault()
             ?? (leaving is not null ? $"node {leaving.Id} still leaves"
-            : MembersOf(Catalog).Members.Where(node => node.Votes || Roster.Find(node.Id)?.State != NodeState.Leaving)
-                .SequenceEqual(Roster.ActiveMembers().Members) ? null
+            : MembersOf(Catalog).Members.Where(node => !IsPassing(node)).SequenceEqual(Roster.ActiveMembers().Members)
+                ? null
             : $"the catalog has {MembersOf(Catalog)}, and the node list is {Roster.ActiveMembers()}");
     }
+
+    // A request from the time of the faults may add the lost node after the drill has removed it.
+    private bool IsPassing(RaftMember node) =>
+        !node.Votes && Roster.Find(node.Id)?.State is NodeState.Leaving or NodeState.Joining;
 
     private static bool IsStranded(UnplacedGroup group) =>
         group.IsPinned && group.Members.Ids().Where(group.Members.MayLead).All(group.Evicted.Contains);
