@@ -268,7 +268,7 @@ internal static class BackupCommands
         if (groups.Where(group => !group.IsInCatalog).Select(group => group.Name).ToArray() is [_, ..] names)
         {
             await Console.Error.WriteLineAsync(DataText.Printable(
-                "New members must define these groups (--stores, --logs), which are not in the catalog: "
+                "If you start with --hold-upgrade, new members must define these groups (--stores, --logs): "
                 + string.Join(", ", names)));
         }
 
