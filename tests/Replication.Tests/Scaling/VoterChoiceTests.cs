@@ -11,6 +11,9 @@ public sealed class VoterChoiceTests
     [Theory]
     [InlineData("Aa", "Aa")]
     [InlineData("Aaa", "AAA")]
+    [InlineData("Abb", "ABB")]
+    [InlineData("Abbbb", "ABBBB")]
+    [InlineData("Abbbc", "ABbbC")]
     [InlineData("AAAa", "AAAa")]
     [InlineData("AAAaaa", "AAAAAa")]
     [InlineData("AAAAa", "AAAAA")]
@@ -75,17 +78,21 @@ public sealed class VoterChoiceTests
         for (int round = 0; round < 3000; round++)
         {
             string text = "A" + new string(random.GetItems("ABCDabcdab".AsSpan(), random.Next(1, 9)));
-            (VoterChoice choice, RaftMember[] before) = (ChoiceOf(text, random.Next(12)), Parse(text));
+            int unfit = random.Next(12);
+            (VoterChoice choice, RaftMember[] before) = (ChoiceOf(text, unfit), Parse(text));
             RaftMember[] grown = choice.Grow(before);
             RaftMember[] shrunk = choice.Remove(before, before[^1].Id)!;
 
-            Assert.True(grown.SequenceEqual(before) || grown.Count(member => member.Votes) is 3 or 5, text);
+            Assert.True(grown.SequenceEqual(before) || Votes(grown) is 3 or 5, text);
             Assert.Equal(TextOf(grown), TextOf(choice.Grow(grown)));
             Assert.Equal(shrunk, choice.Remove(shrunk, before[^1].Id));
-            Assert.Empty(Survived(before).Except(Survived(grown)));
+            Assert.True(Votes(grown) >= 3 || before.Count(each => each.Votes || each.Id.Value != unfit) < 3, text);
+            Assert.True(Votes(before) == 1 || !Survived(before).Except(Survived(grown)).Any(), text);
             Assert.Empty(Survived(before).Intersect(Survived(before[..^1])).Except(Survived(shrunk)));
         }
     }
+
+    private static int Votes(RaftMember[] members) => members.Count(member => member.Votes);
 
     private static IEnumerable<string> Survived(RaftMember[] members) =>
         RegionLoss.Evaluate(new(members), CopyRule.Majority)

@@ -24,9 +24,13 @@ internal sealed class VoterChoice(IReadOnlyList<NodeId> fit, params CopyRule[] r
         return new([.. fit.Select(node => node.Id)], rules);
     }
 
-    /// <summary>Promotes learners to reach three or five votes, unless that makes the loss of a region worse.</summary>
+    /// <summary>Promotes learners to reach three or five votes, unless that makes the loss of a region worse. A sole
+    /// voter tolerates no failure, so it gets two more even if they form a majority in another region.</summary>
     public RaftMember[] Grow(IReadOnlyList<RaftMember> members) => Promotions([.. members], MaxVoters)
-        .FirstOrDefault(next => IsNoWorse(next, members) || PutsWitnessToUse(next, members)) ?? [.. members];
+        .FirstOrDefault(next => IsNoWorse(next, members) || PutsWitnessToUse(next, members))
+        ?? (Votes(members) == 1 && Promotions([.. members], 3).TryPop(out RaftMember[]? three)
+            ? Grow(three)
+            : [.. members]);
 
     /// <summary>Removes a node. The result is as tolerant as before if possible, and never less tolerant than without
     /// a change of roles.</summary>
