@@ -79,6 +79,9 @@ internal sealed class OperationsRun(TestOptions options, string directory, Actio
     {
         Deployment run = await SetUpAsync(shell, recorder);
         await using Application application = run.Application;
+
+        // Release 0.3 fails the writes in flight at an election, which its cold nodes may have on a busy machine.
+        application.Incidents.Allow(Upgrades ? Impact.Outage : Impact.None);
         await application.StartAsync();
         await application.CheckAsync(run.Losses);
 

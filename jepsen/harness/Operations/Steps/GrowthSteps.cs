@@ -1,5 +1,8 @@
 using Harness.Operations.Clients;
+using KvProcesses.Processes;
 using KvProcesses.Workloads;
+using Replication.Grpc;
+using Replication.Hosting;
 
 namespace Harness.Operations.Steps;
 
@@ -74,12 +77,32 @@ internal static class GrowthSteps
 
         if (run.East.Machines.Count < MaxNodes && random.Flip())
         {
-            await AddAsync(run.East, full[0].Region);
-            await run.East.ToolAsync("rebalance");
+            await RelieveAsync(run, full[0]);
         }
 
         await run.Shell.RunAsync($"rm {string.Join(' ', full.Select(machine => $"{machine.Name}/filler"))}");
         await BalanceAsync(run);
+    }
+
+    // No move removes the filler, so the rebalance must do what it can, and then say that the disk is still full.
+    private static async Task RelieveAsync(Deployment run, Machine full)
+    {
+        using ReplicationClient client = new(run.East.ClientOptions("operator"));
+        ClusterPlacement before = await client.Cluster.GetPlacementAsync();
+        await AddAsync(run.East, full.Region);
+        ProgramResult result = await run.Shell.TryAsync(run.East.CommandOf("rebalance"));
+        if (result.ExitCode != 9 || !result.Error.Contains("no further move helps", StringComparison.Ordinal))
+        {
+            throw new ViolationException(
+                "commands", $"Beside a full disk, 'rebalance' exited with {result.ExitCode}: {result.Error.Trim()}");
+        }
+
+        ClusterPlacement after = await client.Cluster.GetPlacementAsync();
+        if (before.Groups.Any(group => group.Nodes.Any(node => node.Value == full.Id))
+            && !after.Groups.SelectMany(group => group.Nodes).Except(before.Nodes.Select(node => node.Id)).Any())
+        {
+            throw new ViolationException("placement", $"Node {full.Id} is full, but the new node got no replica.");
+        }
     }
 
     private static async Task GrowAsync(Deployment run, SplitMix64 random, string region)
