@@ -20,6 +20,9 @@ internal sealed class Authenticator(AccessController access, SigningKeys? keys, 
     // Only verified credentials are cached, so an unauthenticated client cannot evict them.
     private readonly ConcurrentDictionary<CallerKey, Caller> _callers = new();
 
+    // The connections whose end will remove their callers.
+    private readonly ConcurrentDictionary<string, bool> _watched = new(StringComparer.Ordinal);
+
     /// <exception cref="RpcException">The credentials are missing or invalid.</exception>
     public ValueTask<Caller> AuthenticateAsync(
         ServerCallContext context, Func<ServerCallContext, CancellationToken> tokenOf)
@@ -91,7 +94,23 @@ internal sealed class Authenticator(AccessController access, SigningKeys? keys, 
             _callers.Clear();
         }
 
-        return _callers[key] = caller;
+        _callers[key] = caller;
+        if (http.Features.Get<IConnectionLifetimeFeature>() is { } lifetime && _watched.TryAdd(key.Connection, true))
+        {
+            lifetime.ConnectionClosed.UnsafeRegister(connection => Forget((string)connection!), key.Connection);
+        }
+
+        return caller;
+    }
+
+    // A caller keeps its last store in memory, even a deleted one. One that is cached meanwhile registers again.
+    private void Forget(string connection)
+    {
+        _watched.TryRemove(connection, out _);
+        foreach ((CallerKey key, _) in _callers.Where(each => each.Key.Connection == connection))
+        {
+            _callers.TryRemove(key, out _);
+        }
     }
 
     private Caller CallerOf(Principal holder, JsonWebToken token, DateTime expiry)

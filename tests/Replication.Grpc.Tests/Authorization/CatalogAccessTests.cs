@@ -38,6 +38,28 @@ public sealed class CatalogAccessTests() : GuardedNodeTest("eu", "us")
     }
 
     [Fact]
+    public async Task A_closed_connection_keeps_no_deleted_store_in_memory()
+    {
+        WeakReference store = await UseAndDeleteAsync();
+
+        await LoopbackCluster.UntilAsync(() =>
+        {
+            GC.Collect();
+            return Task.FromResult(!store.IsAlive);
+        });
+
+        async Task<WeakReference> UseAndDeleteAsync()
+        {
+            using ReplicationClient client = As("root");
+            await client.CreateStoreAsync("tenant");
+            await client.KeyValueStore("tenant").GetAsync("k"u8.ToArray(), ReadConsistency.ConsistentPrefix);
+            WeakReference used = new(Cluster[1].KeyValueStore("tenant"));
+            await client.DeleteStoreAsync("tenant");
+            return used;
+        }
+    }
+
+    [Fact]
     public async Task A_store_is_not_created_if_a_member_may_not_hold_it()
     {
         Assert.True(await ReloadAsync(Policy + "residency: [{stores: [private], placement: [eu]}]"));
