@@ -110,7 +110,7 @@ internal abstract class GroupRebuild(LsmEngine engine, GroupRecord record, Group
             engine.Write(row.Space, new(row.Key, default, IsDelete: true), default);
         }
 
-        (head.Geo, head.Progress) = (head.Geo.IsRestoring ? head.Geo : GeoState.None, CopyProgress.None);
+        (head.Geo, head.Progress) = (head.Geo.IsRestoring ? head.Geo : head.WithoutLinks(), CopyProgress.None);
     }
 
     protected void Checkpoint(GroupHead? head)

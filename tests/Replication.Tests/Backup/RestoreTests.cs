@@ -179,6 +179,24 @@ public sealed class RestoreTests : BackupTestBase
         Assert.Equal(4, (await host.KeyValueStore(HostCluster.Store).PutAsync("own", "3")).Revision);
     }
 
+    // A standby refuses a source in an earlier epoch.
+    [Fact]
+    public async Task A_store_and_a_log_keep_the_epoch_of_their_links()
+    {
+        await using Sites sites = new();
+        (Site east, Site west) = (await sites.AddAsync("east"), await sites.AddAsync("west"));
+        await west.FollowAsync(east);
+        await west.FollowLogAsync(east);
+        await west.Links.SwitchoverAsync(Site.Link);
+        await west.LogLinks().SwitchoverAsync(Site.Link);
+        await west.Host.BackupAsync(Location);
+
+        ReplicaHost host = await RestoreAsync();
+
+        Assert.Equal(2, (await host.Links(HostCluster.Store).GetStatusAsync()).Epoch);
+        Assert.Equal(2, (await host.Links(LogSites.Name).GetStatusAsync()).Epoch);
+    }
+
     [Fact]
     public async Task A_log_restored_from_its_standby_keeps_the_timestamps_in_format_1()
     {

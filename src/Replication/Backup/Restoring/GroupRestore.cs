@@ -112,7 +112,7 @@ internal sealed class GroupRestore(
         StoreHead? head = saved is null ? null : saved with
         {
             Incarnation = reached,
-            Geo = GeoState.None,
+            Geo = saved.WithoutLinks(),
             Progress = CopyProgress.None,
             Holds = [],
             TentativeOutcomes = 0,

@@ -62,7 +62,7 @@ internal static class RestoreEpochs
             return null;
         }
 
-        (head.Incarnation, head.Geo, head.Progress) = (incarnation, GeoState.None, CopyProgress.None);
+        (head.Incarnation, head.Geo, head.Progress) = (incarnation, head.WithoutLinks(), CopyProgress.None);
         head.RestartRetention();
         head.Settings = head.Settings with { Clock = RetentionClock.Unset };
         Prepare(head, name, floors);

@@ -99,6 +99,10 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Makes later histories exceed an epoch.</summary>
     public void LearnEpoch(long epoch) => KnownEpoch = (int)Math.Clamp(epoch, KnownEpoch, HistoryIds.LastEpoch);
 
+    /// <summary>Gets the link state of a copy without links. It keeps the epoch, below which no former standby would
+    /// follow it. Older formats cannot store that.</summary>
+    public GeoState WithoutLinks() => IsUpgraded ? GeoState.None with { Epoch = Geo.Epoch } : GeoState.None;
+
     /// <summary>Branches the history at the current revision.</summary>
     public void BeginEpoch(long random, HybridTimestamp after) => Epochs =
     [
