@@ -1,5 +1,6 @@
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Surveys;
+using Replication.Placement.Planning;
 using MemberRole = Replication.Raft.Members.MemberRole;
 
 namespace Replication.Grpc.Doctor;
@@ -137,17 +138,23 @@ internal static class RecordRules
                 region, "nodes in other regions could take its votes", "Run 'replication rebalance'."));
         }
 
-        // Voters in three regions are meant to survive the loss of one.
-        string[] regions =
+        // Voters in three regions are meant to survive the loss of one. So are five voters beside learners in further
+        // regions, which are too few to take enough of the votes.
+        Member[] nodes =
         [
             .. survey.Groups.Where(view => !view.Members.Placed && !record.Pinned.Contains(view.Status.Group)).Take(1)
-                .SelectMany(view => view.Members.Members).Where(member => member.Role != Member.Types.Role.Learner)
-                .Select(member => member.Region),
+                .SelectMany(view => view.Members.Members),
         ];
-        return from region in regions.CountBy(name => name)
-               where !regions.Contains("") && regions.Distinct().Count() >= 3 && 2 * region.Value > regions.Length
+        Member[] voters = Array.FindAll(nodes, node => node.Role != Member.Types.Role.Learner);
+        string[] regions =
+        [
+            .. voters.Concat(nodes.Where(node => voters.Length >= VoterChoice.MaxVoters && node.Priority > 0))
+                .Select(node => node.Region).Distinct(),
+        ];
+        return from region in voters.CountBy(voter => voter.Region)
+               where !regions.Contains("") && regions.Length >= 3 && 2 * region.Value > voters.Length
                select Concentrated(
-                   region.Key, "the voters are in three or more regions",
+                   region.Key, "the nodes are in three or more regions",
                    "Add a node in another region with 'replication node add ADDRESS'. It takes one of the votes.");
 
         static Finding Concentrated(string region, string although, string remedy) => new(

@@ -45,12 +45,17 @@ public sealed class RecordRulesTests
     [InlineData("aabbc", "", false)]
     [InlineData("aaabb", "", false)]
     [InlineData("aaa", "bc", false)]
-    public void Voters_in_three_regions_must_survive_the_loss_of_each(string voters, string learners, bool needsNode)
+    [InlineData("aaaaa", "bc", true)]
+    [InlineData("aaaab", "c", true)]
+    [InlineData("aaaaa", "bc", false, 0)]
+    public void Nodes_in_three_regions_must_survive_the_loss_of_each(
+        string voters, string learners, bool needsNode, int priority = 1)
     {
         GroupReport group = new() { Status = new() { Group = "kv" }, Members = new() };
         group.Members.Members.AddRange((voters + learners).Select((region, at) => new Member
         {
             NodeId = at + 1,
+            Priority = priority,
             Region = $"{region}",
             Role = at < voters.Length ? Member.Types.Role.Voter : Member.Types.Role.Learner,
         }));

@@ -60,6 +60,7 @@ public sealed class VoterChoiceTests
     [InlineData("AaaBCb", "AAaBCB")]
     [InlineData("AAAbb", "AAABB")]
     [InlineData("Abc", "ABC")]
+    [InlineData("AAAAAbcb", "AAaaaBCB")]
     public void Five_votes_never_cost_a_region_that_three_survive(string before, string after) =>
         Assert.Equal(after, TextOf(ChoiceOf(before, 0).GrowAndSpread(Parse(before), _ => false)));
 
