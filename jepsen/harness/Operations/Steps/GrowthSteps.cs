@@ -75,23 +75,27 @@ internal static class GrowthSteps
             await run.Application.AwaitLinkedProgressAsync();
         }
 
+        using ReplicationClient client = new(run.East.ClientOptions("operator"));
         if (run.East.Machines.Count < MaxNodes && random.Flip())
         {
-            await RelieveAsync(run, full[0]);
+            await RelieveAsync(run, client, full[0]);
         }
 
         await run.Shell.RunAsync($"rm {string.Join(' ', full.Select(machine => $"{machine.Name}/filler"))}");
+
+        // An emptied node counts as an imbalance only once its next report has reached the controller.
+        await Eventually.HoldsAsync("placement", async () => (await client.Cluster.GetPlacementAsync()).Nodes
+            .Where(node => node.IsDiskFull).Select(node => $"Node {node.Id} still counts as full.").FirstOrDefault());
         await BalanceAsync(run);
     }
 
     // No move removes the filler, so the rebalance must do what it can, and then say that the disk is still full.
-    private static async Task RelieveAsync(Deployment run, Machine full)
+    private static async Task RelieveAsync(Deployment run, ReplicationClient client, Machine full)
     {
-        using ReplicationClient client = new(run.East.ClientOptions("operator"));
         ClusterPlacement before = await client.Cluster.GetPlacementAsync();
         await AddAsync(run.East, full.Region);
         ProgramResult result = await run.Shell.TryAsync(run.East.CommandOf("rebalance"));
-        if (result.ExitCode != 9 || !result.Error.Contains("no further move helps", StringComparison.Ordinal))
+        if (result.ExitCode != 9 || !result.Error.Contains("lacks disk space", StringComparison.Ordinal))
         {
             throw new ViolationException(
                 "commands", $"Beside a full disk, 'rebalance' exited with {result.ExitCode}: {result.Error.Trim()}");
