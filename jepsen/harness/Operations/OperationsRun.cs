@@ -79,13 +79,8 @@ internal sealed class OperationsRun(TestOptions options, string directory, Actio
     {
         Deployment run = await SetUpAsync(shell, recorder);
         await using Application application = run.Application;
-
-        // Until the gate, an election fails the writes in flight, and cold nodes have elections on a busy machine.
-        Impact atStart = Upgrades ? Impact.Outage : Impact.None;
-        application.Incidents.Allow(atStart);
         await application.StartAsync();
         await application.CheckAsync(run.Losses);
-        application.Incidents.Allow(atStart);
 
         // Every run ends with a drill, so that its backups are checked.
         foreach (string step in options.Nemeses.Append("restore-drill"))
