@@ -54,7 +54,7 @@ internal sealed partial class Doctor(Shell shell, Secrets secrets, Losses losses
             // A finding must last for two examinations, because some are the passing effect of the last command.
             Finding? next = report.Findings.FirstOrDefault(each => kinds.Contains(each.Kind)
                 && each.Commands() is [var first, ..] && (provide is not null || !Address().IsMatch(first)));
-            string? key = next is null ? null : KeyOf(next);
+            string? key = next is null ? null : KeyOf(next, site);
             if (key is not null && key == before && tried.Count < MaxCommands && tried.Add(key))
             {
                 await CureAsync(site, next!, provide);
@@ -73,11 +73,12 @@ internal sealed partial class Doctor(Shell shell, Secrets secrets, Losses losses
         Cured += tried.Count;
     }
 
-    // A cluster may need several nodes, but each one must change what the doctor says.
-    private static string KeyOf(Finding finding) =>
+    // A cluster may need several nodes, but each one must change what the doctor says. A new node may need a command
+    // that has run before, such as a rebalance.
+    private static string KeyOf(Finding finding, Site site) =>
         finding.Commands()[0].StartsWith("node add", StringComparison.Ordinal)
             ? $"{finding}"
-            : $"{finding.Kind} {string.Join(';', finding.Commands())}";
+            : $"{finding.Kind} {site.Machines.Count} {string.Join(';', finding.Commands())}";
 
     private async Task CureAsync(Site site, Finding finding, Func<Task<string>>? provide)
     {
