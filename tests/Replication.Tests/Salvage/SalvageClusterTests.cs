@@ -115,6 +115,7 @@ public sealed class SalvageClusterTests : IDisposable
         await using Sites sites = new();
         (Site east, Site west) = (await OpenAsync("east"), await OpenAsync("west"));
         Assert.Equal(role, (await east.Links.GetStatusAsync()).Role);
+        Assert.Equal((await west.Links.GetStatusAsync()).Epoch, (await east.Links.GetStatusAsync()).Epoch);
         Assert.Equal(role == GeoRole.Primary, report.Groups.Any(group => group.Losses.Count > 0));
         (east.IsCutOff, west.IsCutOff) = (false, false);
         await (role == GeoRole.Primary ? east : west).Store.PutAsync("new", "v");
