@@ -103,7 +103,8 @@ internal sealed class Authenticator(AccessController access, SigningKeys? keys, 
         return caller;
     }
 
-    // A caller keeps its last store in memory, even a deleted one. One that is cached meanwhile registers again.
+    // A cached caller keeps its last store in memory, even a deleted one. The connection is unmarked first, so a call
+    // that adds a caller during this cleanup triggers another.
     private void Forget(string connection)
     {
         _watched.TryRemove(connection, out _);

@@ -138,8 +138,8 @@ internal static class RecordRules
                 region, "nodes in other regions could take its votes", "Run 'replication rebalance'."));
         }
 
-        // Voters in three regions are meant to survive the loss of one. So are five voters beside learners in further
-        // regions, which are too few to take enough of the votes.
+        // A cluster in three regions is meant to survive the loss of one. With five voters, the regions of learners
+        // count too, because two learners cannot take the majority from a region and a rebalance changes nothing.
         Member[] nodes =
         [
             .. survey.Groups.Where(view => !view.Members.Placed && !record.Pinned.Contains(view.Status.Group)).Take(1)

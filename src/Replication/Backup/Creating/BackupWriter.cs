@@ -14,7 +14,7 @@ internal sealed class BackupWriter(
     IBackupSource source, IBackupStorage storage, BackupLocation location, DataFileCodec codec, TimeProvider time)
 {
     private const int MaxParallelReleases = 32;
-    private const int MaxLostNumbers = 3;
+    private const int MaxCollisions = 3;
 
     private static readonly TimeSpan CleanupTimeout = TimeSpan.FromSeconds(30);
 
@@ -37,7 +37,7 @@ internal sealed class BackupWriter(
 
         // The cluster's lineage shows only in its exports, so an increment tries the chain of each in turn.
         HashSet<int?> tried = [];
-        int lostNumbers = 0;
+        int collisions = 0;
         while (true)
         {
             BackupLocation location = await BackupLocation.OpenAsync(storage, token).ConfigureAwait(false);
@@ -57,7 +57,7 @@ internal sealed class BackupWriter(
             catch (Exception) when (writer is { _isWriting: true, _lastPart: 0 } && !token.IsCancellationRequested)
             {
                 // The first file reserves the number. If another writer came first, this one takes the next.
-                if (++lostNumbers > MaxLostNumbers || !await writer.IsNumberTakenAsync(token).ConfigureAwait(false))
+                if (++collisions > MaxCollisions || !await writer.IsNumberTakenAsync(token).ConfigureAwait(false))
                 {
                     throw;
                 }
