@@ -87,8 +87,14 @@ internal sealed class PlacementView(
             : node.IsDraining || (node.IsDead && replacesDead) ? PlannerNodeState.Dead
             : node is { IsReachable: true, IsDiskFull: true } ? PlannerNodeState.Full
             : PlannerNodeState.Frozen,
-            IsRetired: node.IsDraining && node.IsDead)),
+            IsRetired: node.IsDraining && (node.IsDead || IsReplacedElsewhere(node)))),
     ];
+
+    // The operator has chosen another region for a node that is down. Waiting would only leave its groups short.
+    private bool IsReplacedElsewhere(NodeHealth node) =>
+        !node.IsReachable && state.Roster.Find(node.Id) is { } old
+        && HealthOf(old.Successor) is { IsUsable: true, Member: { } successor }
+        && successor.Region != old.Member.Region;
 
     private PlacementPlan PlanFor(StandIns standIns, PlannerGroup[] groups, bool balance, bool heals)
     {

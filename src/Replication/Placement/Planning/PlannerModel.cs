@@ -27,7 +27,7 @@ internal enum PlannerNodeState
 /// <param name="Id">The node.</param>
 /// <param name="Region">Its region; empty if it has none.</param>
 /// <param name="State">What the planner may do with it.</param>
-/// <param name="IsRetired">Whether it is dead and an operator has given it up. Its replicas may then go to any region.
+/// <param name="IsRetired">Whether it is down and an operator has given it up. Its replicas may then go to any region.
 /// </param>
 internal sealed record PlannerNode(
     NodeId Id, string Region, PlannerNodeState State = PlannerNodeState.Active, bool IsRetired = false)

@@ -44,6 +44,21 @@ public sealed class NodeListTests
         }
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_replacement_in_another_region_takes_the_replicas_of_a_stopped_node_at_once(bool isUp)
+    {
+        Add(4, "b");
+        _cluster.Add("placed", 3, 1, 2, 4);
+        _cluster[4].IsUp = isUp;
+        _cluster.Run(4);
+
+        Apply(Plan.Add(Node(5), replaces: new(4)));
+
+        Assert.Equal(isUp, _cluster.Groups[^1].Members.IsVoter(new(4)));
+    }
+
     [Fact]
     public void A_change_pins_a_group_until_all_groups_have_it()
     {
