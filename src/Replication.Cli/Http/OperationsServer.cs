@@ -29,13 +29,11 @@ internal sealed class OperationsServer : IAsyncDisposable
 
     private readonly TelemetryExport _export;
     private readonly bool _hasPolicy;
-    private readonly Lazy<RequestDelegate> _scrape;
     private WebApplication? _app;
     private volatile IReadOnlyList<(ReplicaHost Host, GrpcTransport Transport)> _nodes = [];
     private volatile GatewayServer? _gateway;
 
-    private OperationsServer(TelemetryExport export, bool hasPolicy) =>
-        (_export, _hasPolicy, _scrape) = (export, hasPolicy, new(CreateScraper));
+    private OperationsServer(TelemetryExport export, bool hasPolicy) => (_export, _hasPolicy) = (export, hasPolicy);
 
     /// <summary>Gets the bound address; null without <c>--http</c>.</summary>
     public Uri? Address => _app is null ? null : new(_app.Urls.First());
@@ -69,6 +67,7 @@ internal sealed class OperationsServer : IAsyncDisposable
     public void Attach(ReplicaHost host, GrpcTransport transport)
     {
         _nodes = [.. _nodes, (host, transport)];
+        _export.Watch(host);
         StartDashboard();
     }
 
@@ -78,8 +77,8 @@ internal sealed class OperationsServer : IAsyncDisposable
         StartDashboard();
     }
 
-    /// <summary>Serves <c>/metrics</c> on another port, to the same callers as on this one.</summary>
-    public Task ServeMetricsAsync(HttpContext context) => GuardAsync(context, admitted => _scrape.Value(admitted));
+    /// <summary>Serves <c>/metrics</c>, to the same callers on any port.</summary>
+    public Task ServeMetricsAsync(HttpContext context) => GuardAsync(context, _export.ScrapeAsync);
 
     public async ValueTask DisposeAsync()
     {
@@ -129,23 +128,10 @@ internal sealed class OperationsServer : IAsyncDisposable
             context => RespondAsync(context, Nodes.All(node => node.Host.Fault is null), "live"));
         app.MapMethods("/health/ready", ReadMethods,
             async context => await RespondAsync(context, await IsReadyAsync(), "ready"));
-        if (_export.Meters is { } meters)
+        if (_export.HasMetrics)
         {
-            app.MapPrometheusScrapingEndpoint("/metrics", meters, branch => branch.Use(GuardAsync), optionsName: null);
+            app.Map("/metrics", ServeMetricsAsync);
         }
-    }
-
-    // An empty pipeline responds with 404.
-    private RequestDelegate CreateScraper()
-    {
-        ApplicationBuilder app = new(new ServiceCollection().AddOptions().BuildServiceProvider());
-        if (_export.StartScraping() is { } meters)
-        {
-            app.UseOpenTelemetryPrometheusScrapingEndpoint(
-                meters, _ => true, path: null, configureBranchedPipeline: null, optionsName: null);
-        }
-
-        return app.Build();
     }
 
     // Metrics name every store, so a policy applies to them.

@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using OpenTelemetry;
 using OpenTelemetry.Metrics;
@@ -5,20 +7,27 @@ using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
 using Replication.Cli.Settings;
 using Replication.Diagnostics;
+using Replication.Hosting;
+using Replication.Storage.Identity;
 
 namespace Replication.Cli.Telemetry;
 
 /// <summary>Owns the OpenTelemetry SDK of a server process. Nothing listens unless something is exported.</summary>
 internal sealed class TelemetryExport : IAsyncDisposable
 {
+    /// <summary>A collector that is down must not use up the time that a stop may take.</summary>
+    public const int FlushMilliseconds = 1000;
+
     // Per instrument. The SDK's default of 2,000 is too few for a node with a thousand groups.
     private const int MaxSeries = 10_000;
 
-    // A collector that is down must not use up the time that a stop may take.
-    private const int FlushMilliseconds = 1000;
+    // Keeps resets rare on a node with few groups.
+    private const int MinRemovedGroups = 100;
 
     private readonly TracerProvider? _traces;
-    private readonly Lazy<MeterProvider>? _onDemand;
+    private readonly MetricsPipeline? _exported;
+    private readonly MetricsPipeline? _scraped;
+    private ImmutableList<ReplicaHost> _hosts = [];
 
     /// <exception cref="NodeException">An <c>OTEL_*</c> variable is invalid.</exception>
     public TelemetryExport(NodeSettings settings, Func<string, string?> environment)
@@ -32,10 +41,11 @@ internal sealed class TelemetryExport : IAsyncDisposable
         OtlpSignal? traces = OtlpSignal.Read("TRACES", environment);
         if (metrics is not null || settings.Http is not null)
         {
-            Meters = CreateMeters(settings, metrics, isScraped: settings.Http is not null);
+            _exported = new(() => CreateMeters(settings, metrics, isScraped: settings.Http is not null));
+            _exported.Start();
         }
 
-        _onDemand = settings.Http is null ? new(() => CreateMeters(settings, otlp: null, isScraped: true)) : null;
+        _scraped = settings.Http is null ? new(() => CreateMeters(settings, otlp: null, isScraped: true)) : _exported;
         if (traces is not null)
         {
             // The SDK's default would trace every request.
@@ -46,22 +56,61 @@ internal sealed class TelemetryExport : IAsyncDisposable
         }
     }
 
-    /// <summary>Gets the provider that <c>/metrics</c> reads; null if metrics are off.</summary>
-    public MeterProvider? Meters { get; }
+    /// <summary>Gets whether <c>/metrics</c> exists.</summary>
+    public bool HasMetrics => _scraped is not null;
 
-    /// <summary>Gets a provider for Prometheus; null if metrics are off. Measuring slows requests, so without
-    /// <c>--http</c> it begins only with this call.</summary>
-    public MeterProvider? StartScraping() => _onDemand?.Value ?? Meters;
+    /// <summary>Responds to Prometheus, or with 404 if metrics are off. Measuring slows requests, so without
+    /// <c>--http</c> it begins only with the first call.</summary>
+    public Task ScrapeAsync(HttpContext context)
+    {
+        if (_scraped is null)
+        {
+            context.Response.StatusCode = StatusCodes.Status404NotFound;
+            return Task.CompletedTask;
+        }
+
+        return _scraped.ScrapeAsync(context);
+    }
+
+    /// <summary>Drops the series of groups that have left a node, once they outnumber those of its other groups.
+    /// </summary>
+    public void Watch(ReplicaHost host)
+    {
+        int removed = 0;
+
+        // Only one thread of a host removes groups.
+        host.Metrics.SeriesAbandoned += () =>
+        {
+            if (++removed >= MinRemovedGroups && removed >= host.Groups.Count)
+            {
+                removed = 0;
+                _ = Task.Run(ResetMetrics);
+            }
+        };
+        ImmutableInterlocked.Update(ref _hosts, hosts => hosts.Add(host));
+    }
 
     public async ValueTask DisposeAsync()
     {
         await Task.WhenAll(
-            Task.Run(() => Meters?.Shutdown(FlushMilliseconds)), Task.Run(() => _traces?.Shutdown(FlushMilliseconds)));
-        Meters?.Dispose();
+            Task.Run(() => _exported?.Dispose()), Task.Run(() => _traces?.Shutdown(FlushMilliseconds)));
         _traces?.Dispose();
-        if (_onDemand is { IsValueCreated: true })
+        _scraped?.Dispose();
+    }
+
+    private void ResetMetrics()
+    {
+        foreach (MetricsPipeline pipeline in new[] { _exported, _scraped }.OfType<MetricsPipeline>().Distinct())
         {
-            _onDemand.Value.Dispose();
+            pipeline.Reset();
+        }
+
+        foreach (ReplicaHost host in _hosts)
+        {
+            foreach (string group in host.Groups.Append(GroupRecord.CatalogName))
+            {
+                host.Metrics.GroupStarted(group);
+            }
         }
     }
 

@@ -54,6 +54,9 @@ internal sealed class ReplicationMetrics : IDisposable
             MetricNames.PlacementMoves, "{move}", "Catalog leader: moves of replicas that ended.");
     }
 
+    /// <summary>Occurs when a group has left this node, so that its series are no longer needed.</summary>
+    public event Action? SeriesAbandoned;
+
     public NodeId Node { get; }
 
     /// <summary>Gets what tells whether a group has series of its own.</summary>
@@ -76,6 +79,8 @@ internal sealed class ReplicationMetrics : IDisposable
         Add(_stalls, 0, group);
         _dropped.Add(0);
     }
+
+    public void GroupRemoved() => SeriesAbandoned?.Invoke();
 
     public void ElectionStarted(string group) => Add(_elections, 1, group);
 

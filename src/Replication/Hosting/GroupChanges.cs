@@ -385,6 +385,7 @@ internal sealed class GroupChanges
         _groups.Remove(group);
         GroupRemovedException removal = new(group.Name, $"Group '{group.Name}' was removed from this node.");
         group.EndStreams(removal);
+        _runtime.Metrics.GroupRemoved();
         return _runtime.RemoveAsync(group, removal);
     }
 

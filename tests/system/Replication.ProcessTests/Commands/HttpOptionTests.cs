@@ -3,10 +3,12 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using KvProcesses.Processes;
 using Replication.Cli;
 using Replication.Cli.Http;
 using Replication.Cli.Telemetry;
+using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Commands;
 
@@ -85,6 +87,37 @@ public sealed class HttpOptionTests : ToolTestBase
 
         // A cached scrape must not reach the next caller.
         Assert.StartsWith("401 Metrics need a token", await GetAsync(metrics));
+    }
+
+    [Fact]
+    public async Task The_series_of_deleted_stores_do_not_accumulate()
+    {
+        int port = FreePorts.Take(1)[0];
+        using HttpClient client = new(new SocketsHttpHandler { UseProxy = false });
+        await WithDevAsync(["--nodes=1", $"--http=127.0.0.1:{port}"], async () =>
+        {
+            await SucceedAsync("store", "create", "gone", "--partitions", "50", "--replicas", "1");
+            await ScrapeUntilAsync(text => text.Contains("\"gone#49/50\"", StringComparison.Ordinal));
+            await SucceedAsync("store", "delete", "gone", "--yes");
+            await SucceedAsync("store", "create", "gone-too", "--partitions", "50", "--replicas", "1");
+            await SucceedAsync("store", "delete", "gone-too", "--yes");
+
+            // The other groups keep their series, and go on counting.
+            await ScrapeUntilAsync(text => !text.Contains("\"gone#", StringComparison.Ordinal)
+                && Regex.IsMatch(text, "(?m)^replication_raft_elections_total.*\"kv\".* 0"));
+            await SucceedAsync("put", "a", "1");
+            await ScrapeUntilAsync(
+                text => Regex.IsMatch(text, "(?m)^replication_request_duration_seconds_count.*\"write\".* 1"));
+        });
+
+        async Task ScrapeUntilAsync(Func<string, bool> isExpected)
+        {
+            using CancellationTokenSource timeout = new(TestCluster.Patience);
+            while (!isExpected(await client.GetStringAsync($"http://127.0.0.1:{port}/metrics", timeout.Token)))
+            {
+                await Task.Delay(100, timeout.Token);
+            }
+        }
     }
 
     private async Task<Uri> StartNodeAsync()
