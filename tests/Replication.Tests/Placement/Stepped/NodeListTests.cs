@@ -50,13 +50,15 @@ public sealed class NodeListTests
     public void A_replacement_in_another_region_takes_the_replicas_of_a_stopped_node_at_once(bool isUp)
     {
         Add(4, "b");
-        _cluster.Add("placed", 3, 1, 2, 4);
+        ModelGroup placed = _cluster.Add("placed", 3, 1, 2, 4);
+        placed.Change(new([Node(1), Node(2), Node(4) with { Region = "b" }]));
         _cluster[4].IsUp = isUp;
         _cluster.Run(4);
+        Assert.Equal("(1 2 4)", $"{placed.Members}");
 
         Apply(Plan.Add(Node(5), replaces: new(4)));
 
-        Assert.Equal(isUp, _cluster.Groups[^1].Members.IsVoter(new(4)));
+        Assert.Equal(isUp ? "(1 2 4)" : "(1 2 3)", $"{placed.Members}");
     }
 
     [Fact]
