@@ -193,6 +193,26 @@ public sealed class PartitionedLinkTests : TwoSiteTest
         }
     }
 
+    [Fact]
+    public async Task A_moved_replica_that_restarted_as_the_primary_copies_after_a_switchover()
+    {
+        await using Site east = await new Site(Authority, nodes: 2).StartAsync();
+        PartitionedLinks links = await LinkAsync(east, West);
+        PartitionedStore store = await east.Client.OpenPartitionedStoreAsync("items");
+
+        // After the restart, node 2 leads while it replays these writes, which precede its own membership.
+        await Task.WhenAll(Enumerable.Range(0, 3000).Select(
+            number => RetryAsync(() => store.PutStringAsync($"old{number}", new string('v', 2000)))));
+        await RetryAsync(() => east.Client.Cluster.DrainNodeAsync(new(1)));
+        await east.Nodes[2].DisposeAsync();
+        await east.Nodes.StartAsync(2);
+
+        await RetryAsync(() => links.SwitchoverAsync("dr"));
+        await FillAsync(await West.Client.OpenPartitionedStoreAsync("items"), "reversed");
+
+        await UntilFilledAsync(east, "reversed");
+    }
+
     private static string PolicyOf(Site site, Site other) => $$"""
         version: 1
         principals:

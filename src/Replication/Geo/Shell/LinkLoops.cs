@@ -57,7 +57,17 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
                 replica.Group.ThrowIfStopped();
                 Task changed = replica.StateChanged.Next();
                 GeoState state = replica.State;
-                TimeSpan delay = await job(state, stop).ConfigureAwait(false);
+                TimeSpan delay = Retry;
+                try
+                {
+                    delay = await job(state, stop).ConfigureAwait(false);
+                }
+                catch (Exception error) when (!stop.IsCancellationRequested)
+                {
+                    // A replica cannot be read for a while when it joins, replays its log or is repaired.
+                    Warn(error);
+                }
+
                 Instant next = replica.Group.Now + delay;
                 while (replica.State.Version == state.Version && next - replica.Group.Now is { Ticks: > 0 } left)
                 {
@@ -69,7 +79,7 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
         catch (Exception error) when (
             error is OperationCanceledException or ObjectDisposedException or ReplicationException)
         {
-            // Jobs catch their own failures, so the group has stopped.
+            // The group has stopped.
         }
     }
 
@@ -136,15 +146,20 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
         catch (Exception error) when (!stop.IsCancellationRequested)
         {
             // A link resumes after any failure, and its status shows the last one.
-            replica.Group.ThrowIfStopped();
+            Warn(error);
             _errors[(link?.Id ?? 0, job)] = error.Message;
-            if (replica.Group.Now >= _warnAt)
-            {
-                _warnAt = replica.Group.Now + WarningInterval;
-                replica.Environment.Logger.LinkFails(replica.Group.Name, error.Message);
-            }
-
             return false;
+        }
+    }
+
+    // Throws instead if the group has stopped. A replica that does not serve yet is no fault of the link.
+    private void Warn(Exception error)
+    {
+        replica.Group.ThrowIfStopped();
+        if (error is not GroupRemovedException && replica.Group.Now >= _warnAt)
+        {
+            _warnAt = replica.Group.Now + WarningInterval;
+            replica.Environment.Logger.LinkFails(replica.Group.Name, error.Message);
         }
     }
 }
