@@ -45,7 +45,7 @@ internal static class CampaignPage
     }
 
     private static string FaultsOf(CampaignRow row) => row.Nemesis == "none" ? "none"
-        : string.Join(", ", row.Nemesis.Split(',').Select(name => string.Create(
+        : string.Join(", ", row.Nemesis.Split(',').Distinct().Select(name => string.Create(
             CultureInfo.InvariantCulture, $"{name} {row.Faults.GetValueOrDefault(name)}")));
 
     private static IEnumerable<string> Faults(IReadOnlyList<CampaignRow> rows) => rows

@@ -99,6 +99,8 @@ internal sealed class OperationsRun(TestOptions options, string directory, Actio
             }
         }
 
+        // The last step's recovery is timed by a write that follows it.
+        await application.CheckAsync(run.Losses);
         return Summary(run);
     }
 
