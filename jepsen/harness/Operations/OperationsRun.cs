@@ -79,6 +79,12 @@ internal sealed class OperationsRun(TestOptions options, string directory, Actio
     {
         Deployment run = await SetUpAsync(shell, recorder);
         await using Application application = run.Application;
+        if (Upgrades)
+        {
+            // Until the first step only release 0.3 runs, where any election may leave a write's outcome unknown.
+            application.Incidents.Allow(Impact.Outage);
+        }
+
         await application.StartAsync();
         await application.CheckAsync(run.Losses);
 
