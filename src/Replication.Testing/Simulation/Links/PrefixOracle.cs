@@ -14,9 +14,8 @@ internal sealed class PrefixOracle
 
     private readonly Dictionary<(long History, long Revision), ulong> _digests = [];
 
-    public void Published(Site site, SiteNode node, GroupHead head)
+    public void Published(Site site, GroupReplica replica, SiteNode node, GroupHead head)
     {
-        GroupReplica replica = node.Process.Replicas[0];
         long reads = replica.TableReads;
         StateHash hash = default;
         Span<byte> revisions = stackalloc byte[KeyRevisions.Bytes];

@@ -92,17 +92,17 @@ internal sealed class Site
             replica.Waits.Wake();
             if (node.Head is { } head)
             {
-                Observe(node, last, head);
+                Observe(replica, node, last, head);
                 last = head;
             }
         };
     }
 
-    private void Observe(SiteNode node, GroupHead? last, GroupHead head)
+    private void Observe(GroupReplica replica, SiteNode node, GroupHead? last, GroupHead head)
     {
         if (node.IsStore && head.HasData && (head.Revision != last?.Revision || head.HistoryId != last.HistoryId))
         {
-            _world.Prefixes.Published(this, node, head);
+            _world.Prefixes.Published(this, replica, node, head);
         }
 
         if (last is { Progress.Seed: null } && head is { Geo.Role: GeoRole.Standby, HasData: true, Progress.Seed: { } })
