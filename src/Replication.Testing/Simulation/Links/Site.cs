@@ -43,7 +43,9 @@ internal sealed class Site
     /// <summary>Gets the newest link state that any node has applied.</summary>
     public GeoState State { get; private set; } = GeoState.None;
 
-    public IEnumerable<SiteNode> Running => _nodes.OfType<SiteNode>().Where(node => !node.Process.IsGone);
+    /// <summary>Gets the live nodes. A node whose start failed has no replica, and is left out.</summary>
+    public IEnumerable<SiteNode> Running =>
+        _nodes.OfType<SiteNode>().Where(node => !node.Process.IsGone && node.Process.Replicas.Find(0) is not null);
 
     public SiteNode? Leader => Cluster.Groups[0].Leader is { } leader ? _nodes[leader.Number - 1] : null;
 
