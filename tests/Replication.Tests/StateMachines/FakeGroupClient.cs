@@ -17,7 +17,7 @@ internal sealed class FakeGroupClient(TestReplica replica) : GroupClient
     public override GroupStatus Status => new()
     {
         Name = Name,
-        Raft = default,
+        Raft = new() { Role = Role },
         Peers = [],
         AppliedId = default,
         AppliedTimestamp = default,
@@ -25,13 +25,23 @@ internal sealed class FakeGroupClient(TestReplica replica) : GroupClient
         LogBytes = 0,
     };
 
-    public override bool IsWitness => false;
+    public override bool IsWitness => RefusesReads;
+
+    /// <summary>Gets or sets whether local reads throw, as they do on a witness.</summary>
+    public bool RefusesReads { get; set; }
+
+    public RaftRole Role { get; set; }
+
+    /// <summary>Gets the timed waits, which end when the test completes them.</summary>
+    public List<(TimeSpan Timeout, TaskCompletionSource Ended)> Waits { get; } = [];
 
     public CopyRule? LastAcknowledgement { get; private set; }
 
     public long NowMilliseconds { get; set; } = 1_000;
 
     public override long UtcUnixMilliseconds => NowMilliseconds;
+
+    public override Instant Now => new(NowMilliseconds * 1_000_000);
 
     /// <summary>Gets or sets whether committed entries wait for the next read index before they are applied
     /// here.</summary>
@@ -56,6 +66,12 @@ internal sealed class FakeGroupClient(TestReplica replica) : GroupClient
 
     public override Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
         Delay.WaitAsync(cancellationToken);
+
+    public override Task WaitAsync(Task signal, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        Waits.Add((timeout, new()));
+        return Waits[^1].Ended.Task;
+    }
 
     public override void ThrowIfStopped()
     {
