@@ -10,11 +10,16 @@ namespace Replication.HarnessTests;
 public sealed class OperationsTests(ITestOutputHelper output)
 {
     [Fact]
-    public Task A_secure_cluster_gets_a_new_node_from_the_doctor_and_then_a_new_store()
+    public async Task A_secure_cluster_gets_a_new_node_from_the_doctor_and_then_a_new_store()
     {
         TestOptions options =
             TestOptions.Parse(["--workload", "operations", "--nemesis", "replace-node,deploy", "--seed", "2"]);
-        return ShortRun.AssertVerdictAsync(new(options, "valid", InCi: true), options.Command, output);
+
+        TestResult result =
+            await ShortRun.AssertVerdictAsync(new(options, "valid", InCi: true), options.Command, output);
+
+        Assert.NotEmpty(result.Availability);
+        Assert.All(result.Availability, step => Assert.NotNull(step.Recovery));
     }
 
     [Fact]

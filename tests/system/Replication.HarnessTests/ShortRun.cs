@@ -29,12 +29,13 @@ internal static class ShortRun
     }
 
     /// <summary>Makes a run and asserts that its verdict is the expected one.</summary>
-    public static async Task AssertVerdictAsync(PlannedRun run, string what, ITestOutputHelper output)
+    public static async Task<TestResult> AssertVerdictAsync(PlannedRun run, string what, ITestOutputHelper output)
     {
         using TemporaryDirectory directory = new("replication-harness");
         TestResult result = await new TestRun(run.Options, directory.Path, output.WriteLine).RunAsync();
         bool isExpected = run.Accepts(result);
         directory.Keep = !isExpected;
         Assert.True(isExpected, string.Join('\n', [what, directory.Path, .. result.Lines()]));
+        return result;
     }
 }

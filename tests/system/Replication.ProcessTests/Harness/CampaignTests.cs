@@ -94,7 +94,7 @@ public sealed class CampaignTests
         Commit = "0123abc",
         Driver = "docker",
         Workload = "set",
-        Nemesis = "kill,pause",
+        Nemesis = "kill,pause,kill",
         Expect = "valid",
         Verdict = "valid",
         IsExpected = true,
