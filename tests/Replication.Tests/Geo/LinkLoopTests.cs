@@ -15,6 +15,8 @@ public sealed class LinkLoopTests
     public Task The_copy_and_merge_loops_retry_while_the_leader_cannot_be_read() => Task.Run(() =>
     {
         using TestReplica log = new(isLog: true);
+
+        // The copy loop reads a log only once it has its link metadata, which the format upgrade writes.
         log.Apply(milliseconds: 1, new LogUpkeep(1, 7) { Upgrades = true }.ToPayload());
         FakeGroupClient group = new(log) { Role = RaftRole.Leader, RefusesReads = true };
 

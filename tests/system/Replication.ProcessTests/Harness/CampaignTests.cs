@@ -94,7 +94,7 @@ public sealed class CampaignTests
         Commit = "0123abc",
         Driver = "docker",
         Workload = "set",
-        Nemesis = "kill,pause,kill",
+        Nemesis = "kill,pause,kill", // The page must list a repeated fault once.
         Expect = "valid",
         Verdict = "valid",
         IsExpected = true,
