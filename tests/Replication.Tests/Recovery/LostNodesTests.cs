@@ -170,8 +170,10 @@ public sealed class LostNodesTests : IDisposable
     [Fact]
     public async Task A_witness_that_is_ahead_of_the_only_data_replica_does_not_block_it()
     {
-        await using HostCluster cluster =
-            await CatalogCluster.StartAsync(Member(1), Member(2), Member(3) with { IsWitness = true });
+        // A second group might not reach node 2 before it is isolated, and would then have no survivor.
+        await using HostCluster cluster = await HostCluster.StartAsync(
+            Configure, definition => definition.ReplicatedLogs.Clear(),
+            founders: [Member(1), Member(2), Member(3) with { IsWitness = true }]);
         await WriteAsync(cluster, Store);
         await UntilRecordedAsync(cluster);
         cluster.Network.Isolate(new(2));
