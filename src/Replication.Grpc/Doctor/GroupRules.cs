@@ -46,15 +46,21 @@ internal static class GroupRules
             : group.View.Members.Placed
                 ? "save the store's remaining data and replace it; see 'Recovery' in the manual."
             : "run 'replication recover-quorum'. Add a new node with 'replication members'.";
+        if (group.IsLost)
+        {
+            return new(
+                FindingKind.NoLeader, Severity.Critical,
+                "Its replicas were lost in a quorum recovery, so all calls fail.",
+                group.Record is null ? $"To use the store again, {recovery}"
+                : group.View.Kind == GroupReport.Types.Kind.StateMachine
+                    ? "Give the state machine a new name in the application, or restore the cluster from a backup."
+                : "Run 'replication recover --fill GROUP' with a backup. Without one, use --empty instead.");
+        }
+
         (string evidence, string remedy) = group.Members.Any()
             ? ($"No node knows a leader, so writes and linearizable reads fail. {DescribeVoters(group)}",
                 "Bring a majority of the voters back, with an application that defines the group, and check the "
                     + $"network between them. If a majority is lost for good, {recovery}")
-            : group.View.Members.Placed
-                ? ("Its replicas were lost in a quorum recovery, so all calls fail.",
-                    group.Record is null
-                        ? $"To use the store again, {recovery}"
-                        : "Run 'replication recover --fill GROUP' with a backup. Without one, use --empty instead.")
             : ("The nodes that responded have not been added to the group.",
                 "Start the group's members, or add these nodes with 'replication node add ADDRESS'.");
         if (group.Members.Any() && group.Members.All(member => group.DamageOf(member.NodeId) is not null))

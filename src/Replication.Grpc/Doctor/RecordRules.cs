@@ -27,6 +27,11 @@ internal static class RecordRules
     public static ClusterRecord? RecordOf(Survey survey) => survey.Nodes.Select(node => node.Report?.Record)
         .Where(record => record is { Version: > 0 }).MaxBy(record => record!.Version);
 
+    /// <summary>Tells whether a recovery has left an unplaced group without a survivor. A node that joined later does
+    /// not know that.</summary>
+    public static bool IsLost(Survey survey, GroupReport view) =>
+        survey.Nodes.Any(node => node.Report?.Record?.LostGroups.Contains(view.Status.Group) == true);
+
     /// <summary>Tells how to continue without the nodes that are down, if they leave the cluster no majority. No node
     /// can be added, replaced or drained then.</summary>
     /// <returns>The end of a sentence; null if there is a majority.</returns>
@@ -38,7 +43,8 @@ internal static class RecordRules
             ? [.. survey.Placement.Nodes.Select(node => (node.Id.Value, node.Role != MemberRole.Learner))]
             :
             [
-                .. survey.Groups.Where(view => record?.Pinned.Contains(view.Status.Group) != true)
+                .. survey.Groups
+                    .Where(view => record?.Pinned.Contains(view.Status.Group) != true && !IsLost(survey, view))
                     .Select(view => view.Members.Members).OrderByDescending(members => members.Count).Take(1)
                     .SelectMany(members => members)
                     .Select(member => (member.NodeId, member.Role != Member.Types.Role.Learner)),

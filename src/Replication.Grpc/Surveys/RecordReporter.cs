@@ -7,6 +7,7 @@ using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Recovery;
 using Replication.Storage.Engine;
 using CatalogState = Replication.Catalog.CatalogState;
 using CopyRule = Replication.Raft.Quorums.CopyRule;
@@ -35,6 +36,8 @@ internal static class RecordReporter
             Pinned = { pinned.Select(group => group.Name).Where(isVisible) },
             Conflicts = { host.Record.Conflicts.Where(isVisible) },
             IsRecovering = host.Recovery.Progress.IsUnfinished,
+            LostNodes = { state.LostNodes.Select(node => node.Value) },
+            LostGroups = { FindLost(host.Recovery.Progress, state).Where(isVisible) },
             Dormant = { host.Dormant.All.Select(group => group.Name).Where(isVisible) },
             DeclaredButDeleted =
             {
@@ -56,4 +59,13 @@ internal static class RecordReporter
             Groups.RegionLoss.Evaluate(new(members), CopyRule.Majority)
                 .Where(loss => loss.Outcome == RegionLossOutcome.NoMajority).Select(loss => loss.Region);
     }
+
+    // An offline recovery leaves the plan as it is. A group that it has revived reports members without the lost nodes.
+    private static IEnumerable<string> FindLost(RecoveryProgress progress, PlacementState state) =>
+        progress is { IsUnfinished: false, Plan: { } plan }
+            ? plan.Groups
+                .Where(group => group.Source.IsNone && state.Roster.Find(group.Id) is { } recorded
+                    && (!recorded.IsKnown || plan.Lost.Any(recorded.Lists)))
+                .Select(group => group.Name)
+            : [];
 }
