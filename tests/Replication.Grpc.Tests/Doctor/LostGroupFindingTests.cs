@@ -87,9 +87,10 @@ public sealed class LostGroupFindingTests
         LoopbackCluster cluster, ReplicationClient client, int survivor, int[] lost)
     {
         ReplicaHost host = cluster[survivor];
-        await GrowingCluster.RepeatAsync(() => host.KeyValueStore(LoopbackCluster.Store).PutAsync("k", "v"));
-        await GrowingCluster.RepeatAsync(() => host.ReadBarrierAsync(LoopbackCluster.Store));
-        await UntilAsync(() => host.Placement.View is { Catalog.HasRecord: true } view
+
+        // The other store must survive, which takes more than its log's first entry.
+        await UntilAsync(() => host.Status(LoopbackCluster.Store).AppliedId.Index.Value > 1
+            && host.Placement.View is { Catalog.HasRecord: true } view
             && view.Placement.Roster.Find(LostId) is not null);
         await Task.WhenAll(lost.Select(node => cluster[node].DisposeAsync().AsTask()));
 
