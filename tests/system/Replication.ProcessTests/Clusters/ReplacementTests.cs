@@ -45,6 +45,7 @@ public sealed class ReplacementTests : IDisposable
     }
 
     [Fact]
+    [Trait("Size", "Full")]
     public async Task A_wiped_node_is_not_taken_in_again_under_its_old_number()
     {
         await using TestCluster cluster = await TestCluster.StartAsync();
@@ -69,6 +70,7 @@ public sealed class ReplacementTests : IDisposable
     }
 
     [Fact]
+    [Trait("Size", "Full")]
     public async Task A_leader_that_is_removed_hands_over_and_disturbs_nobody()
     {
         await using TestCluster cluster = await TestCluster.StartAsync();

@@ -5,6 +5,7 @@ public sealed class ScaleOutSampleTests
     private static readonly string Sample = Path.Combine(AppContext.BaseDirectory, "ScaleOut.dll");
 
     [Fact]
+    [Trait("Size", "Full")]
     public async Task No_write_is_lost_while_nodes_are_added_killed_and_drained()
     {
         ToolResult run = await Tool.RunAsync("dotnet", [Sample], minutes: 9);

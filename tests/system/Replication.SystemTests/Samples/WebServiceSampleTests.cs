@@ -34,6 +34,7 @@ public sealed class WebServiceSampleTests(ITestOutputHelper output) : IAsyncLife
     }
 
     [Fact]
+    [Trait("Size", "Full")]
     public async Task No_request_fails_and_each_order_has_its_event_through_a_kill_a_deploy_and_a_replacement()
     {
         using ReplicationClient admin =
