@@ -1,4 +1,5 @@
 using Replication.Hosting;
+using Replication.Hosting.Placing;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
@@ -60,7 +61,10 @@ public sealed class DeclaredRuleTests
         ReplicaHost next = await DeployAsync(cluster, 1);
 
         await next.KeyValueStore(Added).PutStringAsync("1", "paid");
-        Assert.True(next.Placement.View.Placement.Roster.Find(GroupId.FromName(Added))!.IsPinned);
+
+        // A peer's report can start the store before this node has applied the catalog's entry.
+        ClusterView view = await next.Placement.ReadAsync(CancellationToken.None);
+        Assert.True(view.Placement.Roster.Find(GroupId.FromName(Added))!.IsPinned);
     }
 
     [Fact]
