@@ -33,10 +33,8 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     /// <summary>Gets whether too few replicas reported to tell whether it has a leader.</summary>
     public bool IsUnchecked => !HasLeader && after.IsUnchecked(view);
 
-    /// <summary>Gets whether a recovery has left it without a replica, even a damaged one to salvage.</summary>
-    public bool IsLost => view.Members.Placed
-        ? !Members.Any()
-        : RecordRules.IsLost(after, view) && Members.All(member => DamageOf(member.NodeId) is null);
+    /// <summary>Gets whether a recovery found no replica to continue from.</summary>
+    public bool IsLost => view.Members.Placed ? !Members.Any() : RecordRules.IsLost(after, view);
 
     /// <summary>Gets the cluster's record; null if it has none.</summary>
     public ClusterRecord? Record => RecordRules.RecordOf(after);

@@ -46,6 +46,11 @@ internal static class GroupRules
             : group.View.Members.Placed
                 ? "save the store's remaining data and replace it; see 'Recovery' in the manual."
             : "run 'replication recover-quorum'. Add a new node with 'replication members'.";
+        if (group.IsLost && group.Members.Any(member => group.DamageOf(member.NodeId) is not null))
+        {
+            return LostToDamage(group);
+        }
+
         if (group.IsLost)
         {
             return new(
@@ -69,6 +74,18 @@ internal static class GroupRules
         }
 
         return new(FindingKind.NoLeader, Severity.Critical, evidence, remedy);
+    }
+
+    private static Finding LostToDamage(GroupHealth group)
+    {
+        int[] damaged = [.. group.Members.Select(member => member.NodeId).Where(id => group.DamageOf(id) is not null)];
+        bool hasOther = group.Members.Where(member => member.Role != Member.Types.Role.Witness)
+            .Select(member => member.NodeId).Except(damaged).Except(group.DownMembers).Any();
+        return new(
+            FindingKind.NoLeader, Severity.Critical,
+            $"A quorum recovery could not continue from a damaged replica, so all calls fail. {DescribeVoters(group)}",
+            $"To keep what is intact, stop node {damaged[0]} and run 'replication salvage'."
+                + (hasOther ? $" To continue from an older replica, {RecordRules.RecoveryWithout(damaged)}" : ""));
     }
 
     private static IEnumerable<Finding> Tolerance(GroupHealth group)

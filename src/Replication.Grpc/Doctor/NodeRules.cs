@@ -41,9 +41,8 @@ internal static class NodeRules
 
     private static IEnumerable<Finding> Running(SurveyedNode node, Survey survey)
     {
-        // A group without a survivor still lists the nodes that a recovery has given up.
         if (node.State == NodeState.Unreachable && (node.WasAsked || survey.IsDown(node.Id))
-            && RecordRules.RecordOf(survey)?.LostNodes.Contains(node.Id) != true)
+            && !survey.IsGivenUp(node.Id))
         {
             bool isHeard = !survey.IsDown(node.Id);
             yield return new(

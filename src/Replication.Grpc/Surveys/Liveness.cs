@@ -9,7 +9,11 @@ internal static class Liveness
     /// <summary>Tells whether a node sent no report, and the evidence is that it does not work.</summary>
     public static bool IsDown(this Survey survey, int id) =>
         survey.Find(id) is var node && node is null or { State: NodeState.Unreachable }
-        && !(IsHeard(survey, id) ?? node is { WasAsked: false });
+        && (survey.IsGivenUp(id) || !(IsHeard(survey, id) ?? node is { WasAsked: false }));
+
+    /// <summary>Tells whether a recovery has given a node up. A group without a survivor still lists it.</summary>
+    public static bool IsGivenUp(this Survey survey, int id) =>
+        survey.Nodes.Any(node => node.Report?.Record?.LostNodes.Contains(id) == true);
 
     /// <summary>Tells whether a node sent no report, but may work.</summary>
     public static bool IsUnchecked(this Survey survey, int id) =>

@@ -7,7 +7,6 @@ using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Recovery;
 using Replication.Storage.Engine;
 using CatalogState = Replication.Catalog.CatalogState;
 using CopyRule = Replication.Raft.Quorums.CopyRule;
@@ -37,7 +36,7 @@ internal static class RecordReporter
             Conflicts = { host.Record.Conflicts.Where(isVisible) },
             IsRecovering = host.Recovery.Progress.IsUnfinished,
             LostNodes = { state.LostNodes.Select(node => node.Value) },
-            LostGroups = { FindLost(host.Recovery.Progress, state).Where(isVisible) },
+            LostGroups = { FindLost(host, state).Where(isVisible) },
             Dormant = { host.Dormant.All.Select(group => group.Name).Where(isVisible) },
             DeclaredButDeleted =
             {
@@ -60,12 +59,12 @@ internal static class RecordReporter
                 .Where(loss => loss.Outcome == RegionLossOutcome.NoMajority).Select(loss => loss.Region);
     }
 
-    // An offline recovery leaves the plan as it is. A group that it has revived reports members without the lost nodes.
-    private static IEnumerable<string> FindLost(RecoveryProgress progress, PlacementState state) =>
-        progress is { IsUnfinished: false, Plan: { } plan }
-            ? plan.Groups
-                .Where(group => group.Source.IsNone && state.Roster.Find(group.Id) is { } recorded
-                    && (!recorded.IsKnown || plan.Lost.Any(recorded.Lists)))
-                .Select(group => group.Name)
+    // An offline recovery leaves the plan as it is, but revives each replica that has a log by appending to it.
+    private static IEnumerable<string> FindLost(ReplicaHost host, PlacementState state) =>
+        host.Recovery.Progress is { IsUnfinished: false, Plan: { } plan }
+            ? from planned in plan.Groups
+              let last = host.FindGroup(planned.Name)?.Client.Status.Raft.LastLogId ?? LogId.Zero
+              where planned.Source.IsNone && state.Roster.Find(planned.Id) is not null && plan.StillHolds(last)
+              select planned.Name
             : [];
 }

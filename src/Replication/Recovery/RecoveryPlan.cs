@@ -21,6 +21,9 @@ internal sealed record RecoveryPlan(
 
     public RecoveredPlace PlaceOf(GroupPlan group) =>
         new(group.Id, group.Source, group.Generation, ReplicaRecovery.EndOf(Number, group.Kept));
+
+    /// <summary>Tells whether a log that ends here has not continued since this recovery held it.</summary>
+    public bool StillHolds(LogId last) => last.Term <= RecoveryTerms.HoldOf(Number);
 }
 
 /// <summary>How a group without a majority continues.</summary>

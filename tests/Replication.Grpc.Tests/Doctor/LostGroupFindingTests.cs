@@ -1,11 +1,17 @@
 using Recipes;
+using Replication.Groups.Shell;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Doctor;
+using Replication.Grpc.Surveys;
 using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Scaling;
+using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
+using Replication.Storage.Inspection;
+using Replication.Transport;
 using static Replication.Grpc.Doctor.FindingKind;
 
 namespace Replication.Grpc.Tests.Doctor;
@@ -23,17 +29,7 @@ public sealed class LostGroupFindingTests
     public async Task A_group_whose_log_never_reached_the_survivor_must_be_replaced(GroupKind kind)
     {
         ClusterMember[] members = TestNode.Members(2);
-        int started = 0;
-        await using LoopbackCluster cluster = new(members)
-        {
-            Define = Define,
-
-            // Node 2 sends nothing for the group, so node 1 never gets an entry of it.
-            Decorate = transport => ++started == 1
-                ? transport
-                : new DamageFindingTests.Filter(transport, message => message.Group != LostId),
-        };
-        await cluster.StartAsync(1, 2);
+        await using LoopbackCluster cluster = await StartWithoutLogOnFirstNodeAsync(members, Define);
         using ReplicationClient client = Connect(members[0]);
 
         Finding finding = await RecoverAsync(cluster, client, survivor: 1, lost: [2]);
@@ -76,31 +72,145 @@ public sealed class LostGroupFindingTests
         await AssertEmptyingCuresAsync(client, finding);
     }
 
+    [Fact]
+    public async Task A_store_without_a_log_is_still_lost_after_an_offline_recovery()
+    {
+        ClusterMember[] members = TestNode.Members(2);
+        await using LoopbackCluster cluster =
+            await StartWithoutLogOnFirstNodeAsync(members, node => node.KeyValueStores.Add(Lost));
+        using ReplicationClient client = Connect(members[0]);
+        await RecoverAsync(cluster, client, survivor: 1, lost: [2]);
+
+        await RecoverOfflineAsync(cluster, 1);
+
+        await AssertEmptyingCuresAsync(client, await ExpectOnlyLostAsync(client));
+    }
+
+    [Fact]
+    public async Task A_store_whose_last_replica_is_damaged_must_be_salvaged()
+    {
+        ClusterMember[] members = TestNode.Members(2);
+        await using LoopbackCluster cluster = WithoutRepair(members);
+        using ReplicationClient client = Connect(members[0]);
+
+        Finding finding = await RecoverWithDamageAsync(cluster, client, older: [], lost: [2]);
+
+        Assert.Equal("To keep what is intact, stop node 1 and run 'replication salvage'.", finding.Remedy);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_store_whose_newest_replica_is_damaged_can_continue_from_an_older_one(bool isOffline)
+    {
+        ClusterMember[] members = TestNode.Members(4);
+        await using LoopbackCluster cluster = WithoutRepair(members);
+        using ReplicationClient client = Connect(members[1]);
+
+        Finding finding = await RecoverWithDamageAsync(cluster, client, older: [2], lost: [3, 4]);
+
+        Assert.Contains("Working voters: 0 of 4", finding.Evidence, StringComparison.Ordinal);
+        Assert.EndsWith("run 'replication recover --lost-nodes 1'.", finding.Remedy, StringComparison.Ordinal);
+        await cluster[1].DisposeAsync();
+        await (isOffline
+            ? RecoverOfflineAsync(cluster, 2)
+            : client.Recovery.RecoverAsync(new() { LostNodes = { 1 }, AcceptDataLoss = ClusterId }, default));
+        await client.ExpectAsync([NoFaultTolerance]);
+        Assert.Empty(RecordReporter.Describe(cluster[2], _ => true).LostGroups);
+    }
+
+    // As after a compaction, a damaged replica cannot pass on the entries that its peers lack.
+    private static LoopbackCluster WithoutRepair(ClusterMember[] members) => new(members)
+    {
+        Define = node => node.KeyValueStores.Add(Lost),
+        Decorate = transport => new DamageFindingTests.Filter(transport, message => message is not RepairEntries),
+    };
+
+    private static async Task RecoverOfflineAsync(LoopbackCluster cluster, int survivor)
+    {
+        await cluster[survivor].DisposeAsync();
+        QuorumRecovery.Execute(cluster.Disks[survivor], cluster.ClusterId, "test");
+        await cluster.StartAsync(survivor);
+    }
+
+    // Node 1 has the last write and loses its table. Returns the doctor's finding after the recovery.
+    private static async Task<Finding> RecoverWithDamageAsync(
+        LoopbackCluster cluster, ReplicationClient client, int[] older, int[] lost)
+    {
+        await cluster.StartAsync([1, .. older, .. lost]);
+        await Task.WhenAll(older.Append(1).Select(node => UntilOtherStoreSurvivesAsync(cluster[node])));
+        await UntilAsync(() => older.All(node => cluster[node].Status(Lost).AppliedId.Index.Value > 1));
+        await Task.WhenAll(older.Select(node => cluster[node].DisposeAsync().AsTask()));
+        await cluster[1].KeyValueStore(Lost).FillAsync("last", 100 << 10);
+        await GrowingCluster.RepeatAsync(() => cluster[1].ReadBarrierAsync(Lost));
+        LogIndex written = cluster[1].Status(Lost).AppliedId.Index;
+        await UntilAsync(() =>
+        {
+            ((HostedGroupClient)cluster[1].FindGroup(Lost)!.Client).RequestCheckpoint();
+            return cluster[1].Status(Lost).CheckpointId.Index >= written;
+        });
+        await cluster.DisposeAsync();
+        string folder = DirectoryLayout.StateOf(LostId);
+        foreach (string name in cluster.Disks[1].List(folder).Where(name => Path.GetExtension(name) == ".table"))
+        {
+            cluster.Disks[1].Delete($"{folder}/{name}");
+        }
+
+        await cluster.StartAsync([1, .. older]);
+        await UntilAsync(() => cluster[1].Status(Lost).Damage is not null);
+
+        await client.Recovery.RecoverAsync(new() { LostNodes = { lost }, AcceptDataLoss = ClusterId }, default);
+        return await ExpectOnlyLostAsync(client, older is [] ? [DamagedData] : [DamagedData, LaggingReplica]);
+    }
+
+    // Node 2 sends nothing for the group, so node 1 never gets an entry of it.
+    private static async Task<LoopbackCluster> StartWithoutLogOnFirstNodeAsync(
+        ClusterMember[] members, Action<ReplicaHostDefinition> define)
+    {
+        int started = 0;
+        LoopbackCluster cluster = new(members)
+        {
+            Define = define,
+            Decorate = transport => ++started == 2
+                ? new DamageFindingTests.Filter(transport, message => message.Group != LostId)
+                : transport,
+        };
+        await cluster.StartAsync(1, 2);
+        return cluster;
+    }
+
     private static ReplicationClient Connect(ClusterMember node) =>
         new(new() { Endpoints = { node.Address }, CallTimeout = LoopbackCluster.Patience });
 
     private static Task UntilAsync(Func<bool> condition) =>
         LoopbackCluster.UntilAsync(() => Task.FromResult(condition()));
 
+    // To survive, a replica needs more than its log's first entry.
+    private static Task UntilOtherStoreSurvivesAsync(ReplicaHost host) => UntilAsync(() =>
+        host.Status(LoopbackCluster.Store).AppliedId.Index.Value > 1
+        && host.Placement.View is { Catalog.HasRecord: true } view && view.Placement.Roster.Find(LostId) is not null);
+
     // Returns the doctor's finding about the group after the recovery.
     private static async Task<Finding> RecoverAsync(
         LoopbackCluster cluster, ReplicationClient client, int survivor, int[] lost)
     {
-        ReplicaHost host = cluster[survivor];
-
-        // The other store must survive, which takes more than its log's first entry.
-        await UntilAsync(() => host.Status(LoopbackCluster.Store).AppliedId.Index.Value > 1
-            && host.Placement.View is { Catalog.HasRecord: true } view
-            && view.Placement.Roster.Find(LostId) is not null);
+        await UntilOtherStoreSurvivesAsync(cluster[survivor]);
         await Task.WhenAll(lost.Select(node => cluster[node].DisposeAsync().AsTask()));
 
         RecoverResponse plan =
             await client.Recovery.RecoverAsync(new() { LostNodes = { lost }, AcceptDataLoss = ClusterId }, default);
 
         Assert.Equal([Lost], plan.Groups.Where(group => group.SourceNode == 0).Select(group => group.Name));
-        Finding finding = (await client.ExpectAsync([NoLeader, NoFaultTolerance])).Only(NoLeader);
-        Assert.Equal([Lost], finding.Groups);
-        return finding;
+        return await ExpectOnlyLostAsync(client);
+    }
+
+    // After a restart, the other groups are briefly without a leader too.
+    private static async Task<Finding> ExpectOnlyLostAsync(ReplicationClient client, params FindingKind[] others)
+    {
+        Diagnosis diagnosis = await client.ExpectAsync(
+            [NoLeader, NoFaultTolerance, .. others],
+            found => found.Findings.Where(each => each.Kind == NoLeader).ToArray() is [{ Groups: [Lost] }]);
+        return diagnosis.Only(NoLeader);
     }
 
     private static async Task AssertEmptyingCuresAsync(ReplicationClient client, Finding finding)
