@@ -2,6 +2,7 @@ using Replication.Errors;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Remote;
+using Replication.Grpc.Tests.Scaling;
 using Replication.Grpc.Tests.Stores;
 using Replication.Raft.Quorums;
 using Replication.Storage.Identity;
@@ -192,6 +193,9 @@ public sealed class AvailabilityFindingTests : DoctorTest
         {
             byte[] key = [i];
             await LoopbackCluster.UntilAsync(async () => (await Store.PutAsync(key, value)).Revision > 0);
+
+            // Node 2 must not fall behind the log too: the later writes would wait a minute for its snapshot.
+            await GrowingCluster.RepeatAsync(() => Cluster[2].ReadBarrierAsync("kv"));
         }
 
         await RestartBehindTheLogAsync(() => Store.FillAsync("big", 256 << 10), "kv");
