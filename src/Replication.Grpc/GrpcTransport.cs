@@ -42,7 +42,7 @@ namespace Replication.Grpc;
 /// </remarks>
 public sealed class GrpcTransport
     : ITransport, ILinkTransport, ILinkDirectory, IFallbackTransport, IPlacementPolicy, ILivenessServer,
-    IRoutingTransport, IEnrollingTransport
+    IRoutingTransport, IEnrollingTransport, IRedialingTransport
 {
     private readonly GrpcTransportOptions _options;
     private readonly IPeerJudge _judge;
@@ -375,6 +375,8 @@ public sealed class GrpcTransport
     public ValueTask DisposeAsync() => new(_closed.Value);
 
     Uri? IFallbackTransport.FallbackAddressOf(NodeId peer) => _links.Find(peer)?.FallbackAddress;
+
+    void IRedialingTransport.Redial(NodeId peer) => _links.Find(peer)?.Wake();
 
     bool IPlacementPolicy.AllowsPlacement(string group, NodeId peer) =>
         _gate is null || (peer == _judge.Hello.Identity.NodeId

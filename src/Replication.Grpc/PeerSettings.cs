@@ -19,7 +19,7 @@ internal sealed class PeerSettings(GrpcTransportOptions options, IPeerJudge judg
         Judge = judge,
         UsesTls = options.UsesTls,
         Handler = handler,
-        Enter = hello => Enter(links, new ClusterMember(hello.Identity.NodeId, hello.Address)),
+        Enter = hello => FindCopy(links, hello) ?? Enter(links, new(hello.Identity.NodeId, hello.Address)),
         Left = links.Left,
         ConnectTimeout = options.ConnectTimeout,
         KeepAliveInterval = options.KeepAliveInterval,
@@ -48,6 +48,14 @@ internal sealed class PeerSettings(GrpcTransportOptions options, IPeerJudge judg
             Time = time,
         };
     }
+
+    // After a restart this lasts only until the old connection fails, and until then nothing reaches the node anyway.
+    private static string? FindCopy(PeerLinks links, PeerHello caller) =>
+        links.Find(caller.Identity.NodeId) is { IsUp: true } link && link.PeerStart != caller.Boots.Latest
+            ? $"node {caller.Identity.NodeId} is still connected at {link.Address.Authority} with another start of its "
+                + "directory: unless it has just restarted, two nodes run from copies. Stop the copy, and start new "
+                + "nodes with an empty directory"
+            : null;
 
     private string? Enter(PeerLinks links, ClusterMember caller)
     {

@@ -64,7 +64,7 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
         foreach (int node in nodes)
         {
             ClusterMember self = members[node - 1];
-            if (_disks.TryAdd(node, DiskOf(node)))
+            if (_disks.TryAdd(node, DiskOf(node)) && !DataDirectory.IsInitialized(_disks[node]))
             {
                 ClusterMember[] founders = members[..Founders];
                 if (node <= Founders)

@@ -20,6 +20,10 @@ internal static class DirectoryReport
             ["starts"] = found.Boots.Count,
             ["rolledBack"] = found.IsRolledBack,
             ["damaged"] = found.IsDamaged,
+            ["declaredLost"] = found.Stop is not null,
+            ["writesBeyondCut"] = found.Stop?.WritesBeyondCut is { } groups
+                ? new JsonArray([.. groups.Select(name => (JsonNode)name)])
+                : null,
         });
         foreach (GroupInspection group in found.Groups)
         {

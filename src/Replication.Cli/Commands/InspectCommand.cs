@@ -30,6 +30,11 @@ internal static class InspectCommand
     private static void Report(DataDirectoryInspection found)
     {
         DirectoryReport.Inspected(found);
+        if (found.Stop is { } stop)
+        {
+            Console.Error.WriteLine(DataText.Printable(stop.Explain(found.Identity.NodeId)));
+        }
+
         if (found.IsDamaged && found.Findings.All(each => each.Kind != FileFindingKind.Damage || each.IsDropMark))
         {
             throw new NodeException(

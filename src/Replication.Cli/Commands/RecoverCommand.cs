@@ -5,6 +5,7 @@ using Replication.Cli.Settings;
 using Replication.Errors;
 using Replication.Grpc;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Surveys;
 using Replication.Parsing;
 using Group = Replication.Grpc.Api.V1.RecoverResponse.Types.Group;
 
@@ -27,6 +28,12 @@ internal static class RecoverCommand
     private static readonly Option<string[]> Empty = CommandLine.Option(
         "--empty", "GROUPS", "groups without a survivor that start empty, comma-separated", Split);
 
+    private static readonly Option<bool> OtherCluster =
+        CommandLine.Flag("--allow-other-cluster", "let --fill use a backup that an unrelated cluster took");
+
+    private static readonly Option<bool> Cancel =
+        CommandLine.Flag("--cancel", "call an interrupted recovery off, and admit its lost nodes again");
+
     // Consent must be given each time, so it is not read from a configuration file or the environment.
     private static readonly Option<string> Accept = CommandLine.Option(
         "--accept-data-loss", "UUID", "the cluster that may lose acknowledged data; without it, only the plan is shown",
@@ -36,7 +43,7 @@ internal static class RecoverCommand
 
     public static Command Create() => ClientContext.Define(
         new Command("recover", "UNSAFE: continue from the running nodes after others are lost for good.")
-            .With(LostNodes, Fill, From, Empty, Accept),
+            .With(LostNodes, Fill, From, OtherCluster, Empty, Accept, Cancel),
         ExecuteAsync, hasStore: false).WithSettings("ChangeTimeout");
 
     private static string[] Split(string text) =>
@@ -54,16 +61,30 @@ internal static class RecoverCommand
             Fill = { given.GetValue(Fill) ?? [] },
             Empty = { given.GetValue(Empty) ?? [] },
             BackupDirectory = given.GetValue(From) ?? "",
+            AllowOtherCluster = given.GetValue(OtherCluster),
         };
-        if (request is { BackupDirectory.Length: > 0, Fill.Count: 0 })
+        if (given.GetValue(Cancel))
         {
-            throw new FormatException("--from needs --fill, which names the groups to restore.");
+            if (!request.Equals(new RecoverRequest()))
+            {
+                throw new FormatException("--cancel ends the whole recovery. Leave out the nodes, groups and consent.");
+            }
+
+            await CancelAsync(context);
+            return;
+        }
+
+        if (request is { Fill.Count: 0 } and ({ BackupDirectory.Length: > 0 } or { AllowOtherCluster: true }))
+        {
+            string option = request.AllowOtherCluster ? OtherCluster.Name : From.Name;
+            throw new FormatException($"{option} needs --fill, which names the groups to restore.");
         }
 
         bool isAccepted = request.AcceptDataLoss.Length > 0;
         using IDisposable interrupt = Terminal.OnInterrupt(
-            isAccepted ? "The recovery may be unfinished. Run the command again to continue." : "Nothing was changed.");
-        RecoverResponse plan = await CallAsync(context, request, isAccepted ? "Recovering" : "Planning");
+            isAccepted ? "The recovery may be unfinished. Repeat it, or use --cancel." : "Nothing was changed.");
+        RecoverResponse plan = await CallAsync(
+            context, isAccepted ? "Recovering" : "Planning", client => client.Recovery.RecoverAsync(request, default));
         Print(context, plan, isAccepted);
         if (!isAccepted && !plan.Unchanged)
         {
@@ -82,16 +103,52 @@ internal static class RecoverCommand
         }
     }
 
-    private static async Task<RecoverResponse> CallAsync(ClientContext context, RecoverRequest request, string work)
+    private static async Task CancelAsync(ClientContext context)
+    {
+        using IDisposable interrupt = Terminal.OnInterrupt("The cancel may be unfinished. Run the command again.");
+        CancelRecoveryResponse done =
+            await CallAsync(context, "Cancelling", client => client.Recovery.CancelAsync(default), findsSurvivor: true);
+        context.Print(
+            done.Unchanged
+                ? "No recovery is unfinished, so there is nothing to cancel."
+                : $"The recovery is cancelled. Nodes that are admitted again: {string.Join(", ", done.AdmittedNodes)}.",
+            new()
+            {
+                ["state"] = done.Unchanged ? "unchanged" : "cancelled",
+                ["admittedNodes"] = new JsonArray([.. done.AdmittedNodes.Select(id => (JsonNode)id)]),
+                ["survivors"] = new JsonArray([.. done.SurvivingNodes.Select(id => (JsonNode)id)]),
+            });
+    }
+
+    // The endpoints may lead to nodes that have returned, which the survivors still refuse.
+    private static async Task PreferSurvivorsAsync(ClientContext context, ReplicationClientOptions options)
+    {
+        Survey survey = await context.Client.CreateSurvey().RunAsync(context.Timeout, default);
+        Uri[] survivors =
+            [.. survey.Nodes.Where(node => node.Report?.Record?.IsRecovering == true).Select(n => new Uri(n.Address))];
+        if (survivors.Length > 0)
+        {
+            options.Endpoints.Clear();
+            Array.ForEach(survivors, options.Endpoints.Add);
+        }
+    }
+
+    private static async Task<T> CallAsync<T>(
+        ClientContext context, string work, Func<ReplicationClient, Task<T>> call, bool findsSurvivor = false)
     {
         await context.GetGroupsAsync();
-        using ReplicationClient patient =
-            new(ClientContext.OptionsOf(context.Settings, context.Settings.Change.Timeout));
+        ReplicationClientOptions options = ClientContext.OptionsOf(context.Settings, context.Settings.Change.Timeout);
+        if (findsSurvivor)
+        {
+            await PreferSurvivorsAsync(context, options);
+        }
+
+        using ReplicationClient patient = new(options);
         try
         {
             // This passes over endpoints that hang, which the long call would wait for.
             await patient.GetGroupsAsync();
-            return await Terminal.WithProgressAsync(work, patient.Recovery.RecoverAsync(request, default));
+            return await Terminal.WithProgressAsync(work, call(patient));
         }
         catch (QuorumUnavailableException e)
         {

@@ -68,6 +68,7 @@ internal static class StatusCommand
             .. nodes.SelectMany(node => GroupsOf(node).Where(group => group.Status.Damage is not null).Select(
                 group => $"Node {node.Id} has a damaged replica of '{group.Status.Group}': {group.Status.Damage}")),
             .. nodes.SelectMany(FileRules.Check).Select(finding => finding.Evidence),
+            .. RecoveryRules.FindingsOf(survey).Select(finding => finding.Evidence),
             .. EncryptionText.Problems(nodes),
             .. views.Where(replica => !replica.IsPlaced).Select(replica => replica.Status).GroupBy(view => view.Group)
                 .Where(replicas => replicas.All(replica => replica.Role != RaftRole.Leader)

@@ -17,7 +17,7 @@ internal sealed record HelpTopic(string Title, string[] Common, string[] Rare)
         new("Back up and move data", ["backup", "import", "export"], []),
         new("Connect clusters", ["link"], ["gateway", "explain"]),
         new("Secure", ["certs", "keys", "policy"], ["token", "audit", "etcd-password"]),
-        new("Recover from damage", [], ["inspect", "repair", "recover", "recover-quorum", "salvage"]),
+        new("Recover from damage", [], ["inspect", "repair", "recover", "override-stop", "recover-quorum", "salvage"]),
         new("Options", ["json", "version", "help", "help-all"], []),
     ];
 

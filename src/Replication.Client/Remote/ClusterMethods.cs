@@ -79,6 +79,9 @@ internal static class ClusterMethods
     public static readonly RemoteMethod<RecoverRequest, RecoverResponse> Recover =
         new("ClusterRecovery/Recover", CallKind.RepeatableWrite, AccessRule.WriteAdmin) { AuditWords = StepsOf };
 
+    public static readonly RemoteMethod<CancelRecoveryRequest, CancelRecoveryResponse> CancelRecovery =
+        new("ClusterRecovery/CancelRecovery", CallKind.RepeatableWrite, AccessRule.WriteAdmin);
+
     public static readonly RemoteMethod<GetBootstrapStateRequest, BootstrapState> GetState =
         new("Bootstrap/GetState", CallKind.Read, AccessRule.Admin);
 
@@ -110,7 +113,7 @@ internal static class ClusterMethods
     [
         CreateStore, CreatePlacedStore, UpdateStore, DeleteStore, ListStores, GetPlacement, AddNode, EnrollNode,
         RemoveNode, ChangeNodes, DrainNode, Rebalance, Recover, GetState, Prepare, Start, Describe, Assign, GetReport,
-        ConfirmClock, HashData, CreateRestoredStore,
+        ConfirmClock, HashData, CreateRestoredStore, CancelRecovery,
     ];
 
     private static IEnumerable<string> StepsOf(RecoverRequest request) =>

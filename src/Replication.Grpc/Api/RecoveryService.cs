@@ -15,12 +15,31 @@ internal sealed class RecoveryService(MembershipApi membership, ApiErrors errors
 {
     private const int MaxLostNodes = 4096;
 
-    public override async Task<RecoverResponse> Recover(RecoverRequest request, ServerCallContext context)
+    public override Task<RecoverResponse> Recover(RecoverRequest request, ServerCallContext context) =>
+        RunAsync(context, request.LostNodes, async recovery =>
+        {
+            RecoveryRequest wanted = errors.Validate("", WriteOutcome.Unspecified, () => Convert(request));
+            return Convert(await recovery.RecoverAsync(wanted, context.WorkToken()).ConfigureAwait(false), recovery);
+        });
+
+    public override Task<CancelRecoveryResponse> CancelRecovery(
+        CancelRecoveryRequest request, ServerCallContext context) => RunAsync(context, [], async recovery =>
+        {
+            RecoveryRun run = await recovery.CancelAsync(context.WorkToken()).ConfigureAwait(false);
+            return new CancelRecoveryResponse
+            {
+                AdmittedNodes = { run.Admitted.Select(node => node.Value) },
+                SurvivingNodes = { run.Nodes.Select(node => node.Value) },
+                Unchanged = run.IsNeedless,
+            };
+        });
+
+    private async Task<T> RunAsync<T>(
+        ServerCallContext context, IReadOnlyList<int> lost, Func<RecoveryCalls, Task<T>> call)
     {
         NodeId caller = membership.Authorize(context);
         RecoveryCalls recovery = membership.Host?.Recovery ?? throw errors.Starting("", WriteOutcome.Unspecified);
-        RecoveryRequest wanted = errors.Validate("", WriteOutcome.Unspecified, () => Convert(request));
-        if (!caller.IsNone && (!recovery.IsMember(caller) || wanted.Lost.Contains(caller)))
+        if (!caller.IsNone && (!recovery.IsMember(caller) || lost.Contains(caller.Value)))
         {
             throw new RpcException(new Status(
                 StatusCode.PermissionDenied,
@@ -29,7 +48,7 @@ internal sealed class RecoveryService(MembershipApi membership, ApiErrors errors
 
         try
         {
-            return Convert(await recovery.RecoverAsync(wanted, context.WorkToken()).ConfigureAwait(false), recovery);
+            return await call(recovery).ConfigureAwait(false);
         }
         catch (Exception e) when (errors.Explain(e, "", WriteOutcome.Unspecified) is { } explained)
         {
@@ -60,6 +79,7 @@ internal sealed class RecoveryService(MembershipApi membership, ApiErrors errors
         {
             Empty = request.Empty,
             Fill = request.Fill,
+            AllowsOtherCluster = request.AllowOtherCluster,
             Backups = directory.Length > 0 ? new DirectoryBackupStorage(directory) : null,
         };
     }
@@ -78,8 +98,11 @@ internal sealed class RecoveryService(MembershipApi membership, ApiErrors errors
         Unchanged = result.Run.IsNeedless && result.Replacements.Count == 0,
         Warnings =
         {
+            result.Replacements.Select(each => each.Owner?.Description).OfType<string>().Distinct(),
             result.Replacements.SelectMany(each => each.Backup?.Choice.Warnings ?? []).Distinct(),
-            result.Repeated.Select(group => $"The last recovery already replaced '{group}', so it keeps its data."),
+            result.Repeated.Select(
+                group => $"The last recovery already replaced '{group}', so it keeps its data. To bring in another "
+                    + "backup, use 'replication backup restore-store'."),
             result.Run.Damage,
             result.Run.Unchecked.Select(
                 group => $"No survivor has the code of '{group}', so it was not checked. Run 'replication recover' "

@@ -24,6 +24,13 @@ internal sealed record Diagnosis(
         Survey before, Survey after, IReadOnlyList<GroupHealth> groups, IReadOnlyList<DataComparison> comparisons,
         IEnumerable<SkippedCheck> skipped, TimeSpan horizon)
     {
+        if (RecoveryRules.MixesClusters(before) && RecoveryRules.MixesClusters(after))
+        {
+            // The other rules would compare the two parts, and advise on a cluster that does not exist.
+            SkippedCheck rest = new("The nodes are of two clusters, so nothing else was checked.", IsExpected: false);
+            return new(after.Nodes.Count, groups.Count, [.. RecoveryRules.Check(before, after)], [rest], []);
+        }
+
         HashSet<string> placed = [.. after.Placement.Groups.Select(group => group.Group)];
         IEnumerable<Finding> findings = NodeRules.Check(before, after, groups)
             .Concat(groups.SelectMany(GroupRules.Check))
@@ -31,6 +38,7 @@ internal sealed record Diagnosis(
                 .SelectMany(group => ConsumerRules.Check(group.Earlier, group.View)))
             .Concat(PlacementRules.Check(before, after, groups))
             .Concat(RecordRules.Check(before, after, groups))
+            .Concat(RecoveryRules.Check(before, after))
             .Concat(QuotaRules.Check(before, after, horizon))
             .Concat(SpaceRules.Check(after))
             .Concat(BackupRules.Check(after))
@@ -63,5 +71,5 @@ internal sealed record Diagnosis(
     }
 
     private static bool BlocksOtherRemedies(Finding finding) =>
-        finding.Kind is FindingKind.NoCatalogQuorum or FindingKind.UnfinishedRecovery;
+        finding.Kind is FindingKind.NoCatalogQuorum or FindingKind.UnfinishedRecovery or FindingKind.TwoClusters;
 }

@@ -58,6 +58,7 @@ internal enum FindingKind
     ConcentratedVoters,
     UnfinishedRecovery,
     DeletedStore,
+    TwoClusters,
 }
 
 internal enum Severity

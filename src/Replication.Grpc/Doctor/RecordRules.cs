@@ -70,7 +70,7 @@ internal static class RecordRules
         && view.Members.Members.Any(member => member.NodeId == node.Id);
 
     private static IEnumerable<Finding> FindingsOf(Survey survey) => Dormant(survey).Concat(Conflicts(survey))
-        .Concat(Recovery(survey)).Concat(Deleted(survey))
+        .Concat(Deleted(survey))
         .Concat(RecordOf(survey) is { } record
             ? Pinned(survey, record).Concat(Regions(survey, record))
             : Gate(survey));
@@ -109,20 +109,6 @@ internal static class RecordRules
             $"Deploy a version without the declaration. Or run 'replication store create {nodes.Key}' for an empty "
                 + "one, with '--kind log' for a log.")
         { Nodes = [.. nodes], Groups = [nodes.Key] };
-
-    private static IEnumerable<Finding> Recovery(Survey survey)
-    {
-        int[] nodes = [.. survey.Nodes.Where(node => node.Report?.Record?.IsRecovering == true).Select(n => n.Id)];
-        if (nodes.Length > 0)
-        {
-            yield return new(
-                FindingKind.UnfinishedRecovery, Severity.Critical,
-                $"A recovery from lost nodes is unfinished on {Amounts.Nodes(nodes)}. No replica moves, and no node "
-                    + "can be added or removed.",
-                "Do this first: unless 'replication recover' is still running, repeat it.")
-            { Nodes = nodes };
-        }
-    }
 
     private static IEnumerable<Finding> Pinned(Survey survey, ClusterRecord record) =>
         from view in survey.Groups

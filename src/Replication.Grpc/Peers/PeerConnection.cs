@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Replication.Grpc.Security;
 using Replication.Grpc.Wire;
 using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
 using Replication.Transport;
 
 namespace Replication.Grpc.Peers;
@@ -29,6 +30,9 @@ internal sealed class PeerConnection : IDisposable
 
     /// <summary>Gets the agreed protocol version.</summary>
     public int Version { get; private set; }
+
+    /// <summary>Gets the start of the peer that has answered.</summary>
+    public Boot PeerStart { get; private set; }
 
     /// <summary>Dials and exchanges hellos.</summary>
     /// <exception cref="TimeoutException">It took longer than the connect timeout.</exception>
@@ -153,19 +157,39 @@ internal sealed class PeerConnection : IDisposable
     {
         byte[] greeting = [.. PeerProtocol.Preface, .. PeerProtocol.Frame(PeerProtocol.Write(judge.Hello, kind))];
         await _stream.WriteAsync(greeting, cancellationToken).ConfigureAwait(false);
-        (PeerHello hello, _) = PeerProtocol.Read(await ReadAnswerAsync(cancellationToken).ConfigureAwait(false));
         NodeId authenticated = _settings.Tls is null ? NodeId.None : _settings.Peer;
+        PeerHello hello;
+        try
+        {
+            hello = await ReadHelloAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (PeerRefusedException refused) when (refused.HasNotice)
+        {
+            hello = await ReadHelloAsync(cancellationToken).ConfigureAwait(false);
+            byte[] notice = await ReadFrameAsync(PeerProtocol.NoticeBytesMax, cancellationToken).ConfigureAwait(false);
+            await judge.TakeRefusalAsync(hello, _settings.Peer, authenticated, notice, cancellationToken)
+                .ConfigureAwait(false);
+            throw;
+        }
+
         (string? refusal, int version) =
             await judge.JudgeAsync(hello, _settings.Peer, authenticated, cancellationToken).ConfigureAwait(false);
         Version = refusal is null ? version : throw new PeerRefusedException(refusal);
+        PeerStart = hello.Boots.Latest;
     }
 
-    private async Task<ReadOnlySequence<byte>> ReadAnswerAsync(CancellationToken cancellationToken)
+    private async Task<PeerHello> ReadHelloAsync(CancellationToken cancellationToken)
+    {
+        byte[] answer = await ReadFrameAsync(PeerProtocol.HelloBytesMax, cancellationToken).ConfigureAwait(false);
+        return PeerProtocol.Read(new ReadOnlySequence<byte>(answer)).Hello;
+    }
+
+    private async Task<byte[]> ReadFrameAsync(int maxBytes, CancellationToken cancellationToken)
     {
         byte[] header = new byte[MessageFrame.HeaderBytes];
         await _stream.ReadExactlyAsync(header, cancellationToken).ConfigureAwait(false);
-        byte[] answer = new byte[MessageFrame.LengthOf(header, PeerProtocol.HelloBytesMax)];
-        await _stream.ReadExactlyAsync(answer, cancellationToken).ConfigureAwait(false);
-        return new ReadOnlySequence<byte>(answer);
+        byte[] frame = new byte[MessageFrame.LengthOf(header, maxBytes)];
+        await _stream.ReadExactlyAsync(frame, cancellationToken).ConfigureAwait(false);
+        return frame;
     }
 }

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Replication.Storage.Identity;
 using Replication.Transport;
 
 namespace Replication.Grpc.Peers;
@@ -62,6 +63,9 @@ internal sealed class PeerLink : IAsyncDisposable
 
     /// <summary>Gets the agreed protocol version. Valid while <see cref="IsUp"/>.</summary>
     public int Version { get; private set; }
+
+    /// <summary>Gets the start of the peer that receives the messages. Valid while <see cref="IsUp"/>.</summary>
+    public Boot PeerStart { get; private set; }
 
     /// <summary>Gets a task that ends when messages can leave; another one after the connection broke.</summary>
     public Task WhenUp => _up.Task;
@@ -177,6 +181,7 @@ internal sealed class PeerLink : IAsyncDisposable
         _control = ends[0];
         try
         {
+            PeerStart = control.PeerStart;
             Connected(settings.Address, control.Version);
             Task first = await Task.WhenAny(ends).ConfigureAwait(false);
             if (first.IsCompletedSuccessfully)

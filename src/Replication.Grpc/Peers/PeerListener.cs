@@ -102,7 +102,9 @@ internal sealed class PeerListener(PeerListenerSettings settings)
                 .ConfigureAwait(false);
             settings.Logger.PeerStreamOpened(from.Value, stream);
             bool isOpen = true;
-            while (isOpen)
+
+            // A node that a recovery names as lost must dial again, so that the handshake can tell it.
+            while (isOpen && !settings.Judge.Refuses(from))
             {
                 bool isAsked = false;
                 if (stream == PeerStream.Bulk && settings.Handler is IPacedHandler { IsFull: true })
@@ -166,9 +168,11 @@ internal sealed class PeerListener(PeerListenerSettings settings)
     private async Task<(NodeId From, PeerStream Stream)?> AcceptAsync(
         ConnectionContext connection, CancellationToken cancellationToken)
     {
+        byte[]? notice = null;
+        PeerStream stream = default;
         try
         {
-            (PeerHello hello, PeerStream stream) =
+            (PeerHello hello, stream) =
                 PeerProtocol.Read(await ReadHelloAsync(connection.Transport.Input, cancellationToken)
                     .ConfigureAwait(false));
             NodeId authenticated = settings.UsesTls ? Authenticate(connection) : NodeId.None;
@@ -177,13 +181,23 @@ internal sealed class PeerListener(PeerListenerSettings settings)
             using CancellationTokenSource limit = new(settings.ConnectTimeout, settings.Time);
             (string? refusal, _) =
                 await settings.Judge.JudgeAsync(hello, NodeId.None, authenticated, limit.Token).ConfigureAwait(false);
+            notice = refusal is null
+                ? null
+                : await settings.Judge.NoticeForAsync(hello, authenticated, limit.Token).ConfigureAwait(false);
             refusal ??= settings.Enter(hello);
             return refusal is null ? (hello.Identity.NodeId, stream) : throw new PeerRefusedException(refusal);
         }
         catch (Exception e) when (e is PeerRefusedException or ReplicationException)
         {
             settings.Logger.PeerRefused(connection.RemoteEndPoint?.ToString() ?? "?", e.Message);
-            await SendAsync(connection, PeerProtocol.WriteRefusal(e.Message), cancellationToken).ConfigureAwait(false);
+            byte[] text = PeerProtocol.WriteRefusal(e.Message, hasNotice: notice is not null);
+            byte[][] frames =
+                notice is null ? [text] : [text, PeerProtocol.Write(settings.Judge.Hello, stream), notice];
+            foreach (byte[] frame in frames)
+            {
+                await SendAsync(connection, frame, cancellationToken).ConfigureAwait(false);
+            }
+
             return null;
         }
     }

@@ -15,6 +15,8 @@ namespace Replication.Grpc.Peers;
 /// answers the hello with its own, or with a text that says why not and the end. An empty frame asks for a sign of life
 /// and is answered with an empty frame, which comes without a question too while much arrives. Two connections of this
 /// form lead to each peer, so that entries never delay votes and heartbeats.
+/// If true follows the text of a refusal, two more frames come before the end: the hello, and a notice of the recovery
+/// from lost nodes, which may be empty. Releases before 0.5 read only the text.
 /// </remarks>
 internal static class PeerProtocol
 {
@@ -23,6 +25,9 @@ internal static class PeerProtocol
 
     /// <summary>A hello or a refusal; nothing legal comes near this.</summary>
     public const int HelloBytesMax = 4 << 10;
+
+    /// <summary>A notice lists every group that the cluster has ever had.</summary>
+    public const int NoticeBytesMax = 4 << 20;
 
     private const int HelloFields = 11;
 
@@ -65,11 +70,16 @@ internal static class PeerProtocol
     }
 
     /// <summary>Writes why a dialler is refused.</summary>
-    public static byte[] WriteRefusal(string reason)
+    public static byte[] WriteRefusal(string reason, bool hasNotice = false)
     {
         ArrayBufferWriter<byte> output = new(256);
         MessagePackWriter writer = new(output);
         writer.WriteText(reason);
+        if (hasNotice)
+        {
+            writer.Write(true);
+        }
+
         writer.Flush();
         return output.WrittenSpan.ToArray();
     }
@@ -84,7 +94,10 @@ internal static class PeerProtocol
             StrictReader reader = new(message);
             if (reader.NextMessagePackType == MessagePackType.String)
             {
-                throw new PeerRefusedException(reader.ReadString() ?? "no reason given");
+                throw new PeerRefusedException(reader.ReadString() ?? "no reason given")
+                {
+                    HasNotice = !reader.End && reader.NextCode == MessagePackCode.True,
+                };
             }
 
             int fields = reader.ReadArrayHeader();

@@ -35,6 +35,14 @@ internal static class RecordReporter
             Pinned = { pinned.Select(group => group.Name).Where(isVisible) },
             Conflicts = { host.Record.Conflicts.Where(isVisible) },
             IsRecovering = host.Recovery.Progress.IsUnfinished,
+            NamedNodes = { host.Recovery.Named.Select(node => node.Value) },
+            ReturnedNodes = { host.Recovery.Contacts.Returned.Select(node => node.Value) },
+            CanCancelRecovery = host.Recovery.Progress is { IsUnfinished: true, IsPastCancel: false },
+            Rivals =
+            {
+                host.Recovery.Contacts.Rivals.Select(
+                    rival => new MemberReport { NodeId = rival.Node.Value, PeerAddress = rival.Address }),
+            },
             LostNodes = { state.LostNodes.Select(node => node.Value) },
             LostGroups = { FindLost(host, state).Where(isVisible) },
             Dormant = { host.Dormant.All.Select(group => group.Name).Where(isVisible) },

@@ -20,6 +20,7 @@ internal sealed class PeerMessageRouter(
 
     // When the first message arrived for each group that this node does not have; null once that is logged.
     private readonly ConcurrentDictionary<GroupId, long?> _unknown = [];
+    private volatile bool _isDisconnected;
 
     /// <summary>Gets or sets what sees every message, as a sign of life.</summary>
     public Action<NodeId, PeerMessage>? Observer { get; set; }
@@ -46,6 +47,9 @@ internal sealed class PeerMessageRouter(
 
     public bool IsFull => executors[0].Executor.Turn.Memory.Received.IsFull;
 
+    /// <summary>Drops all further messages.</summary>
+    public void Disconnect() => _isDisconnected = true;
+
     /// <summary>Notes that this node now has a group.</summary>
     public void GroupAdded(GroupId group) => _unknown.TryRemove(group, out _);
 
@@ -53,8 +57,9 @@ internal sealed class PeerMessageRouter(
     public void Received(NodeId from, PeerMessage message)
     {
         // The handshake refuses a lost node too, but a connection may be older than the recovery.
-        if (parts.Directory.Refuses(from))
+        if (_isDisconnected || parts.Directory.Refuses(from))
         {
+            parts.Directory.Observer?.Contacted(new(from));
             parts.Metrics.Dropped();
             return;
         }

@@ -13,7 +13,12 @@ internal interface IRecoveryNode
 {
     NodeId Id { get; }
 
+    Guid DirectoryId { get; }
+
     ITransport Transport { get; }
+
+    /// <summary>Gets what the node has saved about being declared lost itself.</summary>
+    DeclaredLoss Loss { get; }
 
     /// <summary>Gets what was last saved. The node drops the messages of the refused nodes, and does not step its
     /// controller while a recovery is unfinished.</summary>
@@ -34,6 +39,12 @@ internal interface IRecoveryNode
 
     /// <summary>Replaces <see cref="Progress"/>, and returns when that is durable.</summary>
     void Save(RecoveryProgress progress);
+
+    /// <summary>Drops all further messages of peers.</summary>
+    void Disconnect();
+
+    /// <summary>Replaces <see cref="Loss"/> durably, and ends the node.</summary>
+    void Stop(DeclaredLoss loss);
 
     void Post(GroupId group, ReplicaCall call);
 

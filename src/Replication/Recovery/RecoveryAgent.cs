@@ -1,9 +1,11 @@
+using System.Collections.Immutable;
 using MessagePack;
 using Microsoft.Extensions.Logging;
 using Replication.Errors;
 using Replication.Groups.Formats;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
 using Replication.Transport;
 
 namespace Replication.Recovery;
@@ -15,6 +17,9 @@ namespace Replication.Recovery;
 /// <param name="logger">The node's log.</param>
 internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogger logger)
 {
+    /// <summary>The first peer protocol with the stages of a cancel.</summary>
+    private const int CancelProtocol = 8;
+
     private const int PollsPerInterval = 16;
     private const int WorkLifetimeIntervals = 10;
     private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
@@ -24,6 +29,8 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
     private readonly HashSet<NodeId> _owed = [];
     private readonly Queue<RecoveryPacket> _own = new();
     private RecoveryRun? _run;
+    private StopWork? _stop;
+    private volatile ContactReport _report = ContactReport.None;
     private Instant? _steppedAt;
     private TimeSpan _warnAt;
     private volatile bool _isReplacing;
@@ -36,6 +43,28 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
 
     /// <summary>Gets for how long the agent has run, without the pauses of its process.</summary>
     public TimeSpan Clock { get; private set; }
+
+    public PeerContacts Contacts { get; } = new();
+
+    /// <summary>Gets what the contacts meant at the last step. Thread-safe.</summary>
+    public ContactReport Report => _report;
+
+    /// <summary>Gets the nodes that finished recoveries have given up. Thread-safe.</summary>
+    public ImmutableSortedSet<NodeId> GivenUp => node.Progress switch
+    {
+        { IsUnfinished: false } progress => progress.Refused,
+        var progress =>
+        [
+            .. node.Known.Placement.LostNodes,
+            .. progress.ListFinal().Where(each => each.Number <= progress.Finished).SelectMany(each => each.Lost),
+        ],
+    };
+
+    /// <summary>Gets the nodes that only an unfinished recovery refuses. Thread-safe.</summary>
+    public ImmutableSortedSet<NodeId> Named => node.Progress.Refused.Except(GivenUp);
+
+    /// <summary>Gets when this node last began to probe for a recovery.</summary>
+    public TimeSpan SurveyedAt { get; private set; }
 
     /// <summary>Gets or sets whether this node writes the state of lost groups. Until it has, no other node may start
     /// a recovery, which could make those replicas members of a working group. Thread-safe.</summary>
@@ -50,7 +79,15 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
     /// <param name="lost">The nodes that can never run again.</param>
     /// <param name="acceptsLoss">False to plan only.</param>
     public RecoveryRun Start(long id, IEnumerable<NodeId> lost, bool acceptsLoss) =>
-        _run = new RecoveryRun(this, id, lost, acceptsLoss);
+        _run = new RecoveryRun(this, id, RecoveryStage.Survey, lost, acceptsLoss);
+
+    /// <summary>Starts a run that cancels an unfinished recovery, as <see cref="Start"/> does.</summary>
+    public RecoveryRun StartCancel(long id) =>
+        _run = new RecoveryRun(this, id, RecoveryStage.Review, [], acceptsLoss: false);
+
+    /// <summary>Tells whether a node is connected, but runs a release that cannot cancel a recovery.</summary>
+    public bool LacksCancel(NodeId peer) => node.Transport.Supports(peer, ClusterLevel.Record)
+        && node.Transport.ProtocolVersionOf(peer) < CancelProtocol;
 
     /// <summary>Handles a peer's message. A step should follow.</summary>
     public void Received(NodeId from, RecoveryMessage message)
@@ -74,7 +111,16 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
     {
         Clock += new TimeSpan(Math.Min((now - (_steppedAt ?? now)).Ticks, (interval + IdleInterval).Ticks));
         _steppedAt = now;
+        if (_stop is not null)
+        {
+            _stop.Step();
+            return now + (interval / PollsPerInterval);
+        }
+
         FollowRecord();
+        Contacts.Expire(Clock);
+        _report = new(
+            [.. Named.Where(each => Contacts.HasRunSince(each, TimeSpan.MinValue))], [.. Contacts.ListRivals(GivenUp)]);
         _run?.Step();
         _run = _run is { HasEnded: false } ? _run : null;
         HandleOwn();
@@ -138,6 +184,10 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
             case LifeProbe probe:
                 _work.Values.FirstOrDefault(work => work.Request is { Stage: RecoveryStage.Survey } survey
                     && survey.Run == probe.Run && survey.Lost.Contains(from))?.Responder = from;
+                _run?.Heard(from, probe);
+                break;
+            case LossNotice notice when notice.Directory == node.DirectoryId && notice.Recovery.Lost.Contains(node.Id):
+                Obey(from, notice);
                 break;
             case StageReply reply:
                 _run?.Received(from, reply);
@@ -147,6 +197,7 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
                     || old.Round < request.Round)
                 {
                     _work[from] = new StageWork(this, request);
+                    SurveyedAt = request.Stage == RecoveryStage.Survey ? Clock : SurveyedAt;
                 }
 
                 (_work[from].AskedAt, _warnAt) = (Clock, Clock + WarningInterval);
@@ -155,9 +206,28 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
         }
     }
 
+    private void Obey(NodeId sender, LossNotice notice)
+    {
+        string? exception = GivenUp.Contains(sender) ? "it has finished a recovery without that node"
+            : node.Loss.Overridden.Contains(sender) ? "an operator has overridden its stop"
+            : null;
+        if (exception is null)
+        {
+            _stop ??= new StopWork(this, sender, notice);
+            return;
+        }
+
+        Contacts.Add(new PeerContact(sender), Clock, declaresUsLost: true);
+        if (Clock >= _warnAt)
+        {
+            _warnAt = Clock + WarningInterval;
+            logger.NoticeIgnored(sender.Value, exception);
+        }
+    }
+
     private void Work(NodeId asker, StageWork work)
     {
-        StageReply reply = IsReplacing && asker != node.Id && work.Request.Stage <= RecoveryStage.Hold
+        StageReply reply = IsReplacing && asker != node.Id && !work.Request.FollowsPlan
             ? work.Refuse($"Node {node.Id} is filling or emptying a group. Wait until that command has ended.")
             : work.Step();
         bool hasEnded = reply.Outcome != StageOutcome.Working;

@@ -11,12 +11,14 @@ using static Replication.Placement.PlacementFields;
 
 namespace Replication.Recovery;
 
-/// <summary>The MessagePack form of a recovery's packets and file. It shares the placement's version.</summary>
+/// <summary>The MessagePack form of a recovery's packets and files. It shares the placement's version.</summary>
 internal static class RecoveryCodec
 {
     private const byte ProbeTag = 1;
     private const byte RequestTag = 2;
     private const byte ReplyTag = 3;
+    private const byte NoticeTag = 4;
+    private const int GuidBytes = 16;
 
     // The terms of a higher number would overflow.
     private const long MaxNumber = 100_000_000;
@@ -39,6 +41,13 @@ internal static class RecoveryCodec
     public static (long Incarnation, RecoveryProgress Progress) ReadFile(ReadOnlyMemory<byte> bytes) =>
         Decode(bytes, static (ref reader) => (ReadNumber(ref reader), ReadProgress(ref reader)));
 
+    public static byte[] WriteCutsFile(IReadOnlyCollection<FinalRecovery> recoveries) =>
+        Encode(recoveries, static (ref writer, all) => WriteList(ref writer, all, WriteFinal), needsRecord: true);
+
+    /// <inheritdoc cref="Decode"/>
+    public static FinalRecovery[] ReadCutsFile(ReadOnlyMemory<byte> bytes) =>
+        Decode(bytes, static (ref reader) => ReadList(ref reader, ReadFinal));
+
     private static void WritePacket(ref MessagePackWriter writer, RecoveryPacket packet)
     {
         switch (packet)
@@ -59,6 +68,12 @@ internal static class RecoveryCodec
                 writer.WriteText(reply.Detail);
                 WriteInventory(ref writer, reply.Inventory);
                 break;
+            case LossNotice notice:
+                writer.Write(NoticeTag);
+                writer.Write(notice.Directory.ToByteArray(bigEndian: true).AsSpan());
+                WriteFinal(ref writer, notice.Recovery);
+                WriteGroupIds(ref writer, notice.Groups);
+                break;
         }
     }
 
@@ -67,7 +82,7 @@ internal static class RecoveryCodec
         ProbeTag => new LifeProbe(reader.ReadInt64(), reader.ReadBoolean()),
         RequestTag => new StageRequest(
             reader.ReadInt64(), ReadNumber(ref reader),
-            (RecoveryStage)reader.ReadInRange(1, (long)RecoveryStage.Finish), reader.ReadInRange(0, MaxNumber),
+            (RecoveryStage)reader.ReadInRange(1, (long)RecoveryStage.Lift), reader.ReadInRange(0, MaxNumber),
             [.. ReadNodes(ref reader)], ReadCount(ref reader))
         {
             Held = ReadList(ref reader, ReadGroupId),
@@ -76,8 +91,37 @@ internal static class RecoveryCodec
         ReplyTag => new StageReply(
             reader.ReadInt64(), ReadNumber(ref reader), (StageOutcome)reader.ReadInRange(1, (long)StageOutcome.Refused),
             reader.ReadString() ?? "", ReadInventory(ref reader)),
+        NoticeTag => new LossNotice(ReadGuid(ref reader), ReadFinal(ref reader), ReadList(ref reader, ReadGroupId)),
         _ => throw Malformed("an unknown recovery packet"),
     };
+
+    private static Guid ReadGuid(ref StrictReader reader) => reader.ReadBytesSpan() is { Length: GuidBytes } bytes
+        ? new(bytes, bigEndian: true)
+        : throw Malformed("an invalid directory id");
+
+    private static void WriteFinal(ref MessagePackWriter writer, FinalRecovery recovery)
+    {
+        writer.Write(recovery.Number);
+        WriteNodes(ref writer, recovery.Lost);
+        if (recovery.Cuts is null)
+        {
+            writer.WriteNil();
+            return;
+        }
+
+        WriteList(ref writer, recovery.Cuts, static (ref each, cut) =>
+        {
+            each.Write(cut.Group.Value);
+            WriteLogId(ref each, cut.Kept);
+            WriteLogId(ref each, cut.Committed);
+        });
+    }
+
+    private static FinalRecovery ReadFinal(ref StrictReader reader) => new(
+        reader.ReadInRange(0, MaxNumber), [.. ReadNodes(ref reader)],
+        reader.TryReadNil() ? null : ReadList(
+            ref reader,
+            static (ref each) => new GroupCut(ReadGroupId(ref each), ReadLogId(ref each), ReadLogId(ref each))));
 
     private static void WriteProgress(ref MessagePackWriter writer, RecoveryProgress progress)
     {

@@ -5,7 +5,7 @@ namespace Replication.Recovery;
 /// <summary>Log events of the recovery from lost nodes, 5700 to 5729.</summary>
 internal static partial class RecoveryEvents
 {
-    [LoggerMessage(5700, LogLevel.Warning, "Recovery {Number} has started. These nodes are refused for good: {Nodes}.")]
+    [LoggerMessage(5700, LogLevel.Warning, "Recovery {Number} has started. These nodes are refused: {Nodes}.")]
     public static partial void NodesRefused(this ILogger logger, long number, string nodes);
 
     [LoggerMessage(5701, LogLevel.Warning,
@@ -20,11 +20,19 @@ internal static partial class RecoveryEvents
     public static partial void RecoveryFinished(this ILogger logger, long number);
 
     [LoggerMessage(5704, LogLevel.Warning,
-        "Recovery {Number} is unfinished, so no replica moves. Run 'replication recover' again.")]
+        "Recovery {Number} is unfinished, so no replica moves. 'replication doctor' says how to continue.")]
     public static partial void RecoveryUnfinished(this ILogger logger, long number);
 
     [LoggerMessage(5705, LogLevel.Warning, "A recovery message from node {Peer} was ignored. {Reason}")]
     public static partial void RecoveryMessageIgnored(this ILogger logger, int peer, string reason);
+
+    [LoggerMessage(5706, LogLevel.Information, "The recovery was cancelled. These nodes are admitted again: {Nodes}.")]
+    public static partial void RecoveryCancelled(this ILogger logger, string nodes);
+
+    [LoggerMessage(5707, LogLevel.Error,
+        "Two clusters run under one id: node {Peer} says that this node was declared lost. This node keeps serving, "
+        + "because {Reason}. Run 'replication doctor'.")]
+    public static partial void NoticeIgnored(this ILogger logger, int peer, string reason);
 
     public static void PlanSaved(this ILogger logger, RecoveryPlan plan)
     {

@@ -28,6 +28,12 @@ internal sealed record StageRequest(
     public IReadOnlyList<GroupId> Held { get; init; } = [];
 
     public RecoveryPlan? Plan { get; init; }
+
+    public bool IsCancel => Stage >= RecoveryStage.Review;
+
+    public bool FollowsPlan => Stage is >= RecoveryStage.Prepare and <= RecoveryStage.Finish;
+
+    public bool WantsInventory => Stage is <= RecoveryStage.Hold or RecoveryStage.Review;
 }
 
 /// <summary>The reply to a <see cref="StageRequest"/>.</summary>
@@ -75,6 +81,15 @@ internal enum RecoveryStage : byte
 
     /// <summary>Resume the controller.</summary>
     Finish = 7,
+
+    /// <summary>The first stage of a cancel: report, unless it is too late. Nothing changes.</summary>
+    Review = 8,
+
+    /// <summary>Join a higher number, unless it is too late. No earlier run can hold a replica after that.</summary>
+    Revoke = 9,
+
+    /// <summary>Admit the named nodes again, and resume the controller.</summary>
+    Lift = 10,
 }
 
 internal enum StageOutcome : byte

@@ -50,6 +50,10 @@ internal static class RecoveryPlanner
         $"Node {node} has the log of '{group}', but not its code. Start that node with a version of the application "
         + "that defines the group.";
 
+    public static string TooLateToCancel(NodeId node) =>
+        $"The recovery can no longer be cancelled, because node {node} has passed the point at which the lost nodes "
+        + "are told to stop. Finish it with 'replication recover'.";
+
     /// <summary>Says which groups a plan leaves unavailable because of damage, and what can still save them.</summary>
     public static IEnumerable<string> ExplainDamage(Survivors survivors, RecoveryPlan plan) =>
         from planned in plan.Groups

@@ -18,19 +18,38 @@ internal sealed record RecoveryProgress(
 
     public bool IsUnfinished => Number > Finished;
 
-    /// <summary>Reads the file. A recovery from before a change of the incarnation counts as finished.</summary>
-    /// <exception cref="Errors.StorageCorruptedException">The file is damaged.</exception>
+    /// <summary>Gets the saved part of <see cref="ListFinal"/>. It is not sent to other nodes.</summary>
+    public ImmutableList<FinalRecovery> Final { get; init; } = [];
+
+    /// <summary>Gets whether a recovery that has not finished here can no longer be cancelled.</summary>
+    public bool IsPastCancel => Plan?.Number > Finished || Final.Exists(each => each.Number > Finished);
+
+    /// <summary>Reads the files. A recovery from before a change of the incarnation counts as finished.</summary>
+    /// <exception cref="Errors.StorageCorruptedException">A file is damaged.</exception>
     public static RecoveryProgress Read(IFileSystem files, int incarnation)
     {
-        if (RecoveryFile.Read(files) is not { } content)
+        (long writtenIn, RecoveryProgress progress) =
+            RecoveryFile.Read(files) is { } content ? RecoveryCodec.ReadFile(content) : (incarnation, None);
+        if (RecoveryFile.Read(files, RecoveryFile.CutsName) is { } cuts)
         {
-            return None;
+            progress = progress with { Final = [.. RecoveryCodec.ReadCutsFile(cuts)] };
         }
 
-        (long writtenIn, RecoveryProgress progress) = RecoveryCodec.ReadFile(content);
         return writtenIn == incarnation ? progress : progress with { Finished = progress.Number };
     }
 
-    public void Write(IFileSystem files, int incarnation) =>
+    /// <summary>Lists the recoveries that can no longer be cancelled, oldest first.</summary>
+    public IEnumerable<FinalRecovery> ListFinal() => Plan is null ? Final
+        : Final.Where(each => each.Number != Plan.Number).Append(FinalRecovery.Of(Plan)).OrderBy(each => each.Number);
+
+    public void Write(IFileSystem files, int incarnation)
+    {
+        // In the other order, a crash could leave a recovery that seems to allow a cancel.
+        if (!Final.IsEmpty)
+        {
+            RecoveryFile.Write(files, RecoveryCodec.WriteCutsFile(Final), RecoveryFile.CutsName);
+        }
+
         RecoveryFile.Write(files, RecoveryCodec.WriteFile(incarnation, this));
+    }
 }

@@ -22,10 +22,10 @@ internal sealed class RecoveryRun
     private TimeSpan _startedAt;
     private TimeSpan _sendAt;
 
-    public RecoveryRun(RecoveryAgent agent, long id, IEnumerable<NodeId> lost, bool acceptsLoss)
+    public RecoveryRun(RecoveryAgent agent, long id, RecoveryStage first, IEnumerable<NodeId> lost, bool acceptsLoss)
     {
         (_agent, _known, _acceptsLoss, _startedAt) = (agent, agent.Node.Known.Catalog, acceptsLoss, agent.Clock);
-        _request = new StageRequest(id, Round: 1, RecoveryStage.Survey, Number: 0, [.. lost], _known.Changes.Count);
+        _request = new StageRequest(id, Round: 1, first, Number: 0, [.. lost], _known.Changes.Count);
         _nodes[agent.Node.Id] = (null, agent.Clock);
     }
 
@@ -48,7 +48,20 @@ internal sealed class RecoveryRun
     /// <inheritdoc cref="RecoveryPlanner.ExplainDamage"/>
     public IReadOnlyList<string> Damage { get; private set; } = [];
 
+    /// <summary>Gets the nodes that a cancel admits again.</summary>
+    public IReadOnlyList<NodeId> Admitted { get; private set; } = [];
+
     public ClusterException? Failure { get; private set; }
+
+    /// <summary>Gets what a failed run leaves behind, as a sentence.</summary>
+    public string Effect => Stage switch
+    {
+        RecoveryStage.Survey or RecoveryStage.Review => _agent.Node.Progress.IsUnfinished
+            ? "This attempt changed nothing, and the earlier recovery is still unfinished."
+            : "This attempt changed nothing.",
+        RecoveryStage.Revoke or RecoveryStage.Lift => "The recovery is not cancelled yet.",
+        _ => "The recovery is unfinished: 'replication doctor' says how to continue.",
+    };
 
     public IReadOnlyCollection<NodeId> Nodes => _nodes.Keys;
 
@@ -56,9 +69,24 @@ internal sealed class RecoveryRun
     {
         if (reply.Run == _request.Run && reply.Round == _request.Round && _nodes.TryGetValue(from, out var last)
             && last.Reply is null or { Outcome: StageOutcome.Working }
-            && (reply is not { Outcome: StageOutcome.Done, Inventory: null } || Stage > RecoveryStage.Hold))
+            && (reply is not { Outcome: StageOutcome.Done, Inventory: null } || !_request.WantsInventory))
         {
             _nodes[from] = (reply, _agent.Clock);
+
+            // This node may have missed the fence, and have asked nodes that a cancel does not need.
+            foreach (NodeId lost in Stage == RecoveryStage.Review ? reply.Inventory?.Progress.Refused ?? [] : [])
+            {
+                _nodes.Remove(lost);
+            }
+        }
+    }
+
+    /// <summary>Notes the reply to a probe.</summary>
+    public void Heard(NodeId from, LifeProbe reply)
+    {
+        if (reply.Run == _request.Run && _nodes.TryGetValue(from, out var last) && last.Reply is not null)
+        {
+            _nodes[from] = (last.Reply, _agent.Clock);
         }
     }
 
@@ -75,16 +103,16 @@ internal sealed class RecoveryRun
         }
         catch (ClusterException error)
         {
-            string state = Stage == RecoveryStage.Survey
-                ? "Nothing was changed."
-                : "The recovery is unfinished: repeat the command to continue it.";
-            (Failure, HasEnded) = (new(error.Error, $"{error.Message} {state}"), true);
+            (Failure, HasEnded) = (error, true);
         }
 
         if (!HasEnded && _agent.Clock >= _sendAt)
         {
             _sendAt = _agent.Clock + _agent.Interval;
             _agent.Send(ListPending(), _request);
+
+            // The others may be waiting for a node that has completed the stage, and has failed since.
+            _agent.Send(_nodes.Keys.Except(ListPending()), new LifeProbe(_request.Run, IsReply: false));
         }
     }
 
@@ -100,12 +128,16 @@ internal sealed class RecoveryRun
 
         (TimeSpan now, TimeSpan unit) = (_agent.Clock, _agent.Interval > MinInterval ? _agent.Interval : MinInterval);
         NodeId[] pending = ListPending();
-        if (Array.FindAll(pending, node => now - _nodes[node].HeardAt > SilentIntervals * unit) is [_, ..] silent)
+        if (_request.IsCancel && Array.Find(pending, _agent.LacksCancel) is { IsNone: false } older)
         {
             throw RecoveryPlanner.Refusal(
-                $"A recovery needs every node that is not lost, but node {_agent.Node.Id} gets no response from "
-                + $"{string.Join(", ", silent.Select(node => $"node {node}"))}. Start each with release 0.4 or later, "
-                + "or name it as lost.");
+                $"A cancel needs release 0.5 or later on every survivor. Upgrade node {older} first.");
+        }
+
+        NodeId[] silent = [.. _nodes.Keys.Where(node => now - _nodes[node].HeardAt > SilentIntervals * unit)];
+        if (silent.Length > 0)
+        {
+            throw RecoveryPlanner.Refusal(ExplainSilence(silent));
         }
 
         if (pending is [var late, ..] && now - _startedAt > StageIntervals * unit)
@@ -117,15 +149,28 @@ internal sealed class RecoveryRun
         }
     }
 
+    private string ExplainSilence(NodeId[] silent)
+    {
+        // Naming a running node as lost would make two clusters.
+        NodeId running = Array.Find(silent, node => _agent.Contacts.HasRunSince(node, _nodes[node].HeardAt));
+        string remedy = !running.IsNone
+            ? $"Node {running} runs, but may refuse this one. Send the command to it, or ask 'replication doctor'."
+            : _request.IsCancel ? "Start each, and repeat the command."
+            : "Start each with release 0.4 or later, or name it as lost.";
+        return $"A {(_request.IsCancel ? "cancel" : "recovery")} needs every node that is not lost, but node "
+            + $"{_agent.Node.Id} gets no response from {string.Join(", ", silent.Select(node => $"node {node}"))}. "
+            + remedy;
+    }
+
     private void Advance()
     {
-        if (Stage == RecoveryStage.Finish)
+        if (Stage is RecoveryStage.Finish or RecoveryStage.Lift)
         {
             HasEnded = true;
             return;
         }
 
-        if (Stage > RecoveryStage.Hold)
+        if (!_request.WantsInventory)
         {
             Begin(_request with { Stage = Stage + 1, Plan = null });
             return;
@@ -142,6 +187,12 @@ internal sealed class RecoveryRun
         if (Stage == RecoveryStage.Survey)
         {
             Decide(survivors);
+            return;
+        }
+
+        if (Stage == RecoveryStage.Review)
+        {
+            DecideCancel(survivors);
             return;
         }
 
@@ -170,7 +221,7 @@ internal sealed class RecoveryRun
         if (survivors.Lost.FirstOrDefault(_nodes.ContainsKey) is { IsNone: false } alive)
         {
             throw RecoveryPlanner.Refusal(
-                $"Node {alive} was named as lost earlier, but it responds. Stop it for good.");
+                $"Node {alive} was named as lost earlier, but it responds. 'replication doctor' says what to do.");
         }
 
         // An interrupted run may have fenced only some survivors. The others must probe its nodes again.
@@ -200,6 +251,24 @@ internal sealed class RecoveryRun
             Begin(
                 _request with { Stage = next, Number = Plan.Number, Lost = Plan.Lost, Plan = IsResumed ? Plan : null });
         }
+    }
+
+    private void DecideCancel(Survivors survivors)
+    {
+        IsNeedless = HasEnded = !survivors.Nodes.Values.Any(node => node.Progress.IsUnfinished);
+        if (IsNeedless)
+        {
+            return;
+        }
+
+        // Release 0.4 held replicas without saving that it had.
+        if (survivors.FindHolder() is { IsNone: false } holder)
+        {
+            throw RecoveryPlanner.Refusal(RecoveryPlanner.TooLateToCancel(holder));
+        }
+
+        Admitted = [.. survivors.Lost.Except(survivors.Placement.LostNodes).Except(survivors.LastPlan?.Lost ?? [])];
+        Begin(_request with { Stage = RecoveryStage.Revoke, Number = survivors.NextNumber, Lost = survivors.Lost });
     }
 
     private void CheckNames(Survivors survivors)

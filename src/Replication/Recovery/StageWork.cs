@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Replication.Catalog;
 using Replication.Groups;
 using Replication.Groups.Recovering;
@@ -6,6 +7,7 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Identity;
+using Replication.Transport;
 
 namespace Replication.Recovery;
 
@@ -29,6 +31,9 @@ internal sealed class StageWork(RecoveryAgent agent, StageRequest request)
 
     private IRecoveryNode Node => agent.Node;
 
+    // Each attempt checks them again, because they may have returned since an interrupted one.
+    private ImmutableSortedSet<NodeId> Suspects => request.Lost.Union(Node.Progress.Refused).Except(agent.GivenUp);
+
     public StageReply Step()
     {
         if (FindRefusal() is { } refusal)
@@ -36,20 +41,20 @@ internal sealed class StageWork(RecoveryAgent agent, StageRequest request)
             return Refuse(refusal);
         }
 
-        if (request.Stage > RecoveryStage.Hold && !Node.Progress.IsUnfinished)
+        if ((request.FollowsPlan || request.Stage == RecoveryStage.Lift) && !Node.Progress.IsUnfinished)
         {
             return Reply(StageOutcome.Done);
         }
 
         SaveProgress();
-        if (request.Stage == RecoveryStage.Survey && !request.Lost.IsSubsetOf(Node.Progress.Refused)
+        if (request.Stage == RecoveryStage.Survey && Suspects is { IsEmpty: false } suspects
             && agent.Clock < _startedAt + (ProbeIntervals * agent.Interval))
         {
-            agent.Send(request.Lost, new LifeProbe(request.Run, IsReply: false));
+            Probe(suspects);
             return Reply(StageOutcome.Working);
         }
 
-        IReadOnlyList<GroupRecord> replicas = Node.Replicas;
+        IReadOnlyList<GroupRecord> replicas = request.WantsInventory || request.FollowsPlan ? Node.Replicas : [];
         string? waiting = null;
         foreach (GroupRecord record in replicas)
         {
@@ -57,7 +62,7 @@ internal sealed class StageWork(RecoveryAgent agent, StageRequest request)
         }
 
         return waiting is not null ? Reply(StageOutcome.Working) with { Detail = waiting }
-            : request.Stage > RecoveryStage.Hold ? Reply(StageOutcome.Done)
+            : !request.WantsInventory ? Reply(StageOutcome.Done)
             : Reply(StageOutcome.Done) with { Inventory = TakeInventory(replicas) };
     }
 
@@ -65,20 +70,42 @@ internal sealed class StageWork(RecoveryAgent agent, StageRequest request)
 
     private StageReply Reply(StageOutcome outcome) => new(request.Run, request.Round, outcome);
 
+    // A node that is refused, or that refuses this one, gets no probe. It shows itself in the handshake.
+    private void Probe(ImmutableSortedSet<NodeId> suspects)
+    {
+        agent.Send(suspects, new LifeProbe(request.Run, IsReply: false));
+        foreach (NodeId node in suspects)
+        {
+            (Node.Transport as IRedialingTransport)?.Redial(node);
+        }
+    }
+
+    private NodeId FindResponder() => !Responder.IsNone || request.Stage > RecoveryStage.Fence ? Responder
+        : Suspects.FirstOrDefault(node => agent.Contacts.HasRunSince(node, agent.SurveyedAt));
+
     private string? FindRefusal()
     {
-        if ((request.Lost.Contains(Node.Id) ? Node.Id : Responder) is { IsNone: false } alive)
+        RecoveryProgress own = Node.Progress;
+        if ((request.Lost.Contains(Node.Id) ? Node.Id : FindResponder()) is { IsNone: false } alive)
         {
-            return $"Node {alive} is named as lost, but it responds. Leave it out, or stop it for good.";
+            return $"Node {alive} is named as lost, but it responds. " + (
+                !own.Refused.Contains(alive) ? "Leave it out, or stop it for good."
+                : own.IsPastCancel ? "The recovery can no longer be cancelled, so stop that node for good."
+                : "To keep it and its writes, run 'replication recover --cancel'. Otherwise stop it for good.");
+        }
+
+        if (request.IsCancel && own.IsPastCancel)
+        {
+            return RecoveryPlanner.TooLateToCancel(Node.Id);
         }
 
         // Only one run can fence all survivors under a number, so each number has at most one plan.
-        RecoveryProgress own = Node.Progress;
+        bool isOwner = request.Number == own.Number && request.Run == own.Owner;
         bool isCurrent = request.Stage switch
         {
-            RecoveryStage.Survey => true,
-            <= RecoveryStage.Hold =>
-                request.Number > own.Number || (request.Number == own.Number && request.Run == own.Owner),
+            RecoveryStage.Survey or RecoveryStage.Review => true,
+            <= RecoveryStage.Hold or RecoveryStage.Revoke => request.Number > own.Number || isOwner,
+            RecoveryStage.Lift => isOwner,
             RecoveryStage.Prepare => request.Number == own.Number && request.Plan?.Number == own.Number,
             _ => request.Number == own.Number && own.Plan?.Number == own.Number,
         };
@@ -97,21 +124,50 @@ internal sealed class StageWork(RecoveryAgent agent, StageRequest request)
     private void SaveProgress()
     {
         RecoveryProgress own = Node.Progress;
-        if (request.Stage is RecoveryStage.Fence or RecoveryStage.Hold && request.Number > own.Number)
+        if (request.Stage is RecoveryStage.Fence or RecoveryStage.Hold or RecoveryStage.Revoke)
         {
-            Node.Save(
-                own with { Number = request.Number, Owner = request.Run, Refused = own.Refused.Union(request.Lost) });
-            agent.Logger.NodesRefused(request.Number, string.Join(", ", request.Lost));
+            Join(own);
+        }
+        else if (request.Stage == RecoveryStage.Lift)
+        {
+            string admitted = string.Join(", ", agent.Named);
+            Node.Save(own with { Finished = request.Number, Refused = agent.GivenUp });
+            agent.Logger.RecoveryCancelled(admitted);
         }
         else if (request.Stage == RecoveryStage.Prepare && own.Plan?.Number != request.Number)
         {
-            Node.Save(own with { Plan = request.Plan });
+            Node.Save(own with { Plan = request.Plan, Final = [.. own.ListFinal()] });
             agent.Logger.PlanSaved(request.Plan!);
         }
         else if (request.Stage == RecoveryStage.Finish)
         {
             Node.Save(own with { Finished = request.Number });
             agent.Logger.RecoveryFinished(request.Number);
+        }
+    }
+
+    private void Join(RecoveryProgress own)
+    {
+        // A survivor that is named as lost now may have begun to hold, and a cancel could not ask it.
+        bool losesSurvivor =
+            request.Stage == RecoveryStage.Fence && own.IsUnfinished && !request.Lost.IsSubsetOf(own.Refused);
+        bool becomesFinal = (request.Stage == RecoveryStage.Hold || losesSurvivor)
+            && !own.Final.Exists(each => each.Number == request.Number);
+        bool isNew = request.Number > own.Number;
+        if (isNew || becomesFinal)
+        {
+            Node.Save(own with
+            {
+                Number = request.Number,
+                Owner = request.Run,
+                Refused = own.Refused.Union(request.Lost),
+                Final = becomesFinal ? own.Final.Add(new(request.Number, request.Lost, Cuts: null)) : own.Final,
+            });
+        }
+
+        if (isNew && !request.IsCancel)
+        {
+            agent.Logger.NodesRefused(request.Number, string.Join(", ", request.Lost));
         }
     }
 
@@ -125,7 +181,7 @@ internal sealed class StageWork(RecoveryAgent agent, StageRequest request)
 
         Attempt attempt = new();
         Func<ReplicaGroup, bool>? step =
-            request.Stage <= RecoveryStage.Hold ? replica => Inspect(replica, record, attempt) : FindStep(record);
+            request.WantsInventory ? replica => Inspect(replica, record, attempt) : FindStep(record);
         if (step is not null)
         {
             _attempts[record.Id] = attempt;

@@ -82,6 +82,12 @@ internal sealed class Survivors
     public long NextNumber => 1 + Nodes.Values.Select(node => node.Progress.Number)
         .Concat(Groups.Select(group => group.Number)).Append(Placement.LastRecovery).Max();
 
+    /// <summary>Finds a node with a replica that an unfinished recovery holds; none if there is no such node.</summary>
+    public NodeId FindHolder() => Nodes.FirstOrDefault(node => node.Value.Replicas.Any(
+        replica => RecoveryTerms.IsHold(replica.Term)
+            && RecoveryTerms.NumberOf(replica.Term) > Math.Max(node.Value.Progress.Finished, Placement.LastRecovery)))
+        .Key;
+
     /// <summary>Lists the nodes that may have a replica or a vote, lost or not.</summary>
     public IEnumerable<NodeId> ListNodes() =>
         Placement.Roster.Nodes.Where(node => node.Value.State != NodeState.Removed).Select(node => node.Key)

@@ -61,14 +61,77 @@ public sealed class PeerHandshake
     /// <returns>Null if accepted; otherwise why not, with the values and what to do.</returns>
     /// <exception cref="Errors.StorageFailedException">The peer's directory, start or incarnation could not be made
     /// durable.</exception>
-    public string? Judge(in PeerHello hello, NodeId expected, NodeId authenticated, out int version)
+    public string? Judge(in PeerHello hello, NodeId expected, NodeId authenticated, out int version) =>
+        Admit(hello, expected, authenticated, recordsStart: true, out version);
+
+    /// <summary>Judges a hello, and records the peer's start only if asked.</summary>
+    /// <remarks>A node can vote or acknowledge only in reply to a message. So a transport that sends only over the
+    /// connections that it dials needs to record only the starts that answer there. A copy of a directory that runs
+    /// at another address then cannot make the original look like an older copy.</remarks>
+    internal string? Admit(
+        in PeerHello hello, NodeId expected, NodeId authenticated, bool recordsStart, out int version)
     {
         version = Math.Min(hello.VersionMax, Hello.VersionMax);
-        return JudgeVersion(hello, version) ?? JudgeIdentity(hello.Identity, expected, authenticated)
-            ?? JudgeRestore(Hello, hello) ?? JudgeRestore(hello, Hello)
-            ?? JudgeIncarnation(hello) ?? JudgeFounders(hello) ?? JudgeDirectory(hello)
+        Observe(hello, expected, authenticated);
+        return JudgeVersion(hello) ?? JudgeCluster(hello.Identity) ?? JudgeLoss(hello.Identity.NodeId)
+            ?? JudgeNode(hello.Identity, expected, authenticated) ?? JudgeHistory(hello)
+            ?? JudgeDirectory(hello, recordsStart)
             ?? (_directory.TryEnterIncarnation(hello.Incarnation) ? null : JudgeIncarnation(hello));
     }
+
+    /// <summary>Tells whether a recovery names a peer as lost.</summary>
+    internal bool Refuses(NodeId peer) => _directory.Refuses(peer);
+
+    /// <summary>Decides what follows the refusal of a dialing peer, for its <see cref="TakeRefusal"/>.</summary>
+    /// <returns>Null for nothing. Otherwise this node's hello follows, and then this notice, which may be empty.
+    /// </returns>
+    internal byte[]? NoticeFor(in PeerHello hello, NodeId authenticated)
+    {
+        NodeIdentity peer = hello.Identity;
+        if (!IsOfCluster(hello, NodeId.None, authenticated) || !(Refuses(peer.NodeId) || IsOtherIncarnation(hello)))
+        {
+            return null;
+        }
+
+        // An older copy of the directory is given up too, so its starts do not matter.
+        bool isGivenUp = JudgeHistory(hello) is null && _directory.Known(peer.NodeId)?.DirectoryId == peer.DirectoryId;
+        return (isGivenUp ? _directory.Observer?.NoticeFor(peer.NodeId, peer.DirectoryId) : null) ?? [];
+    }
+
+    /// <summary>Takes what a dialed peer has sent after its refusal. Its notice counts only if it passes every check,
+    /// other than that this node's own recovery names it as lost.</summary>
+    /// <exception cref="Errors.StorageFailedException">The peer's directory could not be made durable.</exception>
+    internal void TakeRefusal(in PeerHello hello, NodeId expected, NodeId authenticated, byte[] notice)
+    {
+        Observe(hello, expected, authenticated);
+        if (notice.Length > 0 && IsOfCluster(hello, expected, authenticated)
+            && (JudgeHistory(hello) ?? JudgeDirectory(hello, recordsStart: false)) is null)
+        {
+            _directory.Observer?.Notified(hello.Identity.NodeId, notice);
+        }
+    }
+
+    private bool IsOfCluster(in PeerHello hello, NodeId expected, NodeId authenticated) =>
+        (JudgeVersion(hello) ?? JudgeCluster(hello.Identity) ?? JudgeNode(hello.Identity, expected, authenticated))
+        is null;
+
+    private bool IsOtherIncarnation(in PeerHello hello) =>
+        hello.Incarnation > 0 && _directory.Incarnation > 0 && hello.Incarnation != _directory.Incarnation;
+
+    // A node that was wiped is no sign that its data has survived.
+    private void Observe(in PeerHello hello, NodeId expected, NodeId authenticated)
+    {
+        NodeIdentity peer = hello.Identity;
+        if (_directory.Observer is { } observer && IsOfCluster(hello, expected, authenticated)
+            && (IsOtherIncarnation(hello)
+                || (_directory.Known(peer.NodeId)?.DirectoryId ?? peer.DirectoryId) == peer.DirectoryId))
+        {
+            observer.Contacted(new(peer.NodeId, hello.Address.OriginalString, IsOtherIncarnation(hello)));
+        }
+    }
+
+    private string? JudgeHistory(in PeerHello hello) =>
+        JudgeRestore(Hello, hello) ?? JudgeRestore(hello, Hello) ?? JudgeIncarnation(hello) ?? JudgeFounders(hello);
 
     // Each founder of a restored cluster has data that no other has, so an empty node must not take its id. A founder
     // without a plan in a later incarnation has recovered the cluster since.
@@ -80,13 +143,13 @@ public sealed class PeerHandshake
                 + "not: restore every member into an empty directory with the same plan"
             : null;
 
-    private string? JudgeVersion(in PeerHello hello, int version) =>
-        version >= hello.VersionMin && version >= Hello.VersionMin
+    private string? JudgeVersion(in PeerHello hello) =>
+        Math.Min(hello.VersionMax, Hello.VersionMax) >= Math.Max(hello.VersionMin, Hello.VersionMin)
             ? null
             : $"the peer speaks protocol versions {hello.VersionMin} to {hello.VersionMax}, this node "
                 + $"{Hello.VersionMin} to {Hello.VersionMax}: update the older one";
 
-    private string? JudgeIdentity(NodeIdentity peer, NodeId expected, NodeId authenticated)
+    private string? JudgeCluster(NodeIdentity peer)
     {
         NodeIdentity own = _directory.Identity;
         if (peer.ClusterId != own.ClusterId)
@@ -95,18 +158,20 @@ public sealed class PeerHandshake
                 + $"address or the cluster id";
         }
 
-        if (peer.NodeId == own.NodeId)
-        {
-            return $"the peer identifies as node {peer.NodeId}, which is this node: unless it is replacing a node at "
+        return peer.NodeId != own.NodeId
+            ? null
+            : $"the peer identifies as node {peer.NodeId}, which is this node: unless it is replacing a node at "
                 + "the same address, correct its node id or the address";
-        }
+    }
 
-        if (_directory.Refuses(peer.NodeId))
-        {
-            return $"node {peer.NodeId} was declared lost by 'replication recover': stop it, wipe its directory, and "
-                + "add it as a new node with 'replication node add'";
-        }
+    // The recovery may still be cancelled, so this must not advise wiping the node.
+    private string? JudgeLoss(NodeId peer) => Refuses(peer)
+        ? $"node {peer} was declared lost by 'replication recover': keep its directory, and ask 'replication doctor' "
+            + $"at node {_directory.Identity.NodeId} what to do"
+        : null;
 
+    private static string? JudgeNode(NodeIdentity peer, NodeId expected, NodeId authenticated)
+    {
         if (!expected.IsNone && peer.NodeId != expected)
         {
             return $"node {expected} was dialled, but node {peer.NodeId} answered: correct the address of node "
@@ -148,7 +213,7 @@ public sealed class PeerHandshake
             : $"node {hello.Identity.NodeId} was initialized with members {hello.Founders}, this node with members "
                 + $"{_founders}: reinitialize the misconfigured node, as a joining node if the cluster already exists";
 
-    private string? JudgeDirectory(in PeerHello hello)
+    private string? JudgeDirectory(in PeerHello hello, bool recordsStart)
     {
         NodeIdentity peer = hello.Identity;
         if (peer.DirectoryId == Guid.Empty)
@@ -156,7 +221,7 @@ public sealed class PeerHandshake
             return $"node {peer.NodeId} reports no directory id: it is not initialized";
         }
 
-        if (_directory.TryAcceptPeer(peer.NodeId, peer.DirectoryId, hello.Boots))
+        if (_directory.TryAccept(peer.NodeId, peer.DirectoryId, hello.Boots, recordsStart))
         {
             return null;
         }

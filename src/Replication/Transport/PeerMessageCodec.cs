@@ -19,9 +19,9 @@ public static class PeerMessageCodec
     public const int Version = 1;
 
     /// <summary>Gets the newest protocol version. Version 2 adds resource reports, 3 format reports, 4 says that
-    /// the node can apply the commands of links, 5 adds the replicated catalog, and 6 and 7 say that the node
-    /// supports the formats of releases 0.3 and 0.4.</summary>
-    public static int VersionMax => 7;
+    /// the node can apply the commands of links, 5 adds the replicated catalog, 6 and 7 say that the node
+    /// supports the formats of releases 0.3 and 0.4, and 8 adds cancelling a recovery.</summary>
+    public static int VersionMax => 8;
 
     /// <summary>Writes a message.</summary>
     /// <param name="message">The message.</param>

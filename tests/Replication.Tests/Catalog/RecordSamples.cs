@@ -41,6 +41,8 @@ internal static class RecordSamples
 
     public static RecoveryProgress Progress { get; } = new(1, 5, 0, Plan.Lost, Plan);
 
+    private static FinalRecovery Held => new(2, [new(3), new(4)], Cuts: null);
+
     public static SavedRecord Saved { get; } = Save();
 
     /// <summary>Gets the bytes of each value, and what reads such bytes and writes them again.</summary>
@@ -83,6 +85,14 @@ internal static class RecordSamples
             ["lost-nodes"] = (
                 RecoveryCodec.WriteFile(1, Progress),
                 bytes => RecoveryCodec.WriteFile(1, RecoveryCodec.ReadFile(bytes).Progress)),
+            ["cancel-request"] = Of(new StageRequest(5, 3, RecoveryStage.Lift, 2, Plan.Lost, 4)),
+            ["loss-notice"] = Of(new LossNotice(Reservation.Directory, FinalRecovery.Of(Plan), [Store.Id, Machine.Id])),
+            ["recovery-cuts"] = (
+                RecoveryCodec.WriteCutsFile([FinalRecovery.Of(Plan), Held]),
+                bytes => RecoveryCodec.WriteCutsFile(RecoveryCodec.ReadCutsFile(bytes))),
+            ["declared-lost"] = (
+                new DeclaredLoss(new(1, new(2), [new(1), new(2)], ["a", "m"]), [new(7)]).Encode(incarnation: 3),
+                RewriteLoss),
         };
 
     private static RaftMember Node(int id) => new(new(id), Region: "eu") { Address = $"http://node{id}" };
@@ -112,6 +122,12 @@ internal static class RecordSamples
             },
         };
         return new(CatalogState.Empty.WithPage(0, Changes), placement);
+    }
+
+    private static byte[] RewriteLoss(byte[] bytes)
+    {
+        (int incarnation, DeclaredLoss loss) = DeclaredLoss.Decode(bytes);
+        return loss.Encode(incarnation);
     }
 
     private static byte[] RewriteState(byte[] bytes)

@@ -11,6 +11,8 @@ internal sealed class FilteredPeers(ITransport inner) : ITransport
 
     public Func<NodeId, bool> IsOlder { get; init; } = _ => false;
 
+    public int OlderVersion { get; init; } = CatalogMessage.ProtocolVersion;
+
     public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken) =>
         inner.StartAsync(handler, cancellationToken);
 
@@ -24,8 +26,7 @@ internal sealed class FilteredPeers(ITransport inner) : ITransport
 
     public void SetMembers(IReadOnlyList<ClusterMember> members) => inner.SetMembers(members);
 
-    public int ProtocolVersionOf(NodeId peer) =>
-        IsOlder(peer) ? CatalogMessage.ProtocolVersion : inner.ProtocolVersionOf(peer);
+    public int ProtocolVersionOf(NodeId peer) => IsOlder(peer) ? OlderVersion : inner.ProtocolVersionOf(peer);
 
     public ValueTask DisposeAsync() => inner.DisposeAsync();
 }

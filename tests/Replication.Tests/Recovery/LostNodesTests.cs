@@ -358,9 +358,10 @@ public sealed class LostNodesTests : IDisposable
         await RefusedAsync(cluster.Node(1), Request(), "recover-quorum");
     }
 
-    private static RecoveryRequest Request(params int[] lost) => new([.. lost.Select(id => new NodeId(id))], ClusterId);
+    internal static RecoveryRequest Request(params int[] lost) =>
+        new([.. lost.Select(id => new NodeId(id))], ClusterId);
 
-    private static async Task RefusedAsync(ReplicaHost via, RecoveryRequest request, string reason)
+    internal static async Task RefusedAsync(ReplicaHost via, RecoveryRequest request, string reason)
     {
         ClusterException error =
             await Assert.ThrowsAsync<ClusterException>(() => via.Recovery.RecoverAsync(request, default));
@@ -381,7 +382,7 @@ public sealed class LostNodesTests : IDisposable
     }
 
     // Returns the first survivor.
-    private static async Task<ReplicaHost> LoseAsync(HostCluster cluster, params int[] nodes)
+    internal static async Task<ReplicaHost> LoseAsync(HostCluster cluster, params int[] nodes)
     {
         await UntilRecordedAsync(cluster);
         Array.ForEach(nodes, node => cluster.Network.Isolate(new(node)));
@@ -391,7 +392,7 @@ public sealed class LostNodesTests : IDisposable
     }
 
     // Writes each group's name into it, on all its data replicas.
-    private static async Task WriteAsync(HostCluster cluster, params string[] groups)
+    internal static async Task WriteAsync(HostCluster cluster, params string[] groups)
     {
         foreach (string group in groups)
         {
@@ -403,7 +404,7 @@ public sealed class LostNodesTests : IDisposable
         }
     }
 
-    private static Task<string?> ReadAsync(ReplicaHost host, string group) =>
+    internal static Task<string?> ReadAsync(ReplicaHost host, string group) =>
         RetryAsync(() => host.OpenStore(group).GetStringAsync(KeyOf(group)));
 
     private static string KeyOf(string group) => Enumerable.Range(0, 100).Select(number => $"key{number}").First(
@@ -412,36 +413,4 @@ public sealed class LostNodesTests : IDisposable
 
     private static int EpochOf(HostCluster cluster, string group) =>
         cluster.HostsOf(group).Max(host => host.FindGroup(group)!.Duties!.Machine.PublishedHead?.Epoch ?? 0);
-
-    /// <summary>Crashes node 1 when it has completed a stage of its run, which node 2 has not heard of.</summary>
-    private sealed class Interruption(RecoveryStage stage)
-    {
-        private readonly TaskCompletionSource _reached = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        private int _requests;
-        private volatile bool _isOver;
-
-        public FilteredPeers Wrap(ITransport transport) => new(transport) { Drops = Drops };
-
-        public async Task<InMemoryFileSystem> CrashAsync(HostCluster cluster, RecoveryRequest request)
-        {
-            Task run = cluster.Node(1).Recovery.RecoverAsync(request, default);
-            await _reached.Task.WaitAsync(Patience);
-            InMemoryFileSystem crashed = await cluster.CutPowerAsync(1);
-            await Assert.ThrowsAsync<ObjectDisposedException>(() => run);
-            _isOver = true;
-            return crashed;
-        }
-
-        private bool Drops(NodeId to, PeerMessage message)
-        {
-            bool drops = !_isOver && to.Value == 2 && message is RecoveryMessage { Packet: var packet }
-                && RecoveryCodec.Read(packet) is StageRequest request && request.Stage == stage;
-            if (drops && Interlocked.Increment(ref _requests) == 2)
-            {
-                _reached.SetResult();
-            }
-
-            return drops;
-        }
-    }
 }

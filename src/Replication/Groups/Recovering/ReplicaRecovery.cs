@@ -43,6 +43,31 @@ internal sealed class ReplicaRecovery(ReplicaGroup replica, RaftCore core, Group
         static ReplicaTraits If(bool holds, ReplicaTraits trait) => holds ? trait : ReplicaTraits.None;
     }
 
+    /// <summary>Tells whether the replica may have a command that a history without this node lacks.</summary>
+    /// <param name="kept">The last entry of that history.</param>
+    /// <param name="committed">Up to where all logs agree with it.</param>
+    public bool HasWritesBeyond(LogId kept, LogIndex committed)
+    {
+        if (replica.IsWitness || kept.IsAtLeastAsUpToDateAs(Raft.LastLogId))
+        {
+            return false;
+        }
+
+        bool holdsKept = kept.Index >= Raft.CompactedIndex && kept.Index <= Raft.LastLogId.Index
+            && core.TermAt(kept.Index) == kept.Term;
+
+        // The first entries of leaders and changes of members are no writes. A compacted entry may have been one.
+        for (LogIndex index = (holdsKept ? kept.Index : committed).Next(); index <= log.LastIndex; index = index.Next())
+        {
+            if (index <= log.Base.Index || !log.TryGet(index, out LogEntry entry) || entry.Kind == EntryKind.Command)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
     /// <summary>Keeps the log as it is, also across restarts, until the recovered group has a leader.</summary>
     public bool Hold(long number)
     {

@@ -1,6 +1,7 @@
 using Replication.Backup;
 using Replication.Backup.Format;
 using Replication.Backup.Restoring;
+using Replication.Backup.Scheduling;
 using Replication.Groups;
 using Replication.Groups.Recovering;
 using Replication.Groups.Snapshots;
@@ -13,7 +14,11 @@ using Replication.Storage.Identity;
 namespace Replication.Hosting.Recovering;
 
 /// <summary>What takes the place of a group without a survivor: a backup, or nothing.</summary>
-internal sealed record Replacement(string Group, GroupBackup? Backup);
+internal sealed record Replacement(string Group, GroupBackup? Backup)
+{
+    /// <summary>Gets whose backup it is; null if it is this cluster's own.</summary>
+    public BackupOwner? Owner { get; init; }
+}
 
 /// <summary>Gives a group without a survivor a replica on this node. It is held until a recovery continues from it.
 /// </summary>
@@ -31,8 +36,23 @@ internal sealed class LostGroups(CatalogContext host, RecoveryLoop loop)
         RecoveryPlan plan, string name, IBackupStorage? backups, CancellationToken token)
     {
         GroupRecord record = Find(plan, name);
-        return new(name, backups is null ? null
-            : await GroupBackup.FindAsync(backups, host.Definition.Options.Keys, record, token).ConfigureAwait(false));
+        if (backups is null)
+        {
+            return new(name, null);
+        }
+
+        GroupBackup backup =
+            await GroupBackup.FindAsync(backups, host.Definition.Options.Keys, record, token).ConfigureAwait(false);
+        ClusterHistory history = new(
+            host.Definition.Options.ClusterId,
+            host.Groups.All.Select(group => HostBackupSource.Describe(group, host.Incarnation))
+                .Where(state => state.Origin is not null).ToDictionary(state => state.Name),
+            IsStandby: false);
+        Guid[] directories = HostBackupSource.DirectoriesOf(host.Definition.Directory);
+        return new(name, backup)
+        {
+            Owner = BackupOwner.Find(backup.Choice.Backup, history, directories, host.Incarnation),
+        };
     }
 
     public async Task InstallAsync(RecoveryPlan plan, Replacement replacement, CancellationToken token)

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Replication.Backup;
+using Replication.Errors;
 using Replication.Hosting.Cataloging;
 using Replication.Placement;
 using Replication.Raft.Primitives;
@@ -20,6 +21,9 @@ internal sealed record RecoveryRequest(IReadOnlyList<NodeId> Lost, Guid Consent)
 
     /// <summary>Gets the location of the backups; null for that of the node's schedule.</summary>
     public IBackupStorage? Backups { get; init; }
+
+    /// <summary>Gets whether a backup of an unrelated cluster may fill a group.</summary>
+    public bool AllowsOtherCluster { get; init; }
 }
 
 /// <summary>What a recovery did or would do.</summary>
@@ -33,27 +37,54 @@ internal sealed record RecoveryResult(
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
 internal sealed class RecoveryCalls(CatalogContext host, RecoveryLoop loop, CatalogClient client)
 {
+    private const string Unchanged = "This attempt changed nothing.";
+    private const string Unfilled = "The recovery has run, but has not replaced every group: repeat the command.";
+
     private readonly SemaphoreSlim _calling = new(1);
 
     public Guid ClusterId => host.Definition.Options.ClusterId;
 
     public RecoveryProgress Progress => loop.Progress;
 
+    /// <inheritdoc cref="RecoveryAgent.Named"/>
+    public IReadOnlyCollection<NodeId> Named => loop.Named;
+
+    /// <inheritdoc cref="RecoveryAgent.Report"/>
+    public ContactReport Contacts => loop.Contacts;
+
     /// <summary>Tells whether a node is in the cluster, as far as this one knows without a majority.</summary>
     public bool IsMember(NodeId node) =>
         loop.Known.Placement.Roster.Find(node) is { State: NodeState.Active } && !Progress.Refused.Contains(node);
 
-    /// <exception cref="Errors.ClusterException">The recovery was refused, or is unfinished.</exception>
+    /// <exception cref="ClusterException">The recovery was refused, or is unfinished.</exception>
     /// <exception cref="BackupException">The backup cannot be read.</exception>
     public Task<RecoveryResult> RecoverAsync(RecoveryRequest request, CancellationToken cancellationToken) =>
+        AloneAsync(token => RunAsync(request, request.Consent != Guid.Empty, token), cancellationToken);
+
+    /// <summary>Cancels an unfinished recovery, and admits its lost nodes again.</summary>
+    /// <exception cref="ClusterException">It is too late, or a survivor does not respond.</exception>
+    public Task<RecoveryRun> CancelAsync(CancellationToken cancellationToken) =>
+        AloneAsync(token => RequireAsync(loop.CancelAsync(token)), cancellationToken);
+
+    /// <summary>Waits until a cancelled call has stopped writing to the disk.</summary>
+    public Task StopAsync() => _calling.WaitAsync();
+
+    private static async Task<RecoveryRun> RequireAsync(Task<RecoveryRun> running, string? effect = null)
+    {
+        RecoveryRun run = await running.ConfigureAwait(false);
+        return run.Failure is { } failure
+            ? throw new ClusterException(failure.Error, $"{failure.Message} {effect ?? run.Effect}")
+            : run;
+    }
+
+    private Task<T> AloneAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken) =>
         client.RunAsync(
             async token =>
             {
-                Check(request);
                 await _calling.WaitAsync(token).ConfigureAwait(false);
                 try
                 {
-                    return await RunAsync(request, request.Consent != Guid.Empty, token).ConfigureAwait(false);
+                    return await call(token).ConfigureAwait(false);
                 }
                 finally
                 {
@@ -62,9 +93,6 @@ internal sealed class RecoveryCalls(CatalogContext host, RecoveryLoop loop, Cata
                 }
             },
             cancellationToken);
-
-    /// <summary>Waits until a cancelled call has stopped writing to the disk.</summary>
-    public Task StopAsync() => _calling.WaitAsync();
 
     private void Check(RecoveryRequest request)
     {
@@ -77,14 +105,16 @@ internal sealed class RecoveryCalls(CatalogContext host, RecoveryLoop loop, Cata
             : null;
         if (problem is not null)
         {
-            throw RecoveryPlanner.Refusal($"{problem} Nothing was changed.");
+            throw RecoveryPlanner.Refusal($"{problem} {Unchanged}");
         }
     }
 
     private async Task<RecoveryResult> RunAsync(RecoveryRequest request, bool acceptsLoss, CancellationToken token)
     {
+        Check(request);
         bool replaces = request.Fill.Count + request.Empty.Count > 0;
-        RecoveryRun run = await loop.ExecuteAsync(request.Lost, acceptsLoss && !replaces, token).ConfigureAwait(false);
+        RecoveryRun run =
+            await RequireAsync(loop.ExecuteAsync(request.Lost, acceptsLoss && !replaces, token)).ConfigureAwait(false);
         IBackupStorage? scheduled =
             request is { Fill.Count: > 0, Backups: null } ? host.Definition.Options.Backup.OpenStorage() : null;
         using var connection = scheduled as IDisposable;
@@ -105,17 +135,25 @@ internal sealed class RecoveryCalls(CatalogContext host, RecoveryLoop loop, Cata
             }
         }
 
+        if (!request.AllowsOtherCluster && replacements.Find(each => each.Owner is { IsRelated: false }) is { } foreign)
+        {
+            throw RecoveryPlanner.Refusal(
+                $"{foreign.Owner!.Description} Name this cluster's backups with --from. To fill '{foreign.Group}' "
+                + $"from that backup anyway, add --allow-other-cluster. {Unchanged}");
+        }
+
         if (acceptsLoss && replaces)
         {
             // The first run records the loss. For the second, each replacement is a survivor like any other.
             loop.IsReplacing = true;
-            run = await loop.ExecuteAsync(request.Lost, acceptsLoss, token).ConfigureAwait(false);
+            run = await RequireAsync(loop.ExecuteAsync(request.Lost, acceptsLoss, token)).ConfigureAwait(false);
             foreach (Replacement replacement in replacements)
             {
                 await lost.InstallAsync(run.Plan!, replacement, token).ConfigureAwait(false);
             }
 
-            RecoveryRun second = await loop.ExecuteAsync([], acceptsLoss, token).ConfigureAwait(false);
+            RecoveryRun second =
+                await RequireAsync(loop.ExecuteAsync([], acceptsLoss, token), Unfilled).ConfigureAwait(false);
             replacements.RemoveAll(
                 each => !second.Plan!.Groups.Any(g => g.Name == each.Group && g.Source == host.Self));
         }

@@ -1,5 +1,7 @@
+using System.Collections.Concurrent;
 using System.Threading.Channels;
 using Replication.Catalog;
+using Replication.Errors;
 using Replication.Groups.Recovering;
 using Replication.Groups.Shell;
 using Replication.Hosting.Cataloging;
@@ -14,8 +16,9 @@ using Replication.Transport;
 namespace Replication.Hosting.Recovering;
 
 /// <summary>Steps a host's <see cref="RecoveryAgent"/>.</summary>
-internal sealed class RecoveryLoop : IRecoveryNode
+internal sealed class RecoveryLoop : IRecoveryNode, IHandshakeObserver
 {
+    private const int MaxContacts = 256;
     private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(1);
 
     private readonly CatalogContext _host;
@@ -29,6 +32,9 @@ internal sealed class RecoveryLoop : IRecoveryNode
     // Senders repeat themselves, so a full queue may drop messages.
     private readonly Channel<(NodeId From, RecoveryMessage Message)> _inbox =
         Channel.CreateBounded<(NodeId, RecoveryMessage)>(256);
+
+    // A refused node may send many messages, so its contacts must not share that queue.
+    private readonly ConcurrentDictionary<PeerContact, bool> _contacts = [];
 
     // Only the loop uses these.
     private readonly Dictionary<GroupId, Task> _freeing = [];
@@ -45,10 +51,22 @@ internal sealed class RecoveryLoop : IRecoveryNode
         _progress = RecoveryProgress.Read(Directory.View, host.Incarnation);
         Directory.Refuse(_progress.Refused);
         _agent = new RecoveryAgent(this, host.Definition.Options.ElectionTimeoutMax, host.Logger);
+        Loss = DeclaredLoss.Read(Directory.View, host.Incarnation);
         runtime.Router.RecoveryReceived = Received;
+        Directory.Observer = this;
     }
 
     public NodeId Id => _host.Self;
+
+    public Guid DirectoryId => Directory.Identity.DirectoryId;
+
+    public DeclaredLoss Loss { get; private set; }
+
+    /// <inheritdoc cref="RecoveryAgent.Named"/>
+    public IReadOnlyCollection<NodeId> Named => _agent.Named;
+
+    /// <inheritdoc cref="RecoveryAgent.Report"/>
+    public ContactReport Contacts => _agent.Report;
 
     public ITransport Transport => _host.Definition.Transport;
 
@@ -81,15 +99,12 @@ internal sealed class RecoveryLoop : IRecoveryNode
 
     /// <summary>Makes one run after the earlier ones. Once begun, it continues without its caller. Thread-safe.
     /// </summary>
-    /// <exception cref="Errors.ClusterException">The run failed.</exception>
-    public async Task<RecoveryRun> ExecuteAsync(IReadOnlyList<NodeId> lost, bool acceptsLoss, CancellationToken token)
-    {
-        Order order = new(lost, acceptsLoss, token);
-        await _orders.Writer.WriteAsync(order, token).ConfigureAwait(false);
-        Wake();
-        RecoveryRun run = await order.Ended.Task.WaitAsync(token).ConfigureAwait(false);
-        return run.Failure is null ? run : throw run.Failure;
-    }
+    /// <returns>The ended run, which may have failed.</returns>
+    public Task<RecoveryRun> ExecuteAsync(IReadOnlyList<NodeId> lost, bool acceptsLoss, CancellationToken token) =>
+        ExecuteAsync(new Order(id => _agent.Start(id, lost, acceptsLoss), token));
+
+    /// <summary>Cancels an unfinished recovery, in a run like that of a recovery.</summary>
+    public Task<RecoveryRun> CancelAsync(CancellationToken token) => ExecuteAsync(new Order(_agent.StartCancel, token));
 
     /// <summary>Runs until the host stops. An error is a failed disk or a broken invariant, and faults it.</summary>
     public async Task RunAsync(CancellationToken stopping)
@@ -122,6 +137,28 @@ internal sealed class RecoveryLoop : IRecoveryNode
         _progress = progress;
     }
 
+    public void Disconnect() => _runtime.Router.Disconnect();
+
+    public void Stop(DeclaredLoss loss)
+    {
+        loss.Write(Directory.View, _host.Incarnation);
+        Loss = loss;
+        _runtime.Failed(new DataDirectoryException(loss.Stop!.Explain(Id)));
+    }
+
+    public void Contacted(PeerContact contact)
+    {
+        if (!_contacts.ContainsKey(contact) && _contacts.Count < MaxContacts)
+        {
+            _contacts[contact] = true;
+        }
+    }
+
+    public byte[]? NoticeFor(NodeId peer, Guid directory) =>
+        LossNotice.For(peer, directory, this) is { } notice ? RecoveryCodec.Write(notice) : null;
+
+    public void Notified(NodeId sender, byte[] notice) => Received(sender, new(notice));
+
     public void Post(GroupId group, ReplicaCall call)
     {
         GroupPlace? place = _runtime.FindPlace(group);
@@ -146,6 +183,13 @@ internal sealed class RecoveryLoop : IRecoveryNode
         }
     }
 
+    private async Task<RecoveryRun> ExecuteAsync(Order order)
+    {
+        await _orders.Writer.WriteAsync(order, order.Token).ConfigureAwait(false);
+        Wake();
+        return await order.Ended.Task.WaitAsync(order.Token).ConfigureAwait(false);
+    }
+
     private void Wake() => _wake.Writer.TryWrite(true);
 
     private void Received(NodeId from, RecoveryMessage message)
@@ -156,6 +200,12 @@ internal sealed class RecoveryLoop : IRecoveryNode
 
     private Instant Step(Instant now)
     {
+        foreach ((PeerContact contact, _) in _contacts)
+        {
+            _contacts.TryRemove(contact, out _);
+            _agent.Contacts.Add(contact, _agent.Clock);
+        }
+
         for (int left = _inbox.Reader.Count; left > 0 && _inbox.Reader.TryRead(out var arrival); left--)
         {
             _agent.Received(arrival.From, arrival.Message);
@@ -163,7 +213,7 @@ internal sealed class RecoveryLoop : IRecoveryNode
 
         if (_running is null && _orders.Reader.TryRead(out Order? order) && !order.Token.IsCancellationRequested)
         {
-            _running = (order, _agent.Start(Random.Shared.NextInt64(), order.Lost, order.AcceptsLoss));
+            _running = (order, order.Start(Random.Shared.NextInt64()));
         }
 
         Instant next = _agent.Step(now);
@@ -176,7 +226,7 @@ internal sealed class RecoveryLoop : IRecoveryNode
         return next;
     }
 
-    private sealed record Order(IReadOnlyList<NodeId> Lost, bool AcceptsLoss, CancellationToken Token)
+    private sealed record Order(Func<long, RecoveryRun> Start, CancellationToken Token)
     {
         public TaskCompletionSource<RecoveryRun> Ended { get; } =
             new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -44,7 +44,7 @@ internal sealed class SmallFiles
     public static bool Covers(string path) =>
         path is IdentityFile.Name or IdentityFile.PeersName or KeyRing.FileName or GroupKindsFile.Name or ClockFile.Name
             or CatalogVote.FileName or EpochFloors.FileName or FoundingLevel.FileName or SavedRecord.FileName
-            or RecoveryFile.Name
+            or RecoveryFile.Name or RecoveryFile.CutsName or DeclaredLoss.FileName
         || (FilePath.Parent(path) == DirectoryLayout.Catalog && DirectoryLayout.IsGroupId(FilePath.Name(path)));
 
     /// <summary>Runs the rename of a source to a covered path, or without a source its deletion.</summary>

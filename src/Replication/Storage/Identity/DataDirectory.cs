@@ -114,7 +114,8 @@ public sealed class DataDirectory : IDisposable
     /// <param name="nodeId">The node it must belong to.</param>
     /// <returns>The open directory; disposing it releases the lock.</returns>
     /// <exception cref="DataDirectoryException">
-    /// Not initialized, in use, of another cluster or node, or known to be an older copy. Nothing was changed.
+    /// Not initialized, in use, of another cluster or node, known to be an older copy, or declared lost by a recovery.
+    /// Nothing was changed.
     /// </exception>
     /// <exception cref="StorageCorruptedException">A file in it is damaged.</exception>
     public static DataDirectory Open(IFileSystem files, Guid clusterId, NodeId nodeId)
@@ -130,7 +131,14 @@ public sealed class DataDirectory : IDisposable
                     + $"--wait-for-bootstrap true and --listen, and run 'replication node replace {nodeId} ADDRESS'.");
         }
 
-        return Open(files, content => CheckOwner(content, clusterId, nodeId));
+        return Open(files, content =>
+        {
+            CheckOwner(content, clusterId, nodeId);
+            if (DeclaredLoss.Read(files, content.Incarnation).Stop is { } stop)
+            {
+                throw new DataDirectoryException(stop.Explain(nodeId));
+            }
+        });
     }
 
     /// <summary>Opens and locks the directory of any node, for work on it while that doesn't run.</summary>
@@ -159,7 +167,11 @@ public sealed class DataDirectory : IDisposable
     /// </exception>
     /// <remarks>The first directory that a peer shows is trusted, and remembered for good, also of a node that is no
     /// member any more: its number must not come back with another one. Callable from any thread.</remarks>
-    public bool TryAcceptPeer(NodeId peer, Guid directoryId, BootHistory boots)
+    public bool TryAcceptPeer(NodeId peer, Guid directoryId, BootHistory boots) =>
+        TryAccept(peer, directoryId, boots, recordsStart: true);
+
+    /// <summary>Checks a peer's directory, and may leave its latest start unrecorded.</summary>
+    internal bool TryAccept(NodeId peer, Guid directoryId, BootHistory boots, bool recordsStart)
     {
         ArgumentNullException.ThrowIfNull(boots);
         lock (_gate)
@@ -170,7 +182,7 @@ public sealed class DataDirectory : IDisposable
                 return false;
             }
 
-            var shown = new KnownPeer(directoryId, boots.Latest);
+            var shown = new KnownPeer(directoryId, recordsStart ? boots.Latest : known.Boot);
             if (!isKnown || known != shown)
             {
                 var peers = new SortedDictionary<NodeId, KnownPeer>(_peers) { [peer] = shown };
@@ -184,6 +196,9 @@ public sealed class DataDirectory : IDisposable
 
     /// <summary>Gets or sets who is told, once, that the disk failed; called on the thread that found it.</summary>
     internal Action<Exception>? Failed { get; set; }
+
+    /// <summary>Gets or sets the host's recovery from lost nodes.</summary>
+    internal IHandshakeObserver? Observer { get; set; }
 
     /// <summary>Gets whether the cluster was recovered, and the next start is to make this node the only voter of each
     /// group.</summary>

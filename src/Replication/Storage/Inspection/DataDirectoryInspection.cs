@@ -53,6 +53,9 @@ public sealed class DataDirectoryInspection
     /// <summary>Gets whether something that was durable is not there any more: the node doesn't start.</summary>
     public bool IsDamaged => Findings.Any(finding => finding.Kind == FileFindingKind.Damage);
 
+    /// <summary>Gets why the node has stopped after a recovery from lost nodes; null if it has not.</summary>
+    internal LossStop? Stop { get; private init; }
+
     /// <summary>Reads a data directory; changes nothing.</summary>
     /// <param name="files">The directory.</param>
     /// <param name="groupNames">Names of defined groups: on disk they have numbers only.</param>
@@ -124,6 +127,9 @@ public sealed class DataDirectoryInspection
         CatalogVote? vote = null;
         reader.Collect(() => vote = CatalogVote.Read(directory.View, directory.Incarnation));
         reader.Collect(() => RecoveryFile.Read(directory.View));
+        reader.Collect(() => RecoveryFile.Read(directory.View, RecoveryFile.CutsName));
+        LossStop? stop = null;
+        reader.Collect(() => stop = DeclaredLoss.Read(directory.View, directory.Incarnation).Stop);
         List<GroupInspection> groups = [];
         foreach (GroupId id in logs.Keys.Union(catalog.Keys).Union(reader.ListStates()).Except(removed).ToArray())
         {
@@ -142,7 +148,7 @@ public sealed class DataDirectoryInspection
         }
 
         groups.Sort((left, right) => string.CompareOrdinal(left.Name, right.Name));
-        return new DataDirectoryInspection(directory, groups, reader.Findings);
+        return new DataDirectoryInspection(directory, groups, reader.Findings) { Stop = stop };
     }
 
     private static GroupInspection Read(
