@@ -64,7 +64,8 @@ internal sealed class LostNodesRun(RecoveryWorld world)
         long[] effects = new long[Enum.GetValues<FaultKind>().Length];
         effects[(int)FaultKind.PowerLoss] = world.Nodes.Sum(node => node.Crashes);
         effects[(int)FaultKind.Wipe] = world.Nodes.Count(node => node.IsLost);
-        string summary = $"{world.Oracle.RecoveredGroups} groups were recovered, with {world.Oracle.Writes} writes.";
+        string summary = $"{world.Oracle.RecoveredGroups} groups were recovered, with {world.Oracle.Writes} writes. "
+            + $"Cancels: {world.Returns.Cancels}. Stopped nodes: {world.Returns.Stops}.";
         return new SimulationResult
         {
             Case = run,
@@ -101,6 +102,12 @@ internal sealed class LostNodesRun(RecoveryWorld world)
             TryToChangeNothing("silent-node", Lost[1..], acceptsLoss: true);
         }
 
+        ReturningNodes returning = new(world);
+        if (Random.Chance(0.4))
+        {
+            returning.InterruptAndCancel();
+        }
+
         Recover();
         world.Run(2_000);
         (world.HasMessageFaults, world.CrashesLeft) = (false, 0);
@@ -112,6 +119,7 @@ internal sealed class LostNodesRun(RecoveryWorld world)
         }
 
         world.Oracle.CheckEnd();
+        returning.ReturnTooLate();
     }
 
     private void Found()
@@ -217,7 +225,8 @@ internal sealed class LostNodesRun(RecoveryWorld world)
     {
         world.CrashesLeft = Random.Below(8);
         (bool mayLose, bool mayCompete) = (Random.Chance(0.3), Random.Chance(0.2));
-        bool isAlone = !mayCompete;
+        bool mayCancel = Random.Chance(0.3);
+        bool isAlone = !mayCompete && !mayCancel;
         RecoveryRun? run = null;
         for (int commands = 0; commands < MaxCommands && world.Violation is null; commands++)
         {
@@ -237,7 +246,7 @@ internal sealed class LostNodesRun(RecoveryWorld world)
                 }
 
                 // The other operator's command may start another recovery, and then be interrupted.
-                (isAlone, mayCompete, mayLose) = (true, false, false);
+                (isAlone, mayCompete, mayCancel, mayLose) = (true, false, false, false);
                 world.Run(20_000);
             }
 
@@ -260,6 +269,13 @@ internal sealed class LostNodesRun(RecoveryWorld world)
             {
                 mayCompete = false;
                 rival.Agent.Start((long)Random.Next(), Lost, acceptsLoss: true);
+            }
+
+            if (mayCancel && Random.Chance(0.3)
+                && world.Running.FirstOrDefault(each => each != _via && each.Progress.IsUnfinished) is { } doubter)
+            {
+                mayCancel = false;
+                doubter.Agent.StartCancel((long)Random.Next());
             }
         }
     }

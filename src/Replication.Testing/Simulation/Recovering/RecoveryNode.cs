@@ -10,6 +10,7 @@ internal sealed class RecoveryNode(RecoveryWorld world, RaftMember member)
 {
     private long _startAt;
     private bool _isDoomed;
+    private bool _hasReturned;
 
     public RecoveryWorld World => world;
 
@@ -25,9 +26,15 @@ internal sealed class RecoveryNode(RecoveryWorld world, RaftMember member)
 
     public bool IsLost { get; private set; }
 
+    public Guid DirectoryId => new(Id.Value, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1);
+
+    /// <summary>Gets or sets whether it has obeyed the notice of a recovery.</summary>
+    public bool HasStopped { get; set; }
+
     public void Step()
     {
-        if (IsLost || world.Milliseconds < _startAt)
+        Process = HasStopped ? null : Process;
+        if ((IsLost && !_hasReturned) || HasStopped || world.Milliseconds < _startAt)
         {
             return;
         }
@@ -65,6 +72,18 @@ internal sealed class RecoveryNode(RecoveryWorld world, RaftMember member)
     public void Lose()
     {
         world.Write($"{Id} is lost");
-        (Process, IsLost) = (null, true);
+        if (Process is not null)
+        {
+            world.Returns.Losing(Process);
+        }
+
+        (Process, IsLost, _hasReturned) = (null, true, false);
+    }
+
+    /// <summary>Starts a lost node again from its disk.</summary>
+    public void Return()
+    {
+        _hasReturned = true;
+        LosePower();
     }
 }

@@ -18,10 +18,13 @@ internal sealed class RecoveryOracle(RecoveryWorld world)
 
     public int RecoveredGroups { get; private set; }
 
+    /// <summary>Gets or sets whether lost nodes may now replay what the recovery has cut off.</summary>
+    public bool HasEnded { get; set; }
+
     public void Applied(NodeId node, GroupRecord group, int position, long value)
     {
         Dictionary<int, long> history = AccountOf(group.Id).History;
-        if (!history.TryAdd(position, value) && history[position] != value)
+        if (!HasEnded && !history.TryAdd(position, value) && history[position] != value)
         {
             world.Violate("one-history", $"node {node} applies another command at position {position} of {group.Name}");
         }

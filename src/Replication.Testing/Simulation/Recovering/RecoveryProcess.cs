@@ -21,6 +21,7 @@ internal sealed class RecoveryProcess : IRecoveryNode, ITransport, ILogger
     private SavedRecord _saved;
     private CatalogState _heard;
     private Instant _agentAt;
+    private bool _isDisconnected;
 
     public RecoveryProcess(RecoveryNode node)
     {
@@ -44,7 +45,11 @@ internal sealed class RecoveryProcess : IRecoveryNode, ITransport, ILogger
 
     public NodeId Id => Node.Id;
 
+    public Guid DirectoryId => Node.DirectoryId;
+
     public ITransport Transport => this;
+
+    public DeclaredLoss Loss { get; private set; } = DeclaredLoss.None;
 
     public RecoveryProgress Progress { get; private set; }
 
@@ -79,11 +84,16 @@ internal sealed class RecoveryProcess : IRecoveryNode, ITransport, ILogger
             FollowCatalog();
             Write();
         }
+
+        if (Node.IsLost && World.Random.Chance(0.1))
+        {
+            World.Running.ToList().ForEach(peer => peer.Dialed(this));
+        }
     }
 
     public void Receive(NodeId from, PeerMessage message)
     {
-        if (Progress.Refused.Contains(from))
+        if (_isDisconnected || Progress.Refused.Contains(from))
         {
             return;
         }
@@ -112,9 +122,19 @@ internal sealed class RecoveryProcess : IRecoveryNode, ITransport, ILogger
     {
         Node.MayCrash(0.08);
         progress.Write(Node.Disk, incarnation: 1);
+        World.Returns.Admitted(Progress.Refused.Except(progress.Refused), progress.Number);
         Progress = progress;
         World.Oracle.Saved(progress);
         Node.MayCrash(0.08);
+    }
+
+    public void Disconnect() => _isDisconnected = true;
+
+    public void Stop(DeclaredLoss loss)
+    {
+        loss.Write(Node.Disk, incarnation: 1);
+        (Loss, Node.HasStopped) = (loss, true);
+        World.Returns.Stopped(this, loss.Stop!);
     }
 
     public void Post(GroupId group, ReplicaCall call) => call.Post(Hosted.Find(group)?.Group, Hosted.Home);
@@ -143,10 +163,24 @@ internal sealed class RecoveryProcess : IRecoveryNode, ITransport, ILogger
         LogLevel logLevel, EventId eventId, TState state, Exception? exception,
         Func<TState, Exception?, string> formatter) => World.Write($"{Id} logs {formatter(state, exception)}");
 
+    // This stands for the handshake with a node that is refused. The notice bypasses the other node's own refusals.
+    private void Dialed(RecoveryProcess peer)
+    {
+        if (!Node.IsLost && Progress.Refused.Contains(peer.Id))
+        {
+            Agent.Contacts.Add(new(peer.Id), Agent.Clock);
+            if (LossNotice.For(peer.Id, peer.DirectoryId, this) is { } notice)
+            {
+                peer.Agent.Received(Id, new(RecoveryCodec.Write(notice)));
+            }
+        }
+    }
+
     // A host also hears of committed changes outside Raft, and saves them some time after it has acted on them.
     private void FollowCatalog()
     {
-        CatalogState told = World.Pick(World.Running).Known.Catalog;
+        CatalogState told =
+            World.Pick(World.Running.Where(each => each.Node.IsLost == Node.IsLost)).Known.Catalog;
         _heard = told.Changes.Count > Known.Catalog.Changes.Count ? Known.Catalog.WithPage(0, told.Changes) : _heard;
         (CatalogState catalog, PlacementState placement) = Known;
         foreach (CatalogChange change in catalog.Groups.Values)

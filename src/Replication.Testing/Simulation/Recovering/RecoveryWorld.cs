@@ -28,6 +28,7 @@ internal sealed class RecoveryWorld
             Role: id > voters ? MemberRole.Learner : id > config.Witnesses ? MemberRole.Voter : MemberRole.Witness)));
         Catalog = GroupRecord.OfCatalog(new(1), Members);
         Oracle = new RecoveryOracle(this);
+        Returns = new ReturnOracle(this);
         Nodes = [.. Members.Members.Select(member => new RecoveryNode(this, member))];
     }
 
@@ -40,6 +41,8 @@ internal sealed class RecoveryWorld
     public GroupRecord Catalog { get; }
 
     public RecoveryOracle Oracle { get; }
+
+    public ReturnOracle Returns { get; }
 
     public IReadOnlyList<RecoveryNode> Nodes { get; }
 
@@ -114,6 +117,7 @@ internal sealed class RecoveryWorld
             }
 
             Oracle.CheckVoters();
+            Returns.CheckHolds();
         }
 
         return false;
