@@ -76,16 +76,10 @@ internal sealed class Site(string name, Guid id, Shell shell, Secrets secrets)
         return $"{machine.Address},region={region}";
     }
 
-    public async Task StartAsync(Machine machine)
-    {
-        string settings = Join(
-            $"--cluster-id {Id} --wait-for-bootstrap true", Release.Options, Options,
-            secrets.NodeOptions(Id, Release.Program == Release.Previous ? $"{machine.Id}" : "{id}"));
-        await SetAsync($"{Name}_settings", settings);
-        await shell.RunAsync(Join(
-            $"start {machine.Name} {Release.Program} ${Name}_settings",
-            $"--listen {machine.Address} --http 127.0.0.1:{machine.HttpPort}", machine.Options));
-    }
+    public async Task StartAsync(Machine machine) => await shell.RunAsync(await StartCommandAsync(machine));
+
+    /// <summary>Starts a node that may exit at once.</summary>
+    public async Task TryStartAsync(Machine machine) => await shell.TryAsync(await StartCommandAsync(machine));
 
     public Task StopAsync(Machine machine) => shell.RunAsync($"stop {machine.Name}");
 
@@ -152,6 +146,17 @@ internal sealed class Site(string name, Guid id, Shell shell, Secrets secrets)
     /// <summary>Parses the output of <c>--json</c>.</summary>
     public static JsonElement[] Rows(string output) =>
         [.. output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => JsonElement.Parse(line))];
+
+    private async Task<string> StartCommandAsync(Machine machine)
+    {
+        string settings = Join(
+            $"--cluster-id {Id} --wait-for-bootstrap true", Release.Options, Options,
+            secrets.NodeOptions(Id, Release.Program == Release.Previous ? $"{machine.Id}" : "{id}"));
+        await SetAsync($"{Name}_settings", settings);
+        return Join(
+            $"start {machine.Name} {Release.Program} ${Name}_settings",
+            $"--listen {machine.Address} --http 127.0.0.1:{machine.HttpPort}", machine.Options);
+    }
 
     private async Task SetAsync(string variable, string value)
     {

@@ -62,6 +62,39 @@ crash() {
     return 0
 }
 
+# ends MACHINE: waits until the node exits by itself, and has its exit code.
+ends() {
+    local id=${pid[$1]}
+    for _ in {1..600}; do
+        kill -0 "$id" 2> /dev/null || break
+        sleep 0.1
+    done
+    unset "pid[$1]"
+    kill -KILL "$id" 2> /dev/null
+    wait "$id"
+}
+
+# interrupt FILE MACHINES replication ARGUMENT...: kills the tool and the machines once one of them writes the file.
+interrupt() {
+    local file=$1 machines tool machine end=$((SECONDS + 90))
+    read -ra machines <<< "$2"
+    touch interrupt.began
+    "${current[@]}" "${@:4}" &
+    tool=$!
+    while ((SECONDS < end)) && kill -0 "$tool" 2> /dev/null; do
+        for machine in "${machines[@]}"; do
+            [[ $machine/data/$file -nt interrupt.began ]] || continue
+            crash "${machines[@]}"
+            kill -KILL "$tool"
+            wait "$tool" 2> /dev/null
+            return 0
+        done
+    done
+    kill -KILL "$tool" 2> /dev/null
+    echo "No node wrote $file." >&2
+    return 1
+}
+
 reload() { kill -HUP "${pid[@]}"; }
 
 # disk MACHINE: gives it a file system of its own. Needs root.

@@ -27,6 +27,8 @@ internal static class StepTable
         ["crash-all"] = LossSteps.CrashAllAsync,
         ["lose-region"] = LossSteps.LoseRegionAsync,
         ["lose-majority"] = LossSteps.LoseMajorityAsync,
+        ["cancel-recovery"] = ReturnSteps.CancelAsync,
+        ["resume-recovery"] = ReturnSteps.FinishAsync,
         ["restore-drill"] = BackupSteps.DrillAsync,
         ["lose-backups"] = (run, _) => BackupSteps.LoseBackupsAsync(run),
         ["restore"] = BackupSteps.RestoreAsync,
