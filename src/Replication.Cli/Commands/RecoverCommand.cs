@@ -15,6 +15,9 @@ namespace Replication.Cli.Commands;
 /// </summary>
 internal static class RecoverCommand
 {
+    // The lost nodes may never answer.
+    private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(3);
+
     private static readonly Option<int[]> LostNodes = CommandLine.Option(
         "--lost-nodes", "IDS", "the nodes that can never run again, comma-separated",
         text => Array.ConvertAll(Split(text), id => SettingText.Node(id).Value));
@@ -107,7 +110,7 @@ internal static class RecoverCommand
     {
         using IDisposable interrupt = Terminal.OnInterrupt("The cancel may be unfinished. Run the command again.");
         CancelRecoveryResponse done =
-            await CallAsync(context, "Cancelling", client => client.Recovery.CancelAsync(default), findsSurvivor: true);
+            await CallAsync(context, "Cancelling", client => client.Recovery.CancelAsync(default));
         context.Print(
             done.Unchanged
                 ? "No recovery is unfinished, so there is nothing to cancel."
@@ -120,30 +123,29 @@ internal static class RecoverCommand
             });
     }
 
-    // The endpoints may lead to nodes that have returned, which the survivors still refuse.
-    private static async Task PreferSurvivorsAsync(ClientContext context, ReplicationClientOptions options)
+    // A client prefers nodes that are ready, and the named nodes may be if they have returned. The survivors of an
+    // unfinished recovery refuse those.
+    private static async Task<ReplicationClientOptions> ChooseNodesAsync(ClientContext context)
     {
-        Survey survey = await context.Client.CreateSurvey().RunAsync(context.Timeout, default);
+        ReplicationClientOptions options = ClientContext.OptionsOf(context.Settings, context.Settings.Change.Timeout);
+        options.DiscoverMembers = false;
+        Survey survey = await context.Client.CreateSurvey().RunAsync(SurveyTimeout, default);
         Uri[] survivors =
             [.. survey.Nodes.Where(node => node.Report?.Record?.IsRecovering == true).Select(n => new Uri(n.Address))];
         if (survivors.Length > 0)
         {
+            Uri[] given = [.. survivors.Intersect(options.Endpoints)];
             options.Endpoints.Clear();
-            Array.ForEach(survivors, options.Endpoints.Add);
+            Array.ForEach(given.Length > 0 ? given : survivors, options.Endpoints.Add);
         }
+
+        return options;
     }
 
-    private static async Task<T> CallAsync<T>(
-        ClientContext context, string work, Func<ReplicationClient, Task<T>> call, bool findsSurvivor = false)
+    private static async Task<T> CallAsync<T>(ClientContext context, string work, Func<ReplicationClient, Task<T>> call)
     {
         await context.GetGroupsAsync();
-        ReplicationClientOptions options = ClientContext.OptionsOf(context.Settings, context.Settings.Change.Timeout);
-        if (findsSurvivor)
-        {
-            await PreferSurvivorsAsync(context, options);
-        }
-
-        using ReplicationClient patient = new(options);
+        using ReplicationClient patient = new(await ChooseNodesAsync(context));
         try
         {
             // This passes over endpoints that hang, which the long call would wait for.
