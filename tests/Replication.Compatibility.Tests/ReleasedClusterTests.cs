@@ -65,10 +65,12 @@ public sealed class ReleasedClusterTests
         }
     }
 
-    [Fact]
-    public void The_fixture_of_release_0_3_has_its_identity_and_catalog_formats()
+    [Theory]
+    [InlineData("4b21e51e.tar.gz")]
+    [InlineData("10761f4c.tar.gz")]
+    public void A_fixture_has_the_identity_and_catalog_formats_of_its_release(string name)
     {
-        using ReleasedFixture fixture = new("4b21e51e.tar.gz");
+        using ReleasedFixture fixture = new(name);
 
         Assert.Equal(3, VersionOf(fixture.PathOf("cluster/node1/identity")));
         Assert.Equal(2, VersionOf(fixture.PathOf("cluster/node2/identity")));

@@ -20,13 +20,17 @@ internal sealed class ReleasedFixture : IDisposable
 
     public static TheoryData<string> Names => [.. new DirectoryInfo(Archives).GetFiles().Select(file => file.Name)];
 
+    public static TheoryData<string> Recoveries =>
+        [.. new DirectoryInfo(Path.Combine(Archives, "recovery")).GetFiles().Select(file => $"recovery/{file.Name}")];
+
     public ClusterManifest Manifest { get; }
 
     public string KeyPath => PathOf(ClusterManifest.KeyFileName);
 
     public string PathOf(string name) => Path.Combine(_root, name);
 
-    public FixtureNodes Nodes(string folder, int minute = 10) => new(PathOf(folder), minute) { KeyPath = KeyPath };
+    public FixtureNodes Nodes(string folder, int minute = 10) =>
+        new(PathOf(folder), minute) { KeyPath = File.Exists(KeyPath) ? KeyPath : null };
 
     public void Dispose() => Directory.Delete(_root, recursive: true);
 }

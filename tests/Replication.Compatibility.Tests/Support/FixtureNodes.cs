@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using System.Net;
 using KvProcesses.Processes;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Etcd;
 using Replication.Faster;
 using Replication.Grpc;
@@ -28,6 +30,8 @@ internal sealed class FixtureNodes(string root, int minute) : IAsyncDisposable
     public string? KeyPath { get; init; }
 
     public long CheckpointLogBytes { get; init; } = 64 << 20;
+
+    public Func<int, ILoggerFactory> LoggerOf { get; init; } = _ => NullLoggerFactory.Instance;
 
     public ICollection<ReplicaHost> Hosts => _hosts.Values;
 
@@ -105,6 +109,7 @@ internal sealed class FixtureNodes(string root, int minute) : IAsyncDisposable
             Records = new FasterRecordLogFactory(),
             Transport = transport,
             TimeProvider = _time,
+            LoggerFactory = LoggerOf(node),
             KeyValueStores = { "kv" },
             ReplicatedLogs = { "log" },
         });

@@ -214,6 +214,7 @@ public sealed class ReleasedDataTests : IDisposable
     [InlineData("c712f432.tar.gz")]
     [InlineData("9b31b873.tar.gz")]
     [InlineData("4b21e51e.tar.gz")]
+    [InlineData("10761f4c.tar.gz")]
     public async Task Every_replica_keeps_its_history_leases_and_holds(string fixture)
     {
         FixtureManifest manifest = Extract(fixture);

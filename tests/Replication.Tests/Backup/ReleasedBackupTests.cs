@@ -13,7 +13,10 @@ public sealed class ReleasedBackupTests : BackupTestBase
     private static readonly string Fixtures = Path.Combine(AppContext.BaseDirectory, "Backup");
 
     public static TheoryData<string> Chains =>
-        [.. new DirectoryInfo(Fixtures).GetFiles("*.zip").Select(at => at.Name).Except(["format3-lineages.zip"])];
+    [
+        .. new DirectoryInfo(Fixtures).GetFiles("*.zip").Select(file => file.Name)
+            .Where(name => !name.EndsWith("-lineages.zip", StringComparison.Ordinal)),
+    ];
 
     [Theory]
     [MemberData(nameof(Chains))]

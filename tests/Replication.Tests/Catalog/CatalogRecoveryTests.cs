@@ -136,6 +136,7 @@ public sealed class CatalogRecoveryTests : IDisposable
     [InlineData("9b31b873.zip")]
     [InlineData("format3.zip")]
     [InlineData("4b21e51e.zip")]
+    [InlineData("10761f4c.zip")]
     [InlineData(null)]
     public async Task A_directory_with_a_catalog_opens(string? fixture)
     {
@@ -154,7 +155,7 @@ public sealed class CatalogRecoveryTests : IDisposable
         Assert.Equal("a* audit log* orders own*", await ListAsync(host));
         Assert.Equal("new", await GetAsync(host, "a"));
         long lease = (await host.KeyValueStore("a").GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
-        long earlierEpochs = fixture is null or "format3.zip" or "4b21e51e.zip" ? 1 : 0;
+        long earlierEpochs = fixture is "format1.zip" or "9b31b873.zip" ? 0 : 1;
         Assert.Equal((earlierEpochs << 44) + (host.FindGroup("a")!.Id.Value % (1L << 43)) + 1, lease);
         Assert.Equal("record", Text((await host.ReplicatedLog("log").ReadAsync(1).SingleAsync()).Value));
         Assert.True(await DeleteAsync(host, "own"));

@@ -27,6 +27,7 @@ public sealed class RecordFixtureTests : IDisposable
     [InlineData("record.zip")]
     [InlineData("format5.zip")]
     [InlineData("stamps.zip")]
+    [InlineData("10761f4c-record.zip")]
     [InlineData(null)]
     public async Task A_directory_with_the_record_opens(string? fixture)
     {

@@ -19,6 +19,7 @@ public sealed class LinkFormatTests : IDisposable
     [InlineData("9b31b873.zip")]
     [InlineData("format4.zip")]
     [InlineData("4b21e51e.zip")]
+    [InlineData("10761f4c.zip")]
     [InlineData(null)]
     public async Task Roles_reports_and_merge_state_are_kept_and_the_links_resume(string? fixture)
     {

@@ -9,7 +9,7 @@ using Replication.Sessions;
 using Replication.Storage.Identity;
 using static Replication.Faster.Tests.Compatibility.FixtureCluster;
 
-if (args is not [string live, string output])
+if (args is not [string live, string output, string libraries])
 {
     Console.Error.WriteLine("Run write-fixture COMMIT instead of this program.");
     return 2;
@@ -17,6 +17,9 @@ if (args is not [string live, string output])
 
 #if CLUSTER
 await new ClusterFixtureWriter($"{live}-cluster", $"{output}-cluster").WriteAsync();
+#endif
+#if RECOVERY
+await new RecoveryFixtureWriter($"{live}-recovery", $"{output}-recovery", libraries).WriteAsync();
 #endif
 
 FixtureCluster cluster = new(live, day: 0);

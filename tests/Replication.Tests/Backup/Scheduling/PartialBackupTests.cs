@@ -85,11 +85,18 @@ public sealed class PartialBackupTests : ScheduleTestBase
     }
 
     // Backup 2 is from a trial restore, 3 is another restore's takeover, and 4 is partial.
-    [Fact]
-    public async Task The_fixture_of_format_3_restores()
+    [Theory]
+    [InlineData("format3-lineages.zip")]
+    [InlineData("10761f4c-lineages.zip")]
+    [InlineData(null)]
+    public async Task The_fixture_of_format_3_restores(string? fixture)
     {
-        string fixture = Path.Combine(AppContext.BaseDirectory, "Backup", "format3-lineages.zip");
-        await ZipFile.ExtractToDirectoryAsync(fixture, Folder);
+        await (fixture is null ? WriteFixtureAsync()
+            : ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, "Backup", fixture), Folder));
+        if (fixture is null && Environment.GetEnvironmentVariable("LINEAGE_FIXTURE") is { } path)
+        {
+            await ZipFile.CreateFromDirectoryAsync(Folder, path);
+        }
 
         Assert.Equal(
             [(0, false, ""), (2, false, ""), (3, true, ""), (3, true, "scratch")],
@@ -98,6 +105,22 @@ public sealed class PartialBackupTests : ScheduleTestBase
         ReplicaHost restored = await RestoreAsync();
         Assert.Equal("4", await restored.KeyValueStore("kv").GetStringAsync("k"));
         Assert.Equal("3", await restored.KeyValueStore("scratch").GetStringAsync("k"));
+    }
+
+    private async Task WriteFixtureAsync()
+    {
+        await Source.CreateStoreAsync("scratch");
+        for (int number = 1; number <= 3; number++)
+        {
+            Source = number == 1 ? Source : await RestoreAsync(new() { Backup = 1 });
+            await PassGateAsync();
+            await Source.OpenStore("scratch").PutAsync("k", $"{number}");
+            await Store.PutAsync("k", $"{number}");
+            await Source.BackupAsync(Location, new() { TakeOver = number == 3 });
+        }
+
+        await Store.PutAsync("k", "4");
+        await FailsAsync(BackupError.Unavailable, "lacks scratch", CreateAsync(Source, "scratch"));
     }
 
     private Task<BackupInfo> CreateAsync(ReplicaHost host, params string[] down) => BackupWriter.CreateAsync(
