@@ -19,7 +19,7 @@ internal sealed class OperationsRun(TestOptions options, string directory, Actio
     public const string Workload = "operations";
     public const string ScriptFile = "steps.sh";
 
-    private const string PreviousRelease = "4b21e51e";
+    private const string PreviousRelease = "10761f4c";
     private readonly SplitMix64 _random = new(options.Seed);
     private readonly List<FaultRecord> _steps = [];
 
@@ -79,12 +79,6 @@ internal sealed class OperationsRun(TestOptions options, string directory, Actio
     {
         Deployment run = await SetUpAsync(shell, recorder);
         await using Application application = run.Application;
-        if (Upgrades)
-        {
-            // Until the first step only release 0.3 runs, where any election may leave a write's outcome unknown.
-            application.Incidents.Allow(Impact.Outage);
-        }
-
         await application.StartAsync();
         await application.CheckAsync(run.Losses);
 

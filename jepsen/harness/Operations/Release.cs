@@ -12,8 +12,5 @@ internal sealed record Release
 
     public IReadOnlyList<string> Logs { get; init; } = [Names.Log];
 
-    public bool HoldsUpgrade { get; init; }
-
-    public string Options => $"--stores {string.Join(',', Stores)} --logs {string.Join(',', Logs)}"
-        + (HoldsUpgrade ? " --hold-upgrade true" : "");
+    public string Options => $"--stores {string.Join(',', Stores)} --logs {string.Join(',', Logs)}";
 }

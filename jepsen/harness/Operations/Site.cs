@@ -150,8 +150,7 @@ internal sealed class Site(string name, Guid id, Shell shell, Secrets secrets)
     private async Task<string> StartCommandAsync(Machine machine)
     {
         string settings = Join(
-            $"--cluster-id {Id} --wait-for-bootstrap true", Release.Options, Options,
-            secrets.NodeOptions(Id, Release.Program == Release.Previous ? $"{machine.Id}" : "{id}"));
+            $"--cluster-id {Id} --wait-for-bootstrap true", Release.Options, Options, secrets.NodeOptions(Id, "{id}"));
         await SetAsync($"{Name}_settings", settings);
         return Join(
             $"start {machine.Name} {Release.Program} ${Name}_settings",

@@ -29,7 +29,7 @@ internal static class DeploySteps
         {
             Release old = site.Release;
             Machine[] order = random.Shuffle(site.Machines);
-            site.Release = old with { Program = Release.Current, HoldsUpgrade = true };
+            site.Release = old with { Program = Release.Current };
             await site.RollAsync(order[..1]);
             if (order.Length > 1)
             {
@@ -37,15 +37,14 @@ internal static class DeploySteps
                 await site.RollAsync(order[1..]);
             }
 
-            await run.Doctor.ExpectAsync(site, "upgrade-pending");
             if (random.Flip())
             {
+                Machine[] rolledBack = [random.Pick(order)];
                 site.Release = old;
-                await site.RollAsync([random.Pick(order)]);
+                await site.RollAsync(rolledBack);
+                site.Release = old with { Program = Release.Current };
+                await site.RollAsync(rolledBack);
             }
-
-            site.Release = old with { Program = Release.Current };
-            await site.RollAsync(random.Shuffle(order));
         }
     }
 

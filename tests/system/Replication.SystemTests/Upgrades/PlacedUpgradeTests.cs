@@ -14,13 +14,13 @@ using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Upgrades;
 
-/// <summary>Upgrades a cluster of release 0.3 that has placed and partitioned groups, a consumer, etcd clients,
-/// encryption, a standby and backups.</summary>
+/// <summary>Upgrades a cluster that has placed and partitioned groups, a consumer, etcd clients, encryption, a standby
+/// and backups.</summary>
 /// <remarks>A leadership transfer must end within one election timeout, also on a busy machine.</remarks>
 [Collection(nameof(UpgradeTestBase))]
 [Trait("Size", "Full")]
-public sealed class PlacedUpgradeTests(ITestOutputHelper output)
-    : UpgradeTestBase(output, "4b21e51e", "--election-timeout-min", "2s", "--election-timeout-max", "4s")
+public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit, bool passesGate)
+    : UpgradeTestBase(output, commit, "--election-timeout-min", "2s", "--election-timeout-max", "4s")
 {
     private const string Link = "dr";
 
@@ -69,7 +69,10 @@ public sealed class PlacedUpgradeTests(ITestOutputHelper output)
         await standby.KillAsync([1]);
         await standby.StartAsync(1, launch => launch with { Assembly = Current });
         await AssertCopiesAsync(client, copy, "both upgraded");
-        await AssertReleaseIsRefusedAsync(client);
+        if (passesGate)
+        {
+            await AssertReleaseIsRefusedAsync(client);
+        }
     }
 
     // Node 2 stays plain, so files also pass between encrypted and plain nodes.
@@ -149,7 +152,7 @@ public sealed class PlacedUpgradeTests(ITestOutputHelper output)
         // No call transfers the catalog's leadership, but a leader hands it over when it stops.
         await RestartAsync(2, Released);
 
-        // Node 2 keeps the gate closed, so this build can still move replicas to an empty node of the release.
+        // Node 2 keeps any gate closed, so this build can still move replicas to an empty node of the release.
         int added = await Cluster.Nodes.StartNewAsync();
         await client.Cluster.AddNodeAsync(new(new(added), Cluster.Nodes.Addresses[added]));
         ClusterPlacement placement = await client.Cluster.DrainNodeAsync(new(3)).WaitAsync(3 * LoadedCluster.Patience);
@@ -220,4 +223,8 @@ public sealed class PlacedUpgradeTests(ITestOutputHelper output)
         await load.ProgressAsync();
         Output.WriteLine($"After {_elapsed.Elapsed.TotalSeconds:F0} s, {stage}: {load}.");
     }
+
+    public sealed class From03(ITestOutputHelper output) : PlacedUpgradeTests(output, "4b21e51e", passesGate: true);
+
+    public sealed class From04(ITestOutputHelper output) : PlacedUpgradeTests(output, "10761f4c", passesGate: false);
 }

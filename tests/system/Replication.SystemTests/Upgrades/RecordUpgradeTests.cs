@@ -10,6 +10,7 @@ namespace Replication.SystemTests.Upgrades;
 
 /// <summary>Takes clusters of release 0.3 with different pasts through the gate to the cluster's record.</summary>
 [Collection(nameof(UpgradeTestBase))]
+[Trait("Size", "Full")]
 public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output, "4b21e51e")
 {
     private const string Added = "invoices";
@@ -40,7 +41,6 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     }
 
     [Fact]
-    [Trait("Size", "Full")]
     public async Task A_new_store_starts_on_the_nodes_that_replaced_the_founders()
     {
         await Cluster.Nodes.StartAllAsync();
@@ -64,7 +64,6 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     }
 
     [Fact]
-    [Trait("Size", "Full")]
     public async Task A_store_with_one_copy_is_pinned_reported_and_cured()
     {
         // Release 0.3 starts a declared store on the founders, however the cluster has grown since.
@@ -88,7 +87,6 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     }
 
     [Fact]
-    [Trait("Size", "Full")]
     public async Task Members_that_an_operator_chose_stay()
     {
         _stores = $"kv,{Added}";
@@ -107,7 +105,6 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     }
 
     [Fact]
-    [Trait("Size", "Full")]
     public async Task A_late_founder_of_the_release_stops_and_can_be_upgraded()
     {
         await Task.WhenAll(
@@ -129,12 +126,6 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     }
 
     protected override string[] OptionsOf(int node) => ["--stores", _stores];
-
-    private Task<List<string>> StartLoad()
-    {
-        Cluster.StartLoad();
-        return InsertAsync();
-    }
 
     private MembershipChange Adding(params int[] nodes) =>
         new() { Voters = [.. nodes.Select(id => new ClusterMember(new(id), Cluster.Nodes.Addresses[id]))] };

@@ -7,15 +7,19 @@ public sealed class ReleasedProgramTests
 {
     [Fact]
     [Trait("Size", "Full")]
-    public Task A_program_of_release_0_2_runs_on_these_libraries() => RunAsync("9b31b873", hasStreams: false);
+    public Task A_program_of_release_0_2_runs_on_these_libraries() => RunAsync("9b31b873");
 
     [Fact]
-    public Task A_program_of_release_0_3_runs_on_these_libraries() => RunAsync("4b21e51e", hasStreams: true);
+    [Trait("Size", "Full")]
+    public Task A_program_of_release_0_3_runs_on_these_libraries() => RunAsync("4b21e51e", "STREAMS");
 
-    private static async Task RunAsync(string commit, bool hasStreams)
+    [Fact]
+    public Task A_program_of_release_0_4_runs_on_these_libraries() => RunAsync("10761f4c", "STREAMS", "COLLECTIONS");
+
+    private static async Task RunAsync(string commit, params string[] features)
     {
         using TemporaryDirectory root = new("released-program");
-        string program = await CompileAsync(Path.Combine(root.Path, "Shop"), commit, hasStreams);
+        string program = await CompileAsync(Path.Combine(root.Path, "Shop"), commit, features);
         string folder = Path.GetDirectoryName(program)!;
         string[] list =
         [
@@ -39,19 +43,20 @@ public sealed class ReleasedProgramTests
         string[] lines = await ScratchProject.DotnetAsync(
             program, "--environment=Development", $"--contentRoot={folder}", "--Logging:LogLevel:Default=None",
             $"--Node:Transport:Listen={address}", $"--Client:Endpoints={address}");
-        string[] streams = hasStreams ? ["Ada", "paid", "shipped"] : [];
-        string[] expected = ["tea with milk", "subject:ann", "Replication.Client", .. streams];
+        string[] streams = features.Contains("STREAMS") ? ["Ada", "paid", "shipped"] : [];
+        string[] collections = features.Contains("COLLECTIONS") ? ["Cart { Item = tea, Count = 2 }", "added"] : [];
+        string[] expected = ["tea with milk", "subject:ann", "Replication.Client", .. streams, .. collections];
         Assert.Equal(expected, lines);
     }
 
-    private static async Task<string> CompileAsync(string project, string commit, bool hasStreams)
+    private static async Task<string> CompileAsync(string project, string commit, string[] features)
     {
         string libraries = Path.GetDirectoryName(await ReleasedNode.BuildAsync(commit))!;
         string references = $"""
             <FrameworkReference Include="Microsoft.AspNetCore.App" />
             <Reference Include="{libraries}/*.dll" Exclude="{libraries}/KvNode.dll;{libraries}/Replication.Cli.dll" />
             """;
-        string constants = hasStreams ? "<DefineConstants>STREAMS</DefineConstants>" : "";
+        string constants = $"<DefineConstants>{string.Join(';', features)}</DefineConstants>";
         ScratchProject.WriteProgram(project, "Upgrades/ReleasedProgram.cs.txt", references, constants);
         return await ScratchProject.BuildAsync(project);
     }

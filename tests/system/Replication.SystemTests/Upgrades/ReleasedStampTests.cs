@@ -10,6 +10,7 @@ using Wire = Replication.Grpc.Api.V1;
 namespace Replication.SystemTests.Upgrades;
 
 [Collection(nameof(UpgradeTestBase))]
+[Trait("Size", "Full")]
 public sealed class ReleasedStampTests(ITestOutputHelper output) : UpgradeTestBase(output, "4b21e51e")
 {
     [Fact]

@@ -186,6 +186,12 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
     protected ReplicationClient ConnectPatiently(int node) =>
         new(new() { Endpoints = { Cluster.Nodes.Addresses[node] }, CallTimeout = LoadedCluster.Patience });
 
+    protected Task<List<string>> StartLoad()
+    {
+        Cluster.StartLoad();
+        return InsertAsync();
+    }
+
     // The cluster's load overwrites its keys, which could hide an early loss. These keys are written once.
     protected async Task<List<string>> InsertAsync()
     {

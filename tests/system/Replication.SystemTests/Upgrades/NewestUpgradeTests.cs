@@ -1,0 +1,29 @@
+using Xunit.Abstractions;
+
+namespace Replication.SystemTests.Upgrades;
+
+/// <summary>The upgrade that CI runs. Its commit is <c>newest_release</c> in .ci/run.</summary>
+[Collection(nameof(UpgradeTestBase))]
+public sealed class NewestUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output, "10761f4c")
+{
+    [Fact]
+    public async Task Nothing_is_lost_in_a_rolling_upgrade_and_the_rollback_of_a_node()
+    {
+        await Cluster.Nodes.StartAllAsync();
+        await PassGateAsync();
+        Task<List<string>> inserts = StartLoad();
+
+        await RestartAsync(1, Current);
+        await Cluster.KillAsync(2);
+        await StartAsync(2, Current);
+        await RestartAsync(3, Current);
+
+        // The release opens this build's directory and takes its snapshot. Then every commit needs both.
+        await RestartAsync(1, Released, needsSnapshot: true);
+        await StopAsync(3);
+        await Cluster.MoreWritesAsync(200);
+        await StartAsync(3, Current);
+
+        await AssertNothingLostAsync(inserts, 1);
+    }
+}
