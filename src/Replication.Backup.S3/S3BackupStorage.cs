@@ -272,12 +272,17 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
             // The SDK looks up credentials within the call, and its providers share no exception type.
             cancellationToken.ThrowIfCancellationRequested();
             string cause = error.GetBaseException().Message;
+            bool isArchived = error is AmazonS3Exception { ErrorCode: "InvalidObjectState" };
             string reason = end.IsCancellationRequested ? $"No response within {RequestTimeout}."
                 : error is AmazonS3Exception { ErrorCode: "PreconditionFailed" } ? "The file already exists."
+                : isArchived ? "It is in an archive storage class, from which S3 must first restore it."
                 : error.Message.Contains(cause, StringComparison.Ordinal)
                     ? error.Message
                     : $"{error.Message} {cause}";
-            throw new BackupException(BackupError.Unavailable, $"Cannot {verb} '{this}{name}': {reason}", error);
+            throw new BackupException(BackupError.Unavailable, $"Cannot {verb} '{this}{name}': {reason}", error)
+            {
+                IsRefusal = isArchived,
+            };
         }
     }
 }

@@ -15,18 +15,18 @@ public static class BackupArchive
 {
     /// <summary>Lists a location's backups from their manifests, without a key and without checking data.</summary>
     /// <returns>The superseded backups and then the others, each by number. Empty if there are none.</returns>
-    /// <exception cref="BackupException">The storage failed.</exception>
+    /// <exception cref="BackupException">The storage failed, or refuses every manifest.</exception>
     public static async Task<IReadOnlyList<ListedBackup>> ListAsync(
         IBackupStorage storage, CancellationToken cancellationToken = default)
     {
         BackupInventory inventory = await BackupInventory.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
-        List<BackupEntry> entries = await inventory.ReadAsync().ToListAsync(cancellationToken).ConfigureAwait(false);
+        List<BackupEntry> entries = await inventory.ReadAllAsync().ConfigureAwait(false);
         return [.. BackupEntry.Rank(entries).Reverse().Select(entry => entry.ToListed())];
     }
 
     /// <summary>Deletes the backups that no rule keeps. The last good backup of each group is verified first and always
-    /// stays, as do running backups and the bases of all that stay. The rules apply to each lineage separately. Safe
-    /// to interrupt.</summary>
+    /// stays, as do running and unreadable backups and the possible bases of all that stay. The rules apply to each
+    /// lineage separately. Safe to interrupt.</summary>
     /// <returns>A decision for each backup, in the order of <see cref="ListAsync"/>.</returns>
     /// <exception cref="ArgumentException">There is no rule, or a negative one.</exception>
     /// <exception cref="BackupException">The location has no backup, or the storage failed.</exception>

@@ -14,6 +14,11 @@ public sealed class BackupException(BackupError error, string message, Exception
 
     /// <summary>Gets whether a backup lacks the wanted group, revision or time, which another may have.</summary>
     internal bool IsOutOfRange { get; init; }
+
+    /// <summary>Gets whether the storage works, but does not return one file, such as an archived one.</summary>
+    internal bool IsRefusal { get; init; }
+
+    internal bool IsOutage => Error == BackupError.Unavailable && !IsRefusal;
 }
 
 /// <summary>Why a backup operation failed.</summary>

@@ -40,7 +40,8 @@ public enum BackupState
     /// <summary>A file that it needs is missing or damaged.</summary>
     Damaged = 4,
 
-    /// <summary>Its manifest is damaged, or has the format of a later release.</summary>
+    /// <summary>Its manifest is damaged or has the format of a later release, or the storage refuses a file of its
+    /// chain, such as an archived one.</summary>
     Unreadable = 5,
 
     /// <summary>It is intact, but lacks <see cref="BackupInfo.MissingGroups"/>.</summary>

@@ -38,6 +38,7 @@ internal sealed class BackupWriter(
         // The cluster's lineage shows only in its exports, so an increment tries the chain of each in turn.
         HashSet<int?> tried = [];
         int collisions = 0;
+        BackupException? refusal = null;
         while (true)
         {
             BackupLocation location = await BackupLocation.OpenAsync(storage, token).ConfigureAwait(false);
@@ -62,12 +63,15 @@ internal sealed class BackupWriter(
                     throw;
                 }
             }
-            catch (BackupException error) when (error.Error is BackupError.FullBackupRequired or BackupError.Damaged)
+            catch (BackupException error)
+                when (error.IsRefusal || error.Error is BackupError.FullBackupRequired or BackupError.Damaged)
             {
                 tried.Add(chain);
+                refusal ??= error.IsRefusal ? error : null;
                 if (options.Attempt is not null || !await untried.AnyAsync(token).ConfigureAwait(false))
                 {
-                    throw;
+                    // The unreadable chain may be this cluster's.
+                    ExceptionDispatchInfo.Throw(refusal ?? error);
                 }
             }
         }

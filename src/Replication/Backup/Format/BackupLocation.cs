@@ -22,6 +22,7 @@ internal sealed partial class BackupLocation(
     // A location without a scheduled backup for longer than the longest interval has no schedule.
     private static readonly TimeSpan MaxScheduleGap = TimeSpan.FromDays(31);
 
+    private readonly StorageReader _reader = new(storage, cancellationToken);
     private readonly Dictionary<int, Manifest> _manifests = [];
     private readonly Dictionary<string, CopyOrigin> _origins = [];
     private readonly Dictionary<int, (byte[] BodyHash, byte[] Hmac)> _signatures = [];
@@ -42,6 +43,12 @@ internal sealed partial class BackupLocation(
     /// <summary>Gets a warning if the storage refused a file that only served for comparing backups, for example
     /// because it is archived.</summary>
     public string? ReadWarning { get; private set; }
+
+    /// <summary>Gets the first outage that cut a comparison short.</summary>
+    public BackupException? Outage { get; private set; }
+
+    /// <inheritdoc cref="StorageReader.Refusals"/>
+    public IReadOnlyDictionary<int, BackupException> Refusals => _reader.Refusals;
 
     /// <summary>Gets the lineage that owns the location.</summary>
     public int Owner => OwnerAt(int.MaxValue);
@@ -112,7 +119,7 @@ internal sealed partial class BackupLocation(
     public async Task<byte[]> ReadAsync(DataFile file)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        byte[] content = await storage.ReadAsync(file.Name, cancellationToken).ConfigureAwait(false)
+        byte[] content = await _reader.ReadAsync(file.Name, BackupOf(file)).ConfigureAwait(false)
             ?? throw Damaged(file.Name, "is missing");
         return content.Length != file.Bytes ? throw Damaged(file.Name, $"has {content.Length} of {file.Bytes} bytes")
             : HashOf(content) != file.Sha256 ? throw Damaged(file.Name, "does not match its checksum")
@@ -211,7 +218,7 @@ internal sealed partial class BackupLocation(
             .AnyAsync(backup => backup.IsPreferred || now - backup.CreatedAt > MaxWriteTime, cancellationToken)
             .ConfigureAwait(false);
 
-    /// <summary>Reads the intact manifests before a number, newest first, until the storage refuses one.</summary>
+    /// <summary>Reads the readable manifests before a number, newest first, until the storage fails.</summary>
     public async IAsyncEnumerable<Manifest> ReadBeforeAsync(int number)
     {
         foreach (int older in Numbers.Where(each => each < number && names.Contains(ManifestName(each))))
@@ -229,6 +236,11 @@ internal sealed partial class BackupLocation(
             catch (BackupException error)
             {
                 NoteUnreadable(error);
+                if (error.IsRefusal)
+                {
+                    continue;
+                }
+
                 yield break;
             }
 
@@ -287,7 +299,7 @@ internal sealed partial class BackupLocation(
         }
 
         string name = ManifestName(number);
-        byte[] content = await storage.ReadAsync(name, cancellationToken).ConfigureAwait(false)
+        byte[] content = await _reader.ReadAsync(name, number).ConfigureAwait(false)
             ?? throw Damaged(name, $"is missing, so backup {number} is incomplete");
         try
         {
@@ -317,9 +329,12 @@ internal sealed partial class BackupLocation(
         return new(BackupError.Damaged, message) { File = name };
     }
 
-    public void NoteUnreadable(ReplicationException error) =>
+    public void NoteUnreadable(ReplicationException error)
+    {
+        Outage ??= error is BackupException { IsOutage: true } outage ? outage : null;
         ReadWarning ??= "The backup could not be compared with all others in its location, which may have later data "
             + $"or epochs. {error.Message}";
+    }
 
     public static string ManifestName(int number) => $"backup-{number:D6}.manifest.json";
 

@@ -49,6 +49,23 @@ internal sealed partial class BackupInventory
         }
     }
 
+    /// <summary>Reads all entries, from the highest number. Fails if the storage returns no manifest at all.</summary>
+    public async Task<List<BackupEntry>> ReadAllAsync()
+    {
+        int refusals = Location.Refusals.Count;
+        List<BackupEntry> entries = await ReadAsync().ToListAsync(_token).ConfigureAwait(false);
+        if (Location.Refusals.Count > refusals)
+        {
+            // Comparing backups may have met a refused file of one that was already read.
+            _entries.Clear();
+            entries = await ReadAsync().ToListAsync(_token).ConfigureAwait(false);
+        }
+
+        return Location.Refusals.Count > 0 && entries.TrueForAll(entry => entry.Manifest is null)
+            ? throw Location.Refusals.Values.First()
+            : entries;
+    }
+
     public async Task<BackupEntry> ReadAsync(int number)
     {
         // A chain can be too long for recursion.
@@ -66,7 +83,7 @@ internal sealed partial class BackupInventory
         return _entries[number];
     }
 
-    /// <summary>Reads a backup's own files. If one is damaged, entries that are read afterwards say so.</summary>
+    /// <summary>Reads a backup's own files. If one is damaged or refused, later entries say so.</summary>
     /// <returns>The problem; null if the files are intact.</returns>
     public async Task<string?> CheckAsync(Manifest backup)
     {
@@ -76,7 +93,7 @@ internal sealed partial class BackupInventory
             {
                 await Location.VerifyAsync(backup).ConfigureAwait(false);
             }
-            catch (BackupException error) when (error.Error == BackupError.Damaged)
+            catch (BackupException error) when (error.Error == BackupError.Damaged || error.IsRefusal)
             {
                 problem = error.Message;
                 _entries.Clear();
@@ -91,6 +108,9 @@ internal sealed partial class BackupInventory
     /// <summary>Tells whether the mark's name is free. A writer that was killed in a directory may still block it.
     /// </summary>
     public bool CanMark(Manifest backup) => !_names.Contains($"{MarkName(backup)}.tmp");
+
+    /// <summary>Tells whether a backup had its mark when the location was listed.</summary>
+    public bool WasMarked(Manifest backup) => _names.Contains(MarkName(backup));
 
     public Task MarkAsync(Manifest backup) => _storage.CreateAsync(MarkName(backup), Array.Empty<byte>(), _token);
 
@@ -115,7 +135,7 @@ internal sealed partial class BackupInventory
 
     private static string MarkName(int number, long id) => $"backup-{number:D6}.{id:x16}.verified";
 
-    private static BackupEntry Link(BackupEntry entry, BackupEntry? parent)
+    private BackupEntry Link(BackupEntry entry, BackupEntry? parent)
     {
         if (entry.Manifest?.Parent is not { } wanted)
         {
@@ -125,7 +145,11 @@ internal sealed partial class BackupInventory
         string? problem = entry.Problem ?? (parent?.Manifest?.Id == wanted.Id
             ? parent.Problem
             : $"Backup {entry.Number} builds on backup {wanted.Number}, which is missing or unreadable.");
-        BackupState state = problem is not null ? BackupState.Damaged
+        bool isBaseRefused = parent is { State: BackupState.Unreadable }
+            && (parent.Manifest is not null || Location.Refusals.ContainsKey(parent.Number));
+        BackupState state = entry.Problem is not null ? entry.State
+            : isBaseRefused ? BackupState.Unreadable
+            : problem is not null ? BackupState.Damaged
             : entry.State == BackupState.Verified && !parent!.IsGood ? BackupState.Unverified
             : entry.State;
         return entry with { Parent = parent, State = state, Problem = problem };
@@ -148,7 +172,7 @@ internal sealed partial class BackupInventory
         {
             manifest = await Location.ReadManifestAsync(number).ConfigureAwait(false);
         }
-        catch (BackupException error) when (error.Error != BackupError.Unavailable)
+        catch (BackupException error) when (!error.IsOutage)
         {
             return new(number, BackupState.Unreadable, null) { Problem = error.Message };
         }
@@ -159,12 +183,13 @@ internal sealed partial class BackupInventory
             : _checked.GetValueOrDefault(number);
         BackupState state = problem is not null ? BackupState.Damaged
             : manifest.ScheduledBy is null ? BackupState.Complete
-            : _names.Contains(MarkName(manifest)) ? BackupState.Verified
+            : WasMarked(manifest) ? BackupState.Verified
             : BackupState.Unverified;
         string? better = await new BackupRanking(Location, []).FindBetterAsync(manifest).ConfigureAwait(false);
-        return new(number, state, manifest)
+        BackupException? refusal = Location.Refusals.GetValueOrDefault(number);
+        return new(number, refusal is null ? state : BackupState.Unreadable, manifest)
         {
-            Problem = problem,
+            Problem = refusal?.Message ?? problem,
             IsSuperseded = better is not null,
             IsOwner = manifest.Lineage == Location.Owner,
         };

@@ -41,17 +41,19 @@ internal sealed class BackupPruner(BackupInventory inventory, PrunePolicy policy
 
     private async Task<PrunePlan> PlanAsync()
     {
-        PrunePlan plan = new(await inventory.ReadAsync().ToListAsync().ConfigureAwait(false), policy);
-        return inventory.Location.ReadWarning is { } unread
-            ? throw new BackupException(BackupError.Unavailable, $"Nothing was pruned. {unread}")
+        PrunePlan plan = new(await inventory.ReadAllAsync().ConfigureAwait(false), policy);
+        return inventory.Location.Outage is { } outage
+            ? throw new BackupException(BackupError.Unavailable, $"Nothing was pruned. {outage.Message}", outage)
             : plan;
     }
 
     private async Task RestoreMarkAsync(int number)
     {
-        if (await inventory.ReadAsync(number).ConfigureAwait(false) is { State: BackupState.Verified } entry)
+        if (await inventory.ReadAsync(number).ConfigureAwait(false)
+            is { State: BackupState.Verified or BackupState.Unreadable, Manifest: { } backup }
+            && inventory.WasMarked(backup))
         {
-            await inventory.MarkAsync(entry.Manifest!).ConfigureAwait(false);
+            await inventory.MarkAsync(backup).ConfigureAwait(false);
         }
     }
 
@@ -60,7 +62,7 @@ internal sealed class BackupPruner(BackupInventory inventory, PrunePolicy policy
         while (plan.Deletions.Any() && await FindDamagedAsync(plan).ConfigureAwait(false) is { } damaged)
         {
             // A schedule then stops building on it. The next plan relies on another backup.
-            if (!isDryRun)
+            if (!isDryRun && !inventory.Location.Refusals.ContainsKey(damaged.Number))
             {
                 await inventory.UnmarkAsync(damaged).ConfigureAwait(false);
             }

@@ -38,6 +38,7 @@ internal sealed class PrunePlan
         }
 
         Keep(_newestFirst.Where(entry => entry.Manifest is { } backup && !policy.IsOwn(backup)), "another owner");
+        KeepUnreadable();
         KeepUnknown(OriginOf(last));
 
         // Writers count on from the highest number, and a number must not come back as another backup.
@@ -181,6 +182,28 @@ internal sealed class PrunePlan
             .Take(count).Select(period => period.Last()),
         reason);
 
+    // An unreadable backup may become readable again, and its increments with it. Only its manifest tells its lineage,
+    // its base and the groups that it lacks, so it may need any earlier backup.
+    private void KeepUnreadable()
+    {
+        HashSet<int> unreadable = [];
+        foreach (BackupEntry entry in Enumerable.Reverse(_newestFirst))
+        {
+            if (entry.State == BackupState.Unreadable || unreadable.Contains(entry.Parent?.Number ?? -1))
+            {
+                unreadable.Add(entry.Number);
+                Keep([entry], entry.State == BackupState.Unreadable ? "unreadable" : "its base is unreadable");
+            }
+        }
+
+        if (Array.Find(_newestFirst, entry => entry is { State: BackupState.Unreadable, Manifest: null }) is { } newest)
+        {
+            Keep(
+                _newestFirst.Where(entry => entry.Number < newest.Number && entry.Manifest is not null),
+                $"backup {newest.Number} may build on it");
+        }
+    }
+
     // Without a manifest, the base is unknown: it is whichever backup was the latest when the writer started. A running
     // writer saw every settled backup, but may not have seen the later ones, even those with lower numbers.
     private void KeepUnknown(DateTimeOffset now)
@@ -189,12 +212,7 @@ internal sealed class PrunePlan
         (int? dependent, BackupEntry? next) = (null, null);
         foreach (BackupEntry entry in _newestFirst)
         {
-            if (entry.State == BackupState.Unreadable)
-            {
-                Keep([entry], "unreadable");
-                dependent = entry.Number;
-            }
-            else if (entry.State == BackupState.Incomplete && entry.Number > settled)
+            if (entry.State == BackupState.Incomplete && entry.Number > settled)
             {
                 // It has no time of its own, so the next backup must live long enough to settle.
                 Keep([entry], "may still be running");

@@ -24,7 +24,7 @@ internal sealed class BackupVerifier(BackupLocation location, int? selected)
                 await VerifyChainAsync(number, newest).ConfigureAwait(false);
             }
             catch (ReplicationException error)
-                when (selected is null && error is not BackupException { Error: BackupError.Unavailable })
+                when (selected is null && error is not BackupException { IsOutage: true })
             {
                 _failures.Add(error);
             }
@@ -35,11 +35,13 @@ internal sealed class BackupVerifier(BackupLocation location, int? selected)
 
     private ReplicationException Summarize()
     {
-        string message = string.Join(' ', _failures.Select(error => error.Message).Distinct().Take(MaxReported))
+        // Many archived backups must not hide a damaged one.
+        ReplicationException[] failures = [.. _failures.OrderBy(error => error is BackupException { IsRefusal: true })];
+        string message = string.Join(' ', failures.Select(error => error.Message).Distinct().Take(MaxReported))
             + (_verified.Count == 0 ? "" : $" These backups are intact: {string.Join(", ", _verified.Keys)}.");
-        return _failures[0] is BackupException first
+        return failures[0] is BackupException first
             ? new BackupException(first.Error, message, first.InnerException) { File = first.File }
-            : new EncryptionKeyException(message, _failures[0]);
+            : new EncryptionKeyException(message, failures[0]);
     }
 
     private async Task VerifyChainAsync(int number, int newest)

@@ -93,15 +93,25 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
                 }
             }
             catch (BackupException error) when (error.IsOutOfRange
-                || (error.Error != BackupError.Unavailable && (found?.OmitsLaterGroups ?? refusal is not null)))
+                || (!error.IsOutage && (found?.OmitsLaterGroups ?? refusal is not null)))
             {
                 refusal ??= error;
+                if (error.IsRefusal)
+                {
+                    location.NoteUnreadable(error);
+                }
             }
 
             if (found is not null && options.Timestamp is null)
             {
                 break;
             }
+        }
+
+        if (found is null && location.ReadWarning is { } unread)
+        {
+            // An unreadable backup may have what was asked for.
+            refusal = new(refusal!.Error, $"{refusal.Message} {unread}") { IsOutOfRange = refusal.IsOutOfRange };
         }
 
         return found ?? throw refusal!;

@@ -299,7 +299,8 @@ internal sealed class BackupScheduler(
             return await BackupWriter.CreateAsync(node.Source, storage, backup, time, token).ConfigureAwait(false);
         }
         catch (BackupException error)
-            when (backup.Incremental && error.Error is BackupError.FullBackupRequired or BackupError.Damaged)
+            when (backup.Incremental
+                && (error.IsRefusal || error.Error is BackupError.FullBackupRequired or BackupError.Damaged))
         {
             logger.IncrementImpossible(error.Message);
             backup.Incremental = false;

@@ -12,6 +12,7 @@ internal enum S3Fault
     LoseReply,
     Conflict,
     BreakOff,
+    Archived,
 }
 
 /// <summary>S3 with the bucket "bucket", STS and SSO, on one loopback port.</summary>
@@ -156,6 +157,12 @@ internal sealed class MockAws : IAsyncDisposable
         if (!_objects.TryGetValue(key, out var found))
         {
             await FailAsync(call, 404, "NoSuchKey");
+            return;
+        }
+
+        if (fault == S3Fault.Archived)
+        {
+            await FailAsync(call, 403, "InvalidObjectState");
             return;
         }
 

@@ -1,3 +1,4 @@
+using System.IO.Compression;
 using Replication.Backup;
 using Replication.Backup.S3;
 
@@ -53,6 +54,28 @@ public sealed class S3StorageTests : BackupToolTest
         Assert.Matches("--s3-single-writer", refused.Message);
         Assert.Matches("already exists", taken.Message);
         Assert.Equal(content, await single.ReadAsync("file"));
+    }
+
+    [Fact]
+    public async Task An_archived_backup_hides_no_other()
+    {
+        Environment.SetEnvironmentVariable("AWS_EC2_METADATA_DISABLED", "true");
+        await using MockAws aws = await MockAws.StartAsync();
+        using S3BackupStorage bucket =
+            new("s3://bucket", new() { Endpoint = new(aws.Url), AccessKeyId = "id", SecretAccessKey = "secret" });
+        await ZipFile.ExtractToDirectoryAsync(
+            Path.Combine(Tool.RepositoryRoot, "tests/Replication.Tests/Backup/10761f4c.zip"), PathOf("chain"));
+        foreach (string file in Directory.GetFiles(PathOf("chain")))
+        {
+            await bucket.CreateAsync(Path.GetFileName(file), await File.ReadAllBytesAsync(file));
+        }
+
+        aws.Faults.Enqueue(S3Fault.Archived);
+        IReadOnlyList<ListedBackup> listed = await BackupArchive.ListAsync(bucket);
+
+        Assert.Equal(
+            [BackupState.Complete, BackupState.Complete, BackupState.Unreadable], listed.Select(each => each.State));
+        Assert.Matches("archive storage class", listed[^1].Problem);
     }
 
     [Theory]
