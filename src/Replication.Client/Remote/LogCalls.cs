@@ -68,6 +68,7 @@ internal sealed class LogCalls(string name, RemoteCaller caller)
             HistoryId = response.HistoryId,
             KeptThrough = response.KeptThrough,
             IsChained = response.Chained,
+            MaxRecordBytes = response.MaxRecordBytes,
         };
     }
 

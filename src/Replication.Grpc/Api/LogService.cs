@@ -242,5 +242,6 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
         HistoryId = result.HistoryId,
         KeptThrough = result.KeptThrough,
         Chained = result.IsChained,
+        MaxRecordBytes = result.MaxRecordBytes,
     };
 }

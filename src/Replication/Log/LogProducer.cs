@@ -115,9 +115,12 @@ public sealed class LogProducer : IAsyncDisposable
 
     /// <summary>Queues a record after those of all earlier calls, and waits only while the buffer is full. Call
     /// <see cref="FlushAsync"/> to learn that it was committed.</summary>
-    /// <remarks>If the record fails, the producer stops, so that the log has no gap: it sends nothing more, and its
-    /// methods throw that failure. With <see cref="LogProducerOptions.OnRecordFailed"/> it continues instead.
-    /// Cancellation ends only the wait.</remarks>
+    /// <remarks><para>If the log does not take the record, the producer stops, so that the log has no gap: it sends
+    /// nothing more, and its methods throw that failure. With <see cref="LogProducerOptions.OnRecordFailed"/> it
+    /// continues instead. Cancellation ends only the wait.</para>
+    /// <para>A record that is too large fails alone. Without that callback, a call with a record above the last known
+    /// limit waits for the node, and throws its refusal. Any other refusal is thrown by every later flush.</para>
+    /// </remarks>
     /// <exception cref="ArgumentException">The record is empty or too large, or so are its headers.</exception>
     /// <exception cref="WriteFailedException">An enqueued record was rejected, or its outcome is unknown.</exception>
     /// <exception cref="KeyValueStoreException">SessionLost: a failover or restore lost an earlier one.</exception>
@@ -128,8 +131,10 @@ public sealed class LogProducer : IAsyncDisposable
             return ValueTask.FromCanceled(cancellationToken);
         }
 
-        (PendingBatch? batch, _, long bytes) = Add(message, isEnqueued: true);
+        bool isAwaited = StopsOnFailure && message.Value.Length > _sender.MaxRecordBytes;
+        (PendingBatch? batch, _, long bytes) = Add(message, isEnqueued: true, isAwaited);
         return batch is null ? throw BatchSender.FailureOf(Rejection)
+            : isAwaited ? WaitForNodeAsync(batch, bytes, cancellationToken)
             : batch.Admission is { } admission ? AdmitAsync(batch, admission.Task, bytes, cancellationToken)
             : default;
     }
@@ -198,6 +203,23 @@ public sealed class LogProducer : IAsyncDisposable
         }
     }
 
+    private async ValueTask WaitForNodeAsync(PendingBatch batch, long bytes, CancellationToken token)
+    {
+        try
+        {
+            await AdmitAsync(batch, batch.Done, bytes, token).ConfigureAwait(false);
+        }
+        finally
+        {
+            lock (_lock)
+            {
+                // After a cancellation, a later refusal goes to the next flush.
+                batch.IsAwaited = false;
+                batch.Refusal?.Throw();
+            }
+        }
+    }
+
     // Waiting no longer slows down the caller of this record, so such records need a limit of their own.
     private void Abandon(PendingBatch batch, long bytes)
     {
@@ -240,7 +262,8 @@ public sealed class LogProducer : IAsyncDisposable
     }
 
     // Returns no batch for a record that is rejected.
-    private (PendingBatch? Batch, short Index, long Bytes) Add(LogMessage message, bool isEnqueued)
+    private (PendingBatch? Batch, short Index, long Bytes) Add(
+        LogMessage message, bool isEnqueued, bool isAwaited = false)
     {
         if (message is not { Value.Length: > 0 and <= LogCommandCodec.RecordBytesMax, Headers: null })
         {
@@ -271,9 +294,10 @@ public sealed class LogProducer : IAsyncDisposable
 
             long now = _time.GetTimestamp();
             if (_queued.Count == 0 || _last!.IsEnqueued != isEnqueued || !_last.HasRoom(bytes)
+                || isAwaited || _last.IsAwaited
                 || _last.FailedWith is not null || _time.GetElapsedTime(_last.QueuedAt, now) > _maxBatchAge)
             {
-                _last = new() { QueuedAt = now, IsEnqueued = isEnqueued };
+                _last = new() { QueuedAt = now, IsEnqueued = isEnqueued, IsAwaited = isAwaited };
                 _queued.Enqueue(_last);
             }
 
@@ -363,6 +387,11 @@ public sealed class LogProducer : IAsyncDisposable
             return [.. first, .. await SendAsync(batch, start + half, count - half).ConfigureAwait(false)];
         }
 
+        if (outcome.IsRefusal && TryTellCaller(batch, outcome))
+        {
+            return [outcome];
+        }
+
         if (batch.IsEnqueued && !outcome.IsCommitted)
         {
             NotifyFailed(records, outcome.ToException());
@@ -377,14 +406,24 @@ public sealed class LogProducer : IAsyncDisposable
         return isWhole ? [outcome] : outcome.PerRecord(count);
     }
 
+    private bool TryTellCaller(PendingBatch batch, SendOutcome refusal)
+    {
+        lock (_lock)
+        {
+            batch.Refusal = batch.IsAwaited ? refusal.Error : null;
+            return batch.IsAwaited;
+        }
+    }
+
     // Fails the queued records too, so that none passes a record that the application may send again.
     private (Exception Error, long Records) Fail(PendingBatch batch, int start, int count, SendOutcome outcome)
     {
         lock (_lock)
         {
-            if (outcome.IsRefusal && !StopsOnFailure)
+            if (outcome.IsRefusal && (!StopsOnFailure || outcome.ToException() is ArgumentException))
             {
-                _report.Refusal ??= outcome.Error;
+                _report.IsReported = false;
+                _report.Refusal ??= StopsOnFailure ? outcome.AsSkipped(LogName) : outcome.Error;
                 return (outcome.ToException(), count);
             }
 

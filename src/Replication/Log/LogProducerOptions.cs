@@ -12,8 +12,8 @@ public sealed class LogProducerOptions
     public TimeSpan DeliveryTimeout { get; set; } = TimeSpan.FromMinutes(2);
 
     /// <summary>Gets or sets a callback that gets a copy of each enqueued record that fails, in order, with its error.
-    /// With it, the producer continues after a failure. Without it, the producer stops, so that the log has no gap.
-    /// </summary>
+    /// With it, the producer continues after a failure. Without it, the producer stops, so that the log has no gap,
+    /// unless the record was too large.</summary>
     /// <remarks><para>A record that the node refuses for its size or headers fails alone, and the next flush throws.
     /// If the log takes no records, all that are queued fail, and the next call throws instead of accepting one. A
     /// record may be in the log only if its error is an Indeterminate <see cref="WriteFailedException"/>.</para>

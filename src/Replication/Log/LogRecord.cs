@@ -64,4 +64,7 @@ public readonly record struct LogAppendResult
 
     /// <summary>Gets whether <see cref="LogAppendCondition.IsChained"/> reached a log that enforces it.</summary>
     internal bool IsChained { get; init; }
+
+    /// <summary>Gets the node's largest record value, if the result <see cref="IsChained"/>; 0 if unknown.</summary>
+    internal int MaxRecordBytes { get; init; }
 }

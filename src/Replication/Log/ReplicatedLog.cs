@@ -457,7 +457,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         await _writer.Chains.WaitForTurnAsync(request, token).ConfigureAwait(false);
         ValueTask<LogAppendResult> write = WriteAsync("append", payload, request.Stamp, isBatch: true, token);
         _writer.Chains.Passed(request);
-        return await write.ConfigureAwait(false) with { IsChained = true };
+        return await write.ConfigureAwait(false) with { IsChained = true, MaxRecordBytes = _recordBytesMax };
     }
 
     // Returns null if the consumer is missing or not the caller's.

@@ -215,24 +215,84 @@ public sealed class ProducerTests : SingleNodeTest
     }
 
     [Theory(Timeout = Limit)]
-    [InlineData(false, "a b c d", new[] { 20_000 })]
-    [InlineData(true, "a b", new int[0])]
-    public async Task A_bad_enqueued_record_fails_alone_with_a_callback(bool stops, string stored, int[] failedSizes)
+    [InlineData(true, new[] { 20_000 })]
+    [InlineData(false, new int[0])]
+    public async Task A_record_above_a_limit_that_is_not_yet_known_fails_alone(bool hasCallback, int[] failedSizes)
     {
         (InterceptedLog log, Task sending, TaskCompletionSource open) = Gated();
         List<int> failed = [];
         await using LogProducer producer = log.CreateProducer(
-            new() { OnRecordFailed = stops ? null : (record, _) => failed.Add(record.Value.Length) });
+            new() { OnRecordFailed = hasCallback ? (record, _) => failed.Add(record.Value.Length) : null });
         await EnqueueAsync(producer, "a");
         await sending;
         await EnqueueAsync(producer, "b", new('x', 20_000), "c", "d");
         open.SetResult();
 
+        Exception error = await Assert.ThrowsAsync<ArgumentException>(() => producer.FlushAsync());
+        Assert.Matches("20000 bytes", error.Message);
+        await EnqueueAsync(producer, "e");
+
+        // Without the callback, the first flush may not have been that of the record's caller.
+        Assert.Equal(hasCallback, await Record.ExceptionAsync(() => producer.FlushAsync()) is null);
+        Assert.Equal("a b c d e", await log.TextAsync());
+        Assert.Equal(failedSizes, failed);
+    }
+
+    [Theory(Timeout = Limit)]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_record_above_the_default_or_the_reported_limit_is_refused_by_its_own_call(bool isRemote)
+    {
+        await UntilAsync(() => !Host.ReplicatedLog("log").WriteBasis.IsNone);
+        await using LogProducer producer = LogOf(isRemote).CreateProducer();
+        foreach (int bytes in (int[])[1_500_000, 10_001])
+        {
+            await EnqueueAsync(producer, "a");
+            await Assert.ThrowsAsync<ArgumentException>(() => EnqueueAsync(producer, new string('x', bytes)));
+            await EnqueueAsync(producer, "b");
+            await producer.FlushAsync();
+        }
+
+        Assert.Equal("a b a b", await LogOf(false).TextAsync());
+    }
+
+    [Fact(Timeout = Limit)]
+    public async Task The_refusal_of_a_cancelled_call_goes_to_the_flush()
+    {
+        (InterceptedLog log, _, TaskCompletionSource open) = Gated();
+        await using LogProducer producer = log.CreateProducer();
+        using CancellationTokenSource impatient = new();
+        Task large = producer.EnqueueAsync(new byte[1_500_000], impatient.Token).AsTask();
+        await EnqueueAsync(producer, "a");
+        await impatient.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => large);
+        open.SetResult();
+
         await Assert.ThrowsAsync<ArgumentException>(() => producer.FlushAsync());
 
-        Assert.Equal(stored, await log.TextAsync());
-        Assert.Equal(failedSizes, failed);
-        Assert.Equal(stops, await Record.ExceptionAsync(() => EnqueueAsync(producer, "e")) is not null);
+        Assert.Equal("a", await log.TextAsync());
+    }
+
+    [Fact(Timeout = Limit)]
+    public async Task A_partitioned_producer_refuses_large_values_keys_and_headers_alone()
+    {
+        await using var producer = new PartitionedLog("p", [LogOf(true)]).CreateProducer();
+        string text = new('h', LogLimits.MaxHeaderBytes);
+        (string Key, LogMessage Record)[] bad =
+        [
+            ("k", new(new byte[1_500_000])), ("k", new(new byte[3_000_000])), (text, new(new byte[1])),
+            ("k", new(new byte[1], new Dictionary<string, string> { ["h"] = text[1..] })),
+            ("k", new(new byte[1], new Dictionary<string, string> { ["h"] = "\ud800" })),
+        ];
+        foreach ((string key, LogMessage record) in bad)
+        {
+            await producer.EnqueueAsync("k", "a"u8.ToArray());
+            await Assert.ThrowsAnyAsync<ArgumentException>(() => producer.EnqueueAsync(key, record).AsTask());
+        }
+
+        await producer.FlushAsync();
+
+        Assert.Equal("a a a a a", await LogOf(false).TextAsync());
     }
 
     [Fact(Timeout = Limit)]

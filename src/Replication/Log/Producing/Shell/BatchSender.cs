@@ -26,6 +26,10 @@ internal sealed class BatchSender(
     // The session must outlast the retries of a batch.
     private readonly TimeSpan _sessionTimeout = deliveryTimeout + SessionMargin;
     private long _lastCommit = long.MinValue;
+    private volatile int _maxRecordBytes = new KeyValueLimits().ValueBytesMax;
+
+    /// <summary>Gets the size limit that a node last reported, or the default. Thread-safe.</summary>
+    public int MaxRecordBytes => _maxRecordBytes;
 
     /// <summary>Gets whether the log has lost an enqueued record that it had committed.</summary>
     private bool HasLostRecords => _state.LostFrom is not null;
@@ -94,6 +98,7 @@ internal sealed class BatchSender(
                 await PrepareAsync(deadline.Token).ConfigureAwait(false);
                 (bool wasEarly, bool isWhole) = (_state.AwaitsEarlyAttempt, records.Count == batch.Records.Count);
                 LogAppendResult attempt = await AttemptAsync(records, isWhole, deadline.Token).ConfigureAwait(false);
+                _maxRecordBytes = attempt.MaxRecordBytes > 0 ? attempt.MaxRecordBytes : _maxRecordBytes;
                 if (_state.OnAppended(attempt, Now) is { } result)
                 {
                     _lastCommit = result.Outcome == WriteOutcome.Committed ? time.GetTimestamp() : _lastCommit;

@@ -19,6 +19,12 @@ internal readonly record struct SendOutcome(LogAppendResult Result, ExceptionDis
 
     public Exception ToException() => Error?.SourceException ?? BatchSender.FailureOf(Result);
 
+    /// <summary>Explains a refusal to the flushes of a producer that has no callback.</summary>
+    public ExceptionDispatchInfo AsSkipped(string log) => ExceptionDispatchInfo.Capture(new ArgumentException(
+        $"Log '{log}' refused an enqueued record, and its producer went on with the others. Every flush reports this "
+            + $"gap: create another producer, or set OnRecordFailed. {ToException().Message}",
+        ToException()));
+
     /// <summary>Gets the outcome of one of the records.</summary>
     public SendOutcome At(int index) =>
         IsCommitted ? this with { Result = Result with { Position = Result.Position + index } } : this;
@@ -50,6 +56,13 @@ internal sealed class PendingBatch : IValueTaskSource<LogAppendResult>
 
     /// <summary>Gets whether its records were enqueued, so that nobody waits for their results.</summary>
     public bool IsEnqueued { get; init; }
+
+    /// <summary>Gets or sets whether it is one enqueued record whose call waits, because the node may refuse it.
+    /// </summary>
+    public bool IsAwaited { get; set; }
+
+    /// <summary>Gets or sets the refusal that the waiting call throws.</summary>
+    public ExceptionDispatchInfo? Refusal { get; set; }
 
     /// <summary>Gets or sets the report of a failure in or before this batch. Nothing more of it is sent.</summary>
     public FailureReport? FailedWith { get; set; }
