@@ -125,6 +125,35 @@ public sealed class OutboxTests : Applications
         Assert.Equal(2, (await log.GetInfoAsync()).Count);
     }
 
+    [Fact]
+    public async Task An_event_that_cannot_be_published_holds_back_only_its_own_item()
+    {
+        (IKeyValueStore store, IReplicatedLog roomy, _) = await OpenAsync();
+        (_, IReplicatedLog log, _) = await OpenAsync("Host:KeyValue:ValueBytesMax=1000");
+        JsonCollection<int> numbers = new(store, "n/") { Outbox = log };
+        await store.PutAsync("_outbox/events/junk", "{");
+        await store.PutAsync("_outbox/events/junk2", "[]");
+        await numbers.AddAsync("a", 0, [.. Events(1), OutboxEvent.Create("t", new string('x', 3000)), .. Events(-1)]);
+        await numbers.AddAsync("b", 0, Events(2));
+        await numbers.AddAsync("c", 0, [OutboxEvent.Create("t", new string('x', 2000))]);
+
+        using CancellationTokenSource stop = new();
+        Task relay = numbers.RunOutboxRelayAsync(null, stop.Token);
+        await Waiting.UntilAsync(async () => (await log.GetInfoAsync()).Count == 2);
+        await numbers.ReplaceAsync("a", 0, "*", Events(-2));
+        await numbers.ReplaceAsync("b", 0, "*", Events(3));
+        await Waiting.UntilAsync(async () => await store.CountAsync(KeyRange.Prefix("_outbox/")) == 6);
+        await stop.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => relay);
+
+        Assert.Equal([1, 2, 3], (await ValuesAsync(log)).ToList());
+        await MoveAsync(store, roomy);
+        Assert.Equal(
+            ["n/a 3002", "n/a 2", "n/c 2002", "n/a 2"],
+            await roomy.ReadAsync(1).Select(each => $"{each.Headers[OutboxEvent.KeyHeader]} {each.Value.Length}")
+                .ToListAsync());
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -189,14 +218,14 @@ public sealed class OutboxTests : Applications
     {
         byte[] row = """{"version":1,"headers":{"event-id":"7"},"data":{"a": 1}}"""u8.ToArray();
 
-        LogMessage record = OutboxRows.Decode(new() { Value = row });
+        LogMessage record = OutboxRows.TryDecode(new() { Value = row })!.Value;
 
         Assert.Equal(("""{"a": 1}""", "7"), (ValueFormats.Decode(record.Value), record.Headers!["event-id"]));
         Assert.Matches(
             @"^_outbox/a%2Fb/\{0\}/~0{16}/[0-9a-f]{32}/0{8}$",
             ValueFormats.Decode(OutboxRows.PutsOf("orders", "a/b", [row])[0].Key));
         row[Array.IndexOf(row, (byte)'1')]++;
-        Assert.Throws<Errors.ReplicationException>(() => OutboxRows.Decode(new() { Value = row }));
+        Assert.Throws<Errors.ReplicationException>(() => OutboxRows.TryDecode(new() { Value = row }));
     }
 
     private static OutboxEvent[] Events(params int[] values) =>
@@ -209,7 +238,7 @@ public sealed class OutboxTests : Applications
     {
         using OutboxRelay relay = new(log, null);
         using CancellationTokenSource limit = new(Patience);
-        await relay.MoveBatchAsync(store, limit.Token);
+        await relay.MoveBatchAsync(store, new(OutboxRows.RangeOf(log.Name)), limit.Token);
     }
 
     private async Task<(IKeyValueStore, IReplicatedLog, JsonCollection<int>)> OpenAsync(string settings = "")

@@ -73,25 +73,31 @@ internal static class OutboxRows
         return buffer.WrittenSpan.ToArray();
     }
 
-    public static LogMessage Decode(KeyValueItem row)
+    /// <summary>Reads an event; null if the row is none that a log could take.</summary>
+    /// <exception cref="ReplicationException">It is from a later release, so its item is unknown.</exception>
+    public static LogMessage? TryDecode(KeyValueItem row)
     {
         try
         {
             using var document = JsonDocument.Parse(row.Value, new() { MaxDepth = int.MaxValue });
             JsonElement root = document.RootElement;
-            return root.GetProperty("version").GetInt32() == Version
-                ? new(
-                    JsonMarshal.GetRawUtf8Value(root.GetProperty("data")).ToArray(),
-                    root.GetProperty("headers").EnumerateObject()
-                        .ToDictionary(header => header.Name, header => header.Value.ToString()))
-                : throw new JsonException($"Its version is not {Version}.");
+            if (root.GetProperty("version").GetInt32() > Version)
+            {
+                throw new ReplicationException(
+                    $"Key '{Encoding.UTF8.GetString(row.Key.Span)}' is an event of a later release, and later events "
+                    + "wait behind it. Upgrade this instance, or delete the key.");
+            }
+
+            Dictionary<string, string> headers = root.GetProperty("headers").EnumerateObject()
+                .ToDictionary(header => header.Name, header => header.Value.ToString());
+            return HeaderCodec.Check(headers, out _) is null
+                ? new LogMessage(JsonMarshal.GetRawUtf8Value(root.GetProperty("data")).ToArray(), headers)
+                : null;
         }
         catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException
             or FormatException or ArgumentException)
         {
-            throw new ReplicationException(
-                $"Key '{Encoding.UTF8.GetString(row.Key.Span)}' is not an event that this release can read, and later "
-                + "events wait behind it. Upgrade this instance, or delete the key.", error);
+            return null;
         }
     }
 
