@@ -16,6 +16,8 @@ internal delegate (PendingBatch? Batch, Task? Ready) EarlyBatchSource(int index,
 internal sealed class BatchSender(
     IReplicatedLog log, TimeSpan deliveryTimeout, TimeProvider time, EarlyBatchSource source, CancellationToken aborted)
 {
+    private const int DefaultMaxRecordBytes = 1 << 20;
+
     private static readonly LogMessage[] Probe = [new(new byte[1])];
     private static readonly TimeSpan SessionMargin = TimeSpan.FromMinutes(1);
 
@@ -26,7 +28,7 @@ internal sealed class BatchSender(
     // The session must outlast the retries of a batch.
     private readonly TimeSpan _sessionTimeout = deliveryTimeout + SessionMargin;
     private long _lastCommit = long.MinValue;
-    private volatile int _maxRecordBytes = new KeyValueLimits().ValueBytesMax;
+    private volatile int _maxRecordBytes = DefaultMaxRecordBytes;
 
     /// <summary>Gets the size limit that a node last reported, or the default. Thread-safe.</summary>
     public int MaxRecordBytes => _maxRecordBytes;
