@@ -13,13 +13,14 @@ namespace Replication;
 /// </summary>
 /// <remarks>A conflict is a result. A write that is rejected, or whose outcome is unknown, throws
 /// <see cref="WriteFailedException"/>. An invalid id, ETag or token, or a value beyond the store's limits, throws
-/// <see cref="ArgumentException"/> before any effect. Canceling a write does not undo it.</remarks>
+/// <see cref="ArgumentException"/> before any effect. So does a write that would lose a member, with
+/// <see cref="NotSupportedException"/>. Canceling a write does not undo it.</remarks>
 /// <typeparam name="T">The type of the values, which are never null.</typeparam>
 [SuppressMessage("Naming", "CA1711", Justification = "A collection in the sense of a document database.")]
 public sealed class JsonCollection<T>
 {
     private readonly CollectionKeys _keys;
-    private readonly JsonTypeInfo<T> _typeInfo;
+    private readonly ItemCodec<T> _codec;
 
     /// <summary>Creates a handle, without calling the store.</summary>
     /// <param name="store">The store. Its default read level and durability apply.</param>
@@ -32,7 +33,7 @@ public sealed class JsonCollection<T>
 
     /// <summary>Creates a handle with custom or source-generated metadata.</summary>
     public JsonCollection(IKeyValueStore store, string prefix, JsonTypeInfo<T> typeInfo)
-        : this(CollectionKeys.Of(store, prefix), typeInfo)
+        : this(CollectionKeys.Of(store, prefix), new ItemCodec<T>(typeInfo))
     {
     }
 
@@ -45,15 +46,23 @@ public sealed class JsonCollection<T>
 
     /// <summary>Creates a handle with custom or source-generated metadata.</summary>
     public JsonCollection(PartitionedStore store, string prefix, JsonTypeInfo<T> typeInfo)
-        : this(CollectionKeys.Of(store, prefix), typeInfo)
+        : this(CollectionKeys.Of(store, prefix), new ItemCodec<T>(typeInfo))
     {
     }
 
-    internal JsonCollection(CollectionKeys keys, JsonTypeInfo<T> typeInfo)
+    /// <summary>Creates a handle with options.</summary>
+    public JsonCollection(IKeyValueStore store, string prefix, JsonCollectionOptions options)
+        : this(CollectionKeys.Of(store, prefix), ItemCodec<T>.Of(options))
     {
-        ArgumentNullException.ThrowIfNull(typeInfo);
-        (_keys, _typeInfo) = (keys, typeInfo);
     }
+
+    /// <summary>Creates a handle with options.</summary>
+    public JsonCollection(PartitionedStore store, string prefix, JsonCollectionOptions options)
+        : this(CollectionKeys.Of(store, prefix), ItemCodec<T>.Of(options))
+    {
+    }
+
+    internal JsonCollection(CollectionKeys keys, ItemCodec<T> codec) => (_keys, _codec) = (keys, codec);
 
     /// <summary>Gets the log that receives the events of writes; null if writes have no events.</summary>
     public IReplicatedLog? Outbox { get; init; }
@@ -79,7 +88,7 @@ public sealed class JsonCollection<T>
         string id, T value, IEnumerable<OutboxEvent> events, CancellationToken cancellationToken = default)
     {
         byte[] key = _keys.KeyOf(id);
-        ItemWrite write = WriteOf(key, Serialize(value), events);
+        ItemWrite write = WriteOf(key, _codec.Write(value), events);
         ItemWriter writer = await WriterOfAsync(key, cancellationToken).ConfigureAwait(false);
         return ResultOf(id, value, await writer.AddAsync(write, cancellationToken).ConfigureAwait(false));
     }
@@ -96,9 +105,13 @@ public sealed class JsonCollection<T>
     /// <summary>Replaces an item and adds events atomically, if it has an ETag.</summary>
     public async Task<JsonWriteResult<T>> ReplaceAsync(
         string id, T value, string etag, IEnumerable<OutboxEvent> events,
-        CancellationToken cancellationToken = default) =>
-        ResultOf(id, value, await ChangeAsync(id, Serialize(value), etag, events, cancellationToken)
-            .ConfigureAwait(false));
+        CancellationToken cancellationToken = default)
+    {
+        byte[] json = _codec.Write(value);
+        return ResultOf(id, value, await ChangeAsync(
+            id, current => _codec.Replace(current, value, json, wasRead: etag.Trim() != "*"), etag, events,
+            cancellationToken).ConfigureAwait(false));
+    }
 
     /// <summary>Deletes an item if it has an ETag; <c>*</c> matches any version.</summary>
     public Task<JsonWriteResult<T>> DeleteAsync(
@@ -110,7 +123,10 @@ public sealed class JsonCollection<T>
         string id, string etag, IEnumerable<OutboxEvent> events, CancellationToken cancellationToken = default) =>
         new() { Status = (await ChangeAsync(id, null, etag, events, cancellationToken).ConfigureAwait(false)).Status };
 
-    /// <summary>Replaces an existing item with a function of its value.</summary>
+    /// <summary>Replaces an existing item with a function of its value, and keeps the members that the type does not
+    /// know.</summary>
+    /// <exception cref="InvalidOperationException">An array's element has unknown members, and the new value does not
+    /// tell whether it was changed or replaced.</exception>
     /// <remarks>The function runs again after each conflict, so it must have no side effects. If it throws, nothing is
     /// written.</remarks>
     public Task<JsonWriteResult<T>> UpdateAsync(
@@ -133,8 +149,8 @@ public sealed class JsonCollection<T>
 
         ItemWrite Apply(KeyValueItem current)
         {
-            value = update(ValueOf(current));
-            return WriteOf(key, Serialize(value), events(value));
+            (value, byte[] json) = _codec.Update(current, update);
+            return WriteOf(key, json, events(value));
         }
     }
 
@@ -147,7 +163,8 @@ public sealed class JsonCollection<T>
     {
         (IReadOnlyList<KeyValueItem> items, string? next) = await new CollectionReader(_keys)
             .ReadPageAsync(pageSize, continuationToken, cancellationToken).ConfigureAwait(false);
-        return new() { Items = [.. items.Select(ItemOf)], ContinuationToken = next };
+        (List<JsonItem<T>> read, List<UnreadableItem> unreadable) = ReadEach(items, ItemOf, item => item);
+        return new() { Items = read, Unreadable = unreadable, ContinuationToken = next };
     }
 
     /// <summary>Streams changes without gaps or duplicates, in order within each partition, until canceled.</summary>
@@ -158,7 +175,11 @@ public sealed class JsonCollection<T>
     public IAsyncEnumerable<JsonChangeBatch<T>> WatchAsync(
         string? continuationToken = null, CancellationToken cancellationToken = default) =>
         new CollectionReader(_keys).WatchAsync(continuationToken, cancellationToken).Select(batch =>
-            new JsonChangeBatch<T> { Changes = [.. batch.Changes.Select(ChangeOf)], ContinuationToken = batch.Token });
+        {
+            (List<JsonChange<T>> read, List<UnreadableItem> unreadable) =
+                ReadEach(batch.Changes, ChangeOf, change => change.Item with { ModRevision = change.Revision });
+            return new JsonChangeBatch<T> { Changes = read, Unreadable = unreadable, ContinuationToken = batch.Token };
+        });
 
     /// <summary>Moves the store's events for <see cref="Outbox"/> to that log, until canceled. <c>AddJsonCollection</c>
     /// hosts this for you. Relays that overlap are safe, but repeat events.</summary>
@@ -178,13 +199,16 @@ public sealed class JsonCollection<T>
     };
 
     private async Task<ItemOutcome> ChangeAsync(
-        string id, byte[]? value, string etag, IEnumerable<OutboxEvent> events, CancellationToken token)
+        string id, Func<KeyValueItem, byte[]>? replace, string etag, IEnumerable<OutboxEvent> events,
+        CancellationToken token)
     {
         byte[] key = _keys.KeyOf(id);
         Predicate<KeyValueItem> matches = ETags.Parse(etag);
-        ItemWrite write = WriteOf(key, value, events);
+        ItemWrite write = WriteOf(key, null, events);
         ItemWriter writer = await WriterOfAsync(key, token).ConfigureAwait(false);
-        return await writer.ChangeAsync(current => matches(current) ? write : null, token).ConfigureAwait(false);
+        return await writer.ChangeAsync(
+            current => matches(current) ? write with { Value = replace?.Invoke(current) } : null, token)
+            .ConfigureAwait(false);
     }
 
     private async ValueTask<ItemWriter> WriterOfAsync(byte[] key, CancellationToken token) =>
@@ -200,20 +224,40 @@ public sealed class JsonCollection<T>
     private IReplicatedLog RequireOutbox() => Outbox ?? throw new InvalidOperationException(
         $"Collection '{_keys.Prefix}' has no log for events. Pass outbox: to AddJsonCollection, or set Outbox.");
 
-    private byte[] Serialize(T value) => value is null
-        ? throw new ArgumentNullException(nameof(value), "An item cannot be null. To remove it, call DeleteAsync.")
-        : JsonSerializer.SerializeToUtf8Bytes(value, _typeInfo);
+    private (List<TResult> Read, List<UnreadableItem> Unreadable) ReadEach<TSource, TResult>(
+        IReadOnlyList<TSource> sources, Func<TSource, TResult> read, Func<TSource, KeyValueItem> itemOf)
+    {
+        (List<TResult> results, List<UnreadableItem> unreadable) = (new(sources.Count), []);
+        foreach (TSource source in sources)
+        {
+            try
+            {
+                results.Add(read(source));
+            }
+            catch (JsonException error) when (_codec.Options.SkipUnreadableItems)
+            {
+                KeyValueItem item = itemOf(source);
+                unreadable.Add(new()
+                {
+                    Id = _keys.DisplayIdOf(item.Key),
+                    Key = item.Key,
+                    ETag = ETags.Of(item),
+                    Revision = item.ModRevision,
+                    Error = error.Message,
+                });
+            }
+        }
 
-    private T ValueOf(KeyValueItem item) => item.ValueAsJson(_typeInfo) ?? throw new JsonException(
-        $"The value of key '{Decode(item.Key)}' is null, not a {typeof(T).Name}. Replace or delete it.");
+        return (results, unreadable);
+    }
 
     private JsonItem<T> ItemOf(KeyValueItem item) =>
-        new() { Id = _keys.IdOf(item.Key), Value = ValueOf(item), ETag = ETags.Of(item) };
+        new() { Id = _keys.IdOf(item.Key), Value = _codec.Read(item), ETag = ETags.Of(item) };
 
     private JsonChange<T> ChangeOf(KeyValueChange change) => new()
     {
         Key = _keys.IdOf(change.Item.Key),
-        Value = change.IsDelete ? default : ValueOf(change.Item),
+        Value = change.IsDelete ? default : _codec.Read(change.Item),
         ETag = change.IsDelete ? null : ETags.Of(change.Item),
         IsDelete = change.IsDelete,
         Revision = change.Revision,

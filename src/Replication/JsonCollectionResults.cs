@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace Replication;
 
 /// <summary>One version of an item in a <see cref="JsonCollection{T}"/>.</summary>
@@ -14,12 +16,36 @@ public sealed class JsonItem<T>
     public required string ETag { get; init; }
 }
 
+/// <summary>A version of an item that is not a value of its collection's type.</summary>
+public sealed class UnreadableItem
+{
+    /// <summary>Gets the id. If the key is not UTF-8, this only resembles it: delete <see cref="Key"/> in the store.
+    /// </summary>
+    public required string Id { get; init; }
+
+    /// <summary>Gets the key in the store.</summary>
+    public required ReadOnlyMemory<byte> Key { get; init; }
+
+    /// <summary>Gets the ETag with which to replace or delete this version.</summary>
+    public required string ETag { get; init; }
+
+    /// <summary>Gets the revision, which orders this version among the changes of its item.</summary>
+    public required long Revision { get; init; }
+
+    /// <summary>Gets why it cannot be read.</summary>
+    public required string Error { get; init; }
+}
+
 /// <summary>Consecutive items of a <see cref="JsonCollection{T}"/>.</summary>
 /// <typeparam name="T">The type of the values.</typeparam>
 public sealed class JsonPage<T>
 {
     /// <summary>Gets the items, ordered by the UTF-8 bytes of their ids.</summary>
     public required IReadOnlyList<JsonItem<T>> Items { get; init; }
+
+    /// <summary>Gets the items that <see cref="JsonCollectionOptions.SkipUnreadableItems"/> left out.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<UnreadableItem> Unreadable { get; init; } = [];
 
     /// <summary>Gets the URL-safe token of the next page; null after the last.</summary>
     public string? ContinuationToken { get; init; }
@@ -31,6 +57,10 @@ public sealed class JsonChangeBatch<T>
 {
     /// <summary>Gets the changes, whose keys are item ids; empty if only the token is new.</summary>
     public required IReadOnlyList<JsonChange<T>> Changes { get; init; }
+
+    /// <summary>Gets the changes that <see cref="JsonCollectionOptions.SkipUnreadableItems"/> left out.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<UnreadableItem> Unreadable { get; init; } = [];
 
     /// <summary>Gets the URL-safe token that resumes the watch after this batch.</summary>
     public required string ContinuationToken { get; init; }

@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Replication.Kv;
+using Replication.Values;
 using static Replication.ValueFormats;
 
 namespace Replication;
@@ -10,7 +11,9 @@ namespace Replication;
 /// <summary>JSON values under string keys. The default options are <see cref="JsonSerializerOptions.Web"/>.</summary>
 /// <remarks>Reads throw <see cref="JsonException"/> for a value that does not match the type. Use a nullable type, such
 /// as <c>int?</c>, to tell an absent key from a default value. Types without properties, such as tuples, are stored by
-/// their public fields. Enumerations and watches skip the library's <c>_locks/</c>, <c>_elections/</c>,
+/// their public fields. An update keeps the members that its type does not know. A write that would lose a member
+/// throws <see cref="NotSupportedException"/>.
+/// Enumerations and watches skip the library's <c>_locks/</c>, <c>_elections/</c>,
 /// <c>_seeded/</c>, <c>_outbox/</c> and <c>_cache/</c> keys, unless the prefix starts with one of these.</remarks>
 public static class KeyValueJsonExtensions
 {
@@ -26,7 +29,7 @@ public static class KeyValueJsonExtensions
     public static Task PutJsonAsync<T>(
         this IKeyValueStore store, string key, T value, JsonTypeInfo<T> typeInfo,
         CancellationToken cancellationToken = default) =>
-        store.PutBytesAsync(key, JsonSerializer.SerializeToUtf8Bytes(value, typeInfo), cancellationToken);
+        store.PutBytesAsync(key, Write(value, typeInfo), cancellationToken);
 
     /// <summary>Sets a key to a JSON value with a time to live, from 1 s to 365 days.</summary>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
@@ -40,7 +43,7 @@ public static class KeyValueJsonExtensions
     public static Task PutJsonAsync<T>(
         this IKeyValueStore store, string key, T value, JsonTypeInfo<T> typeInfo, TimeSpan ttl,
         CancellationToken cancellationToken = default) =>
-        store.PutBytesAsync(key, JsonSerializer.SerializeToUtf8Bytes(value, typeInfo), ttl, cancellationToken);
+        store.PutBytesAsync(key, Write(value, typeInfo), ttl, cancellationToken);
 
     /// <inheritdoc cref="KeyValueTransactionExtensions.UpdateAsync"/>
     [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
@@ -51,10 +54,28 @@ public static class KeyValueJsonExtensions
     /// <inheritdoc cref="KeyValueTransactionExtensions.UpdateAsync"/>
     public static Task<T?> UpdateJsonAsync<T>(
         this IKeyValueStore store, string key, Func<T?, T?> update, JsonTypeInfo<T> typeInfo,
-        CancellationToken cancellationToken = default) =>
-        store.UpdateDecodedAsync(
-            key, update, bytes => Parse(key, bytes, typeInfo),
-            value => JsonSerializer.SerializeToUtf8Bytes(value, typeInfo), cancellationToken);
+        CancellationToken cancellationToken = default)
+    {
+        JsonContract contract = JsonContract.Of(typeInfo);
+        return store.UpdateEncodedAsync(key, update, Apply, cancellationToken);
+
+        (T?, byte[]?) Apply(KeyValueReadResult read)
+        {
+            T? old = read.Found ? Parse(key, read.Value, typeInfo) : default;
+            UnknownMembers? unknown = old is null || !read.Found ? null : contract.FindUnknown(read.Value, old);
+            if (update(old) is not { } value)
+            {
+                return default;
+            }
+
+            if (read.Found)
+            {
+                contract.CheckReadsBack(read.Value);
+            }
+
+            return (value, contract.Keep(unknown, contract.Write(value, ValueUse.Item), value));
+        }
+    }
 
     /// <summary>Reads a JSON value at the default level. Returns the default if the key is absent.</summary>
     [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
@@ -131,7 +152,7 @@ public static class KeyValueJsonExtensions
         this KeyValueTransaction transaction, string key, T value, JsonTypeInfo<T> typeInfo,
         TimeSpan? ttl = null, long leaseId = 0) =>
         (transaction ?? throw new ArgumentNullException(nameof(transaction)))
-            .Then(TxnOperation.Put(key, JsonSerializer.SerializeToUtf8Bytes(value, typeInfo), ttl, leaseId));
+            .Then(TxnOperation.Put(key, Write(value, typeInfo), ttl, leaseId));
 
     /// <summary>Adds a put of a JSON value that runs if a condition fails.</summary>
     [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
@@ -145,7 +166,7 @@ public static class KeyValueJsonExtensions
         this KeyValueTransaction transaction, string key, T value, JsonTypeInfo<T> typeInfo,
         TimeSpan? ttl = null, long leaseId = 0) =>
         (transaction ?? throw new ArgumentNullException(nameof(transaction)))
-            .Else(TxnOperation.Put(key, JsonSerializer.SerializeToUtf8Bytes(value, typeInfo), ttl, leaseId));
+            .Else(TxnOperation.Put(key, Write(value, typeInfo), ttl, leaseId));
 
     /// <summary>Decodes the value as JSON.</summary>
     [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
@@ -165,7 +186,7 @@ public static class KeyValueJsonExtensions
     /// <summary>Decodes the value as JSON, with the given metadata.</summary>
     /// <returns>The default if the key is absent.</returns>
     public static T? ValueAsJson<T>(this KeyValueReadResult result, JsonTypeInfo<T> typeInfo) =>
-        result.Found ? JsonSerializer.Deserialize(result.Value.Span, typeInfo) : default;
+        result.Found ? JsonContract.Of(typeInfo).Read<T>(result.Value) : default;
 
     private static JsonChange<T> Parse<T>(KeyValueChange change, JsonTypeInfo<T> typeInfo) => new()
     {
@@ -175,17 +196,9 @@ public static class KeyValueJsonExtensions
         Revision = change.Revision,
     };
 
-    private static T? Parse<T>(string key, ReadOnlyMemory<byte> value, JsonTypeInfo<T> typeInfo)
-    {
-        try
-        {
-            return JsonSerializer.Deserialize(value.Span, typeInfo);
-        }
-        catch (JsonException error)
-        {
-            throw new JsonException(
-                $"The value of key '{key}' is not JSON for {typeof(T).Name}: {error.Message}", error.Path,
-                error.LineNumber, error.BytePositionInLine, error);
-        }
-    }
+    private static T? Parse<T>(string key, ReadOnlyMemory<byte> value, JsonTypeInfo<T> typeInfo) =>
+        JsonContract.Of(typeInfo).Read<T>(value, "key", key);
+
+    private static byte[] Write<T>(T value, JsonTypeInfo<T> typeInfo) =>
+        JsonContract.Of(typeInfo).Write(value, ValueUse.Value);
 }

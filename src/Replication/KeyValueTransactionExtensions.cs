@@ -61,9 +61,18 @@ public static class KeyValueTransactionExtensions
             .ConfigureAwait(false)).EnsureCommitted();
     }
 
-    internal static async Task<T?> UpdateDecodedAsync<T>(
+    internal static Task<T?> UpdateDecodedAsync<T>(
         this IKeyValueStore store, string key, Func<T?, T?> update, Func<ReadOnlyMemory<byte>, T?> decode,
-        Func<T, byte[]> encode, CancellationToken cancellationToken)
+        Func<T, byte[]> encode, CancellationToken cancellationToken) =>
+        store.UpdateEncodedAsync(
+            key, update,
+            read => update(read.Found ? decode(read.Value) : default) is { } value ? (value, encode(value)) : default,
+            cancellationToken);
+
+    /// <summary>Stores the bytes that <paramref name="apply"/> makes of the caller's update; null deletes.</summary>
+    internal static async Task<T?> UpdateEncodedAsync<T>(
+        this IKeyValueStore store, string key, Func<T?, T?> update,
+        Func<KeyValueReadResult, (T? Value, byte[]? Encoded)> apply, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(update);
@@ -74,12 +83,12 @@ public static class KeyValueTransactionExtensions
             long start = TimeProvider.System.GetTimestamp();
             KeyValueReadResult read =
                 await store.GetAsync(bytes, ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
-            T? value = update(read.Found ? decode(read.Value) : default);
+            (T? value, byte[]? encoded) = apply(read);
             KeyValueTransaction transaction = new KeyValueTransaction()
                 .If(TxnCondition.ModRevision(bytes, TxnComparison.Equal, read.ModRevision))
-                .Then(value is null
+                .Then(encoded is null
                     ? TxnOperation.Delete(bytes)
-                    : TxnOperation.Put(bytes, encode(value), leaseId: read.LeaseId));
+                    : TxnOperation.Put(bytes, encoded, leaseId: read.LeaseId));
 
             // A failover may reuse the key's revision for another value, so the write also names its history.
             StorePosition written = read.Position with { Revision = read.ModRevision, Timestamp = default };

@@ -3,18 +3,22 @@ using MessagePack;
 using MessagePack.Resolvers;
 using Replication.Kv;
 using Replication.Log;
+using Replication.Values;
 using static Replication.ValueFormats;
 
 namespace Replication;
 
 /// <summary>MessagePack values in stores and logs.</summary>
 /// <remarks>MessagePack attributes are honored. A type without them is stored as a map of its public members. Types
-/// must be public. For other serializer options, use the methods that take bytes.</remarks>
+/// must be public. For other serializer options, use the methods that take bytes. A write that would lose a
+/// member throws <see cref="NotSupportedException"/>.</remarks>
 [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
 public static class MessagePackValueExtensions
 {
     private static readonly MessagePackSerializerOptions Options =
         ContractlessStandardResolver.Options.WithSecurity(MessagePackSecurity.UntrustedData);
+
+    private static readonly MessagePackWriting Writing = new(Options);
 
     /// <summary>Sets a key to a MessagePack value.</summary>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
@@ -48,7 +52,7 @@ public static class MessagePackValueExtensions
     /// <summary>Deserializes a MessagePack record.</summary>
     public static T? ReadMessagePack<T>(this LogRecord record) => Deserialize<T>(record.Value);
 
-    private static byte[] Serialize<T>(T value) => MessagePackSerializer.Serialize(value, Options);
+    private static byte[] Serialize<T>(T value) => Writing.Write(value);
 
     private static T Deserialize<T>(ReadOnlyMemory<byte> bytes)
     {

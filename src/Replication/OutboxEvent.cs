@@ -1,6 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Replication.Values;
 using static Replication.ValueFormats;
 
 namespace Replication;
@@ -24,16 +24,17 @@ public sealed class OutboxEvent
 
     internal byte[] Data { get; }
 
-    /// <summary>Serializes an event.</summary>
+    /// <summary>Serializes an event, with the members of its actual type.</summary>
     /// <param name="type">A name by which consumers tell events apart, such as <c>order-placed</c>.</param>
     /// <param name="value">The value of the record.</param>
     [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
     public static OutboxEvent Create<T>(string type, T value) => Create(type, value, Json<T>());
 
     /// <summary>Serializes an event with custom or source-generated metadata.</summary>
+    /// <exception cref="NotSupportedException">The metadata lacks the event's actual type.</exception>
     public static OutboxEvent Create<T>(string type, T value, JsonTypeInfo<T> typeInfo)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(type);
-        return new(type, JsonSerializer.SerializeToUtf8Bytes(value, typeInfo));
+        return new(type, JsonContract.Of(typeInfo).Write(value, ValueUse.Message));
     }
 }

@@ -1,7 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Replication.Partitioning;
+using Replication.Values;
 using static Replication.ValueFormats;
 
 namespace Replication;
@@ -35,5 +35,5 @@ public static class PartitionedLogExtensions
     public static Task<long> AppendJsonAsync<T>(
         this PartitionedLog log, string partitionKey, T value, JsonTypeInfo<T> typeInfo,
         CancellationToken cancellationToken = default) =>
-        log.AppendBytesAsync(partitionKey, JsonSerializer.SerializeToUtf8Bytes(value, typeInfo), cancellationToken);
+        log.AppendBytesAsync(partitionKey, JsonContract.Of(typeInfo).Write(value, ValueUse.Message), cancellationToken);
 }

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Replication.Log;
+using Replication.Values;
 using static Replication.ValueFormats;
 
 namespace Replication;
@@ -36,7 +37,7 @@ public static class ReplicatedLogExtensions
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public static Task<long> AppendJsonAsync<T>(
         this IReplicatedLog log, T value, JsonTypeInfo<T> typeInfo, CancellationToken cancellationToken = default) =>
-        log.AppendBytesAsync(JsonSerializer.SerializeToUtf8Bytes(value, typeInfo), cancellationToken);
+        log.AppendBytesAsync(JsonContract.Of(typeInfo).Write(value, ValueUse.Message), cancellationToken);
 
     /// <summary>Decodes a UTF-8 record.</summary>
     /// <exception cref="System.Text.DecoderFallbackException">The record is not valid UTF-8.</exception>
@@ -48,5 +49,5 @@ public static class ReplicatedLogExtensions
 
     /// <summary>Deserializes a JSON record with the given metadata.</summary>
     public static T? ReadJson<T>(this LogRecord record, JsonTypeInfo<T> typeInfo) =>
-        JsonSerializer.Deserialize(record.Value.Span, typeInfo);
+        JsonContract.Of(typeInfo).Read<T>(record.Value, "record", $"{record.Position}");
 }

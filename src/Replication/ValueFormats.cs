@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Text;
+using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 
 namespace Replication;
@@ -24,4 +25,33 @@ internal static class ValueFormats
 
     [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
     public static JsonTypeInfo<T> Json<T>() => (JsonTypeInfo<T>)JsonFields.Options.GetTypeInfo(typeof(T));
+
+    /// <summary>Gets the metadata of the options, or of the default ones. Without a resolver it uses reflection, unless
+    /// the application has turned that off.</summary>
+    [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Guarded by the feature switch.")]
+    [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Guarded by the feature switch.")]
+    public static JsonTypeInfo<T> JsonWith<T>(JsonSerializerOptions? options)
+    {
+        if (options?.TypeInfoResolver is not null)
+        {
+            return Resolve(new(options));
+        }
+
+        if (JsonSerializer.IsReflectionEnabledByDefault)
+        {
+            return options is null
+                ? Json<T>()
+                : Resolve(new(options) { TypeInfoResolver = new DefaultJsonTypeInfoResolver() });
+        }
+
+        throw new InvalidOperationException(
+            $"Reflection is off, so there is no JSON metadata for {typeof(T).Name}. Set SerializerOptions to the "
+            + "Options of a JsonSerializerContext.");
+
+        static JsonTypeInfo<T> Resolve(JsonSerializerOptions copy)
+        {
+            copy.MakeReadOnly();
+            return (JsonTypeInfo<T>)copy.GetTypeInfo(typeof(T));
+        }
+    }
 }

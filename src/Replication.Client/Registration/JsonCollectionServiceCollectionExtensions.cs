@@ -31,15 +31,25 @@ public static class JsonCollectionServiceCollectionExtensions
     /// <inheritdoc cref="AddJsonCollection{T}(IServiceCollection, string, string, string, bool)"/>
     public static IServiceCollection AddJsonCollection<T>(
         this IServiceCollection services, string store, string prefix, JsonTypeInfo<T> typeInfo,
-        string? outbox = null, bool partitioned = false)
+        string? outbox = null, bool partitioned = false) =>
+        Add(services, store, prefix, new ItemCodec<T>(typeInfo), outbox, partitioned);
+
+    /// <summary>Adds a <see cref="JsonCollection{T}"/> with options.</summary>
+    /// <inheritdoc cref="AddJsonCollection{T}(IServiceCollection, string, string, string, bool)"/>
+    public static IServiceCollection AddJsonCollection<T>(
+        this IServiceCollection services, string store, string prefix, JsonCollectionOptions options,
+        string? outbox = null, bool partitioned = false) =>
+        Add(services, store, prefix, ItemCodec<T>.Of(options), outbox, partitioned);
+
+    private static IServiceCollection Add<T>(
+        IServiceCollection services, string store, string prefix, ItemCodec<T> codec, string? outbox, bool partitioned)
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrEmpty(store);
-        ArgumentNullException.ThrowIfNull(typeInfo);
         CollectionKeys.CheckPrefix(prefix);
         Reserve(services, store, prefix, typeof(T));
         services.AddNamed(prefix, provider =>
-            new JsonCollection<T>(KeysOf(provider, store, prefix, partitioned), typeInfo)
+            new JsonCollection<T>(KeysOf(provider, store, prefix, partitioned), codec)
             {
                 Outbox = outbox is null ? null : LogOf(provider, outbox, prefix),
             });
@@ -48,7 +58,7 @@ public static class JsonCollectionServiceCollectionExtensions
             provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Outbox") ?? NullLogger.Instance));
     }
 
-    // JSON of another type usually deserializes without an error, and an update would then drop its fields.
+    // JSON of another type usually deserializes without an error, and a write would then mix the two.
     private static void Reserve(IServiceCollection services, string store, string prefix, Type type)
     {
         foreach (Reservation other in services.Select(service => service.ImplementationInstance).OfType<Reservation>())

@@ -1,3 +1,6 @@
+using System.Text;
+using System.Text.Json;
+using System.Text.Unicode;
 using Replication.Kv;
 using Replication.Partitioning;
 
@@ -46,9 +49,17 @@ internal sealed class CollectionKeys(
         return [.. _prefix, .. ValueFormats.Encode(id)];
     }
 
-    public string IdOf(ReadOnlyMemory<byte> key) => ValueFormats.Decode(key[_prefix.Length..]);
+    public string IdOf(ReadOnlyMemory<byte> key) => Utf8.IsValid(IdBytesOf(key))
+        ? DisplayIdOf(key)
+        : throw new JsonException(
+            $"Key '{Prefix}{DisplayIdOf(key)}' (hex {Convert.ToHexString(key.Span)}) is not UTF-8, so it is not an "
+            + "item. Delete it in the store.");
+
+    public string DisplayIdOf(ReadOnlyMemory<byte> key) => Encoding.UTF8.GetString(IdBytesOf(key));
+
+    public ReadOnlySpan<byte> IdBytesOf(ReadOnlyMemory<byte> key) => key.Span[_prefix.Length..];
 
     /// <summary>Gets the keys of the items after an id; all of them for the empty id.</summary>
-    public KeyRange After(string id) =>
-        KeyRange.Prefix(_prefix).After(ValueFormats.Encode(Prefix + id), reverse: false);
+    public KeyRange After(ReadOnlySpan<byte> id) =>
+        KeyRange.Prefix(_prefix).After((byte[])[.. _prefix, .. id], reverse: false);
 }

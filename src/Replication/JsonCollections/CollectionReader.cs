@@ -15,7 +15,7 @@ internal sealed class CollectionReader(CollectionKeys keys)
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(pageSize);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(pageSize, MaxPageSize);
         ContinuationTokens tokens = new(keys, "page");
-        KeyRange range = keys.After(string.IsNullOrEmpty(token) ? "" : tokens.Decode(token));
+        KeyRange range = keys.After(string.IsNullOrEmpty(token) ? [] : tokens.DecodeBytes(token));
         PartitionedStore store = await keys.OpenAsync(cancellationToken).ConfigureAwait(false);
         int[] partitions = store.PartitionsOf(range);
 
@@ -34,7 +34,7 @@ internal sealed class CollectionReader(CollectionKeys keys)
             merge.Advance();
         }
 
-        return (items, merge.IsFinished ? null : tokens.Encode(keys.IdOf(items[^1].Key)));
+        return (items, merge.IsFinished ? null : tokens.Encode(keys.IdBytesOf(items[^1].Key)));
     }
 
     public IAsyncEnumerable<(IReadOnlyList<KeyValueChange> Changes, string Token)> WatchAsync(
@@ -52,7 +52,7 @@ internal sealed class CollectionReader(CollectionKeys keys)
         PartitionedPosition? after, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         PartitionedStore store = await keys.OpenAsync(cancellationToken).ConfigureAwait(false);
-        PartitionWatch watch = new(store, new(keys.After(""))) { WaitsOutOutages = true };
+        PartitionWatch watch = new(store, new(keys.After([]))) { WaitsOutOutages = true };
         await foreach (PartitionedChangeBatch batch in watch.RunAsync(after, cancellationToken).ConfigureAwait(false))
         {
             yield return batch;

@@ -14,13 +14,17 @@ internal sealed class ContinuationTokens(CollectionKeys keys, string kind)
     private const int ChecksumBytes = sizeof(long);
     private const int MaxLength = 2 * KeyValueFormat.KeyBytesMax;
 
-    public string Encode(string text)
+    public string Encode(string text) => Encode(Encoding.UTF8.GetBytes(text));
+
+    public string Encode(ReadOnlySpan<byte> text)
     {
-        byte[] checksum = XxHash3.Hash(Encoding.UTF8.GetBytes($"{kind}\0{keys.StoreName}\0{keys.Prefix}\0{text}"));
-        return Base64Url.EncodeToString([Version, .. Encoding.UTF8.GetBytes(text), .. checksum]);
+        byte[] scope = Encoding.UTF8.GetBytes($"{kind}\0{keys.StoreName}\0{keys.Prefix}\0");
+        return Base64Url.EncodeToString([Version, .. text, .. XxHash3.Hash((byte[])[.. scope, .. text])]);
     }
 
-    public string Decode(string continuationToken)
+    public string Decode(string continuationToken) => Encoding.UTF8.GetString(DecodeBytes(continuationToken));
+
+    public byte[] DecodeBytes(string continuationToken)
     {
         byte[] bytes;
         try
@@ -32,8 +36,8 @@ internal sealed class ContinuationTokens(CollectionKeys keys, string kind)
             throw Invalid(continuationToken);
         }
 
-        // Encoding it again checks the version, the UTF-8 and the checksum.
-        string text = bytes.Length > ChecksumBytes ? Encoding.UTF8.GetString(bytes.AsSpan(1..^ChecksumBytes)) : "";
+        // Encoding it again checks the version and the checksum.
+        byte[] text = bytes.Length > ChecksumBytes ? bytes[1..^ChecksumBytes] : [];
         return Encode(text) == continuationToken ? text : throw Invalid(continuationToken);
     }
 

@@ -29,6 +29,7 @@ public sealed partial class FolderLayerTests
             ["Replication.Codecs", "Replication.Serialization.MessagePackSerializationException"],
         ["Replication.Errors"] = ["Replication.Primitives"],
         ["Replication.Codecs"] = [],
+        ["Replication.Values"] = [],
         ["Replication.Encryption"] = ["Replication.Errors", "Replication.Storage.Files"],
         ["Replication.Parsing"] = ["Replication.Storage.Identity"],
         ["Replication.Serialization"] = ["Replication.Codecs"],

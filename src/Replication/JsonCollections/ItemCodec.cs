@@ -1,0 +1,66 @@
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using Replication.Kv;
+using Replication.Values;
+
+namespace Replication.JsonCollections;
+
+/// <summary>Turns a collection's items into bytes and back, as its options say.</summary>
+internal sealed class ItemCodec<T>
+{
+    private readonly JsonTypeInfo<T> _typeInfo;
+
+    public ItemCodec(JsonTypeInfo<T> typeInfo, JsonCollectionOptions? options = null)
+    {
+        ArgumentNullException.ThrowIfNull(typeInfo);
+        (_typeInfo, Options) = (typeInfo, options ?? new());
+    }
+
+    public JsonCollectionOptions Options { get; }
+
+    private JsonContract Contract => field ??= JsonContract.Of(_typeInfo);
+
+    public static ItemCodec<T> Of(JsonCollectionOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        return new(ValueFormats.JsonWith<T>(options.SerializerOptions), options);
+    }
+
+    public byte[] Write(T value) => value is null
+        ? throw new ArgumentNullException(nameof(value), "An item cannot be null. To remove it, call DeleteAsync.")
+        : Contract.Write(value, ValueUse.Item);
+
+    public T Read(KeyValueItem item)
+    {
+        string key = Encoding.UTF8.GetString(item.Key.Span);
+        return Contract.Read<T>(item.Value, "key", key) ?? throw new JsonException(
+            $"The value of key '{key}' is null, not a {typeof(T).Name}. Replace or delete it.");
+    }
+
+    public (T Value, byte[] Json) Update(KeyValueItem current, Func<T, T> update)
+    {
+        T read = Read(current);
+        Contract.CheckReadsBack(current.Value);
+        UnknownMembers? unknown = Options.KeepUnknownMembersOnUpdate ? Contract.FindUnknown(current.Value, read) : null;
+        T value = update(read);
+        return (value, Contract.Keep(unknown, Write(value), value));
+    }
+
+    /// <summary>Gets what replaces an item.</summary>
+    /// <param name="current">The stored item.</param>
+    /// <param name="value">The new value.</param>
+    /// <param name="json">Its JSON.</param>
+    /// <param name="wasRead">Whether the caller named a version, and so may have got the value from a read.</param>
+    public byte[] Replace(KeyValueItem current, T value, byte[] json, bool wasRead)
+    {
+        if (wasRead)
+        {
+            Contract.CheckReadsBack(current.Value);
+        }
+
+        return Options.KeepUnknownMembersOnReplace
+            ? Contract.Keep(Contract.FindUnknown(current.Value, Read(current)), json, value)
+            : json;
+    }
+}
