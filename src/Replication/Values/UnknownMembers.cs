@@ -78,9 +78,23 @@ internal sealed class UnknownMembers
         _ => false,
     };
 
+    private static bool Includes(JsonElement stored, JsonElement read) => (stored.ValueKind, read.ValueKind) switch
+    {
+        (JsonValueKind.Object, JsonValueKind.Object) =>
+            read.EnumerateObject().All(member => Includes(stored.Member(member.Name), member.Value)),
+        (JsonValueKind.Undefined, _) or (_, JsonValueKind.Undefined) => false,
+        _ => JsonElement.DeepEquals(stored, read),
+    };
+
     // A set or a constructor may have reordered the stored elements, or dropped some.
     private static int[] Align(JsonElement[] stored, JsonPart[] read, JsonShape element)
     {
+        bool isSameLength = stored.Length == read.Length;
+        if (isSameLength && stored.Zip(read).All(pair => Includes(pair.First, pair.Second.Json)))
+        {
+            return [.. Enumerable.Range(0, stored.Length)];
+        }
+
         Dictionary<string, Queue<int>> places = Enumerable.Range(0, read.Length)
             .GroupBy(at => read[at].Json.Compact() ?? "").ToDictionary(same => same.Key, same => new Queue<int>(same));
         JsonContract? contract = element.Info is { } info ? JsonContract.Of(info) : null;
@@ -89,7 +103,6 @@ internal sealed class UnknownMembers
                 ? at
                 : -1);
         HashSet<int> taken = [.. found];
-        bool isSameLength = stored.Length == read.Length;
         return [.. found.Select((at, index) => at < 0 && isSameLength && !taken.Contains(index) ? index : at)];
     }
 
