@@ -55,7 +55,9 @@ public sealed class RaftPeerMessage : PeerMessage
     public IReadOnlyList<LogEntry> Entries => _entries;
 
     /// <inheritdoc/>
-    public override bool IsBulk => _entries.Length > 0;
+    /// <remarks>An empty AppendEntries asks whether the earlier ones arrived, so it must stay behind them. If it passed
+    /// them on a slow line, the follower would refuse it, and the leader would send them all again.</remarks>
+    public override bool IsBulk => _entries.Length > 0 || Message is AppendEntries;
 
     /// <inheritdoc/>
     public override int SizeBytes { get; }

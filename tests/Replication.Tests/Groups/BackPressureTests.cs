@@ -1,5 +1,6 @@
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Transport;
 
 namespace Replication.Tests.Groups;
 
@@ -44,6 +45,30 @@ public sealed class BackPressureTests
         cluster.RunFor(1);
         Assert.Equal(10, leader.Machine.Commands.Count);
         Assert.All(proposals, proposal => Assert.Equal(1, proposal.Ends));
+    }
+
+    [Fact]
+    public void Entries_that_take_many_heartbeats_to_arrive_are_sent_once()
+    {
+        SteppedCluster cluster = new();
+        SteppedNode leader = cluster.ElectLeader();
+        cluster.RunFor(0.2);
+        int sentEntries = 0;
+        cluster.Loses = (from, to, message) =>
+        {
+            if (message.IsBulk)
+            {
+                sentEntries += ((RaftPeerMessage)message).Entries.Count;
+                cluster.Deliver(from, to, message, TimeSpan.FromSeconds(1));
+            }
+
+            return message.IsBulk;
+        };
+
+        TestProposal write = leader.Propose(Kilobyte);
+        cluster.RunFor(3);
+
+        Assert.Equal((true, 2), (write.IsCommitted, sentEntries));
     }
 
     [Fact]

@@ -201,7 +201,8 @@ internal sealed class NetworkLink : SimulationActor
             return;
         }
 
-        int stream = message.IsBulk ? 1 : 0;
+        // Leaders before release 0.5 let an empty AppendEntries overtake entries, which is the harder case.
+        int stream = message.IsBulk && message is not RaftPeerMessage { Entries.Count: 0 } ? 1 : 0;
         long delay = Carry(bytes, trouble) + Delay(trouble);
         if (_random.Chance(trouble.Loss))
         {
