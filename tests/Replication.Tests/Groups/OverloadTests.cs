@@ -10,6 +10,9 @@ public sealed class OverloadTests
 {
     private const string Renewal = "renew";
 
+    // So many writes of 60 KB fill a group's first window of 2 MiB.
+    private const int LargeInWindow = 35;
+
     private static readonly string Kilobyte = new('x', 1000);
 
     [Fact]
@@ -101,6 +104,40 @@ public sealed class OverloadTests
 
         Assert.Equal(RejectReason.Overloaded, old.Result?.Reason);
         Assert.Equal(["stall", "young"], leader.Machine.Commands);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void Large_writes_that_a_stalled_group_cannot_take_are_rejected_and_in_no_log(bool isForwarded)
+    {
+        SteppedCluster cluster = Start(new());
+        SteppedNode node = isForwarded ? cluster.Follower : cluster.Leader;
+        cluster.Nodes.ToList().ForEach(each => each.IsFlushStalled = true);
+
+        TestProposal[] writes = ProposeLarge(node);
+        cluster.RunFor(11);
+        cluster.Nodes.ToList().ForEach(each => each.IsFlushStalled = false);
+        cluster.RunFor(2);
+
+        Assert.All(writes[LargeInWindow..], write => Assert.Equal(WriteOutcome.Rejected, write.Result?.Outcome));
+        Assert.Equal(LargeInWindow, cluster.Leader.Machine.Commands.Count);
+    }
+
+    [Theory, InlineData(0.1, false), InlineData(1, true)]
+    public void A_small_write_passes_large_ones_only_after_they_have_waited(double seconds, bool passes)
+    {
+        SteppedCluster cluster = Start(new());
+        SteppedNode node = cluster.Follower;
+        cluster.Nodes.ToList().ForEach(each => each.IsFlushStalled = true);
+        TestProposal[] writes = ProposeLarge(node);
+        cluster.RunFor(seconds);
+
+        node.Propose("s");
+        cluster.RunFor(0.01);
+        cluster.Nodes.ToList().ForEach(each => each.IsFlushStalled = false);
+        cluster.RunFor(2);
+
+        Assert.Equal(passes ? LargeInWindow : writes.Length, node.Machine.Commands.ToList().IndexOf("s"));
+        Assert.All(writes, write => Assert.True(write.IsCommitted));
     }
 
     [Fact]
@@ -195,6 +232,9 @@ public sealed class OverloadTests
         cluster.RunFor(0.2);
         return cluster;
     }
+
+    private static TestProposal[] ProposeLarge(SteppedNode node) =>
+        [.. Enumerable.Range(0, LargeInWindow + 5).Select(i => node.Propose(i + new string('x', 60_000)))];
 
     // Writes wait from now on, because a checkpoint is overdue.
     private static SteppedNode Stall(SteppedCluster cluster)

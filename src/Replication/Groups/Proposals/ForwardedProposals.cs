@@ -26,6 +26,9 @@ internal sealed class ForwardedProposals
     /// <summary>Gets the payload bytes of what is under way.</summary>
     public long Bytes { get; private set; }
 
+    /// <summary>Gets the payload bytes of all that was ever added.</summary>
+    public long AddedBytes { get; private set; }
+
     /// <summary>Gets the part of <see cref="Bytes"/> that is urgent.</summary>
     public long UrgentBytes { get; private set; }
 
@@ -47,6 +50,7 @@ internal sealed class ForwardedProposals
         _slots[At(_count)] = new Slot(proposal, leader, proposal.Payload.Length);
         Bytes += proposal.Payload.Length;
         UrgentBytes += proposal.IsUrgent ? proposal.Payload.Length : 0;
+        AddedBytes += proposal.Payload.Length;
         Count++;
         return _firstId + _count++;
     }

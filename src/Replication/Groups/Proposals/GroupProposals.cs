@@ -74,6 +74,7 @@ internal sealed class GroupProposals
         Acknowledgements.Release(arrivedBefore);
         Forwarder.Expire(arrivedBefore);
         Queue.Expire();
+        Queue.MeasureLoad();
         Forwarder.Account();
     }
 

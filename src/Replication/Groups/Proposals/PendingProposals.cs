@@ -20,6 +20,9 @@ internal sealed class PendingProposals
     /// <summary>Gets the payload bytes of what is pending.</summary>
     public long Bytes { get; private set; }
 
+    /// <summary>Gets the payload bytes of all that was ever added.</summary>
+    public long AddedBytes { get; private set; }
+
     /// <summary>Gets the part of <see cref="Bytes"/> that is urgent.</summary>
     public long UrgentBytes { get; private set; }
 
@@ -42,6 +45,7 @@ internal sealed class PendingProposals
         }
 
         _slots[At(_count++)] = new Slot(id, proposal, proposal.Payload.Length, proposal.Callers);
+        AddedBytes += proposal.Payload.Length;
         Callers += proposal.Callers;
         Bytes += proposal.Payload.Length;
         UrgentBytes += proposal.IsUrgent ? proposal.Payload.Length : 0;

@@ -19,6 +19,8 @@ internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMa
     /// <summary>Gets the payload bytes that wait for the leader's response.</summary>
     public long Bytes => _sent.Bytes;
 
+    public long AddedBytes => _sent.AddedBytes;
+
     public long UrgentBytes => _sent.UrgentBytes;
 
     public int Count => _sent.Count;

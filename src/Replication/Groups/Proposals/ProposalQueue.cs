@@ -8,15 +8,18 @@ namespace Replication.Groups.Proposals;
 
 /// <summary>Holds a group's proposals until each is rejected, forwarded to the leader, or put into a batch.</summary>
 /// <remarks>Ordinary proposals keep their order, and so do urgent ones. One kind passes the other only if that is held
-/// up.</remarks>
+/// up. So do small proposals, if large ones have waited for the window for some time.</remarks>
 internal sealed class ProposalQueue(
     GroupContext group, QueueAdmission admission, ProposalGate gate, BatchPacing pacing, ProposalBatch batch,
     ProposalForwarder forwarder, PendingProposals pending)
 {
-    private const double MaxWaitShare = 0.9;
+    private const long MinWindowBytes = 2 << 20;
     private const int SweepsPerLeaderWait = 4;
 
+    private static readonly TimeSpan PassAfter = TimeSpan.FromMilliseconds(500);
+
     private readonly WaitingProposals _waiting = new();
+    private readonly WriteWindow _window = new(MinWindowBytes, long.MaxValue);
     private bool _isShortOfRoom;
     private Instant? _lackedRoomAt;
     private Instant _sweepAt;
@@ -80,7 +83,16 @@ internal sealed class ProposalQueue(
             gate.Refresh();
         }
 
+        MeasureLoad();
         return true;
+    }
+
+    /// <summary>Tells the window for large writes what is in flight.</summary>
+    public void MeasureLoad()
+    {
+        long inFlight = pending.Bytes + forwarder.Bytes;
+        long ended = pending.AddedBytes + forwarder.AddedBytes - inFlight;
+        _window.Observe(ended, inFlight, group.Turn.Now - default(Instant));
     }
 
     /// <summary>Rejects, forwards or batches the waiting proposals, in order.</summary>
@@ -195,13 +207,22 @@ internal sealed class ProposalQueue(
 
     private Proposal? Next()
     {
-        if (_waiting.FirstUrgent is not { } urgent || _waiting.FirstOrdinary is not { } ordinary)
+        Proposal? ordinary = _waiting.FirstOrdinary;
+        if (ordinary is not null && !FitsWindow(ordinary, batchBytes: 0)
+            && group.Turn.Now - ordinary.ArrivedAt >= PassAfter)
         {
-            return _waiting.First;
+            ordinary = _waiting.FirstSmall ?? ordinary;
+        }
+
+        if (_waiting.FirstUrgent is not { } urgent || ordinary is null)
+        {
+            return ordinary ?? _waiting.FirstUrgent;
         }
 
         bool isBacklog = !ordinary.GoesFirst && urgent.Place - ordinary.Place >= GroupSettings.ProposeEntriesMax;
-        return !HasRoomFor(urgent) ? ordinary : isBacklog || !HasRoomFor(ordinary) ? urgent : _waiting.First;
+        return !HasRoomFor(urgent) ? ordinary
+            : isBacklog || !HasRoomFor(ordinary) || urgent.Place <= ordinary.Place ? urgent
+            : ordinary;
     }
 
     // The kinds count apart. Otherwise steady renewals would keep out a write that needs the whole limit.
@@ -211,19 +232,26 @@ internal sealed class ProposalQueue(
         return proposal.IsUrgent ? urgent : pending.Bytes + forwarder.Bytes - urgent;
     }
 
-    private bool HasRoomFor(Proposal proposal) => gate.HasRoomFor(proposal, InFlightBeside(proposal));
+    private bool HasRoomFor(Proposal proposal) =>
+        gate.HasRoomFor(proposal, InFlightBeside(proposal)) && FitsWindow(proposal, batchBytes: 0);
+
+    private bool FitsWindow(Proposal proposal, long batchBytes) =>
+        !WaitingProposals.IsLarge(proposal) || proposal.IsDuty
+        || _window.HasRoomBeside(InFlightBeside(proposal) + batchBytes);
 
     // Under lasting overload the oldest write is always about to time out. Each would be executed and reported as
-    // indeterminate, and none would succeed.
+    // indeterminate, and none would succeed. A resent write has nothing to lose by a wrong estimate.
     private bool IsTooLate(Proposal proposal) => proposal.ArrivedAt <= _lackedRoomAt && !proposal.IsDuty
-        && group.Turn.Now - proposal.ArrivedAt > group.Settings.WriteTimeout * MaxWaitShare;
+        && _window.IsTooLate(
+            proposal.Attempt.IsResent ? 0 : InFlightBeside(proposal) + proposal.LentPayload.Length,
+            group.Turn.Now - proposal.ArrivedAt, group.Settings.WriteTimeout);
 
     // An urgent first proposal has skipped the checks that the ordinary ones behind it rely on.
     private bool MayJoinBatch(Proposal proposal, Proposal first) =>
         (proposal.IsUrgent ? !batch.IsFull : batch.HasRoom) && !batch.IsExclusive
         && (!first.IsUrgent || (HasRoomFor(proposal) && !IsTooLate(proposal)))
         && !MembershipRequest.IsOne(proposal.LentPayload.Span)
-        && gate.MayJoinBatch(proposal, InFlightBeside(proposal) + batch.Bytes);
+        && gate.MayJoinBatch(proposal, InFlightBeside(proposal) + batch.Bytes) && FitsWindow(proposal, batch.Bytes);
 
     private RaftInput? FillBatch(Proposal first)
     {

@@ -1,13 +1,15 @@
 using Replication.Groups.Scheduling;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Proposals;
 
-/// <summary>The proposals that wait for a leader or for space in the log. Urgent ones have their own list, so that they
-/// can be taken out of turn.</summary>
+/// <summary>The proposals that wait for a leader or for space in the log. Urgent, small and large ones have their own
+/// lists, so that they can be taken out of turn.</summary>
 internal sealed class WaitingProposals
 {
-    private ItemList<Proposal> _ordinary;
+    private ItemList<Proposal> _small;
+    private ItemList<Proposal> _large;
     private ItemList<Proposal> _urgent;
     private long _added;
 
@@ -16,19 +18,24 @@ internal sealed class WaitingProposals
 
     public long Bytes { get; private set; }
 
-    public int Count => _ordinary.Count + _urgent.Count;
+    public int Count => _small.Count + _large.Count + _urgent.Count;
 
     public int UrgentCount => _urgent.Count;
 
-    public bool IsEmpty => _ordinary.IsEmpty && _urgent.IsEmpty;
+    public bool IsEmpty => _small.IsEmpty && _large.IsEmpty && _urgent.IsEmpty;
 
     /// <summary>Gets the proposal whose turn it is.</summary>
     public Proposal? First =>
         FirstUrgent is not { } urgent || FirstOrdinary?.Place < urgent.Place ? FirstOrdinary : urgent;
 
-    public Proposal? FirstOrdinary => _ordinary.First;
+    public Proposal? FirstOrdinary =>
+        _large.First is not { } large || FirstSmall?.Place < large.Place ? FirstSmall : large;
+
+    public Proposal? FirstSmall => _small.First;
 
     public Proposal? FirstUrgent => _urgent.First;
+
+    public static bool IsLarge(Proposal proposal) => proposal.LentPayload.Length > WriteWindow.SmallBytes;
 
     public void Add(Proposal proposal)
     {
@@ -50,8 +57,8 @@ internal sealed class WaitingProposals
     public void Return(Proposal proposal)
     {
         ref ItemList<Proposal> list = ref ListOf(proposal);
-        Proposal? previous =
-            _returned?.IsUrgent == proposal.IsUrgent && _returned.Place < proposal.Place ? _returned : null;
+        Proposal? previous = _returned?.IsUrgent == proposal.IsUrgent && IsLarge(_returned) == IsLarge(proposal)
+            && _returned.Place < proposal.Place ? _returned : null;
         while ((previous is null ? list.First : previous.Next) is Proposal next && next.Place < proposal.Place)
         {
             previous = next;
@@ -68,7 +75,8 @@ internal sealed class WaitingProposals
         ItemList<Proposal> all = default;
         ItemList<Proposal> overdue = default;
         all.AddAll(ref _urgent);
-        all.AddAll(ref _ordinary);
+        all.AddAll(ref _small);
+        all.AddAll(ref _large);
         _returned = null;
         while (!all.IsEmpty)
         {
@@ -95,5 +103,6 @@ internal sealed class WaitingProposals
         return ListOf(first).RemoveFirst();
     }
 
-    private ref ItemList<Proposal> ListOf(Proposal proposal) => ref proposal.IsUrgent ? ref _urgent : ref _ordinary;
+    private ref ItemList<Proposal> ListOf(Proposal proposal) =>
+        ref proposal.IsUrgent ? ref _urgent : ref IsLarge(proposal) ? ref _large : ref _small;
 }
