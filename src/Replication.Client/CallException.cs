@@ -14,6 +14,9 @@ internal sealed class CallException(Status status, Metadata? trailers = null)
     /// <summary>Gets whether it is certain that no handler saw the request, or ever will.</summary>
     public bool WasNeverSent { get; init; }
 
+    /// <summary>Gets whether a request that was never sent in full had an open connection to the node.</summary>
+    public bool WasUnderWay { get; init; }
+
     /// <summary>Gets whether the status came from the server or a proxy, rather than from this client.</summary>
     public bool IsFromServer { get; init; }
 

@@ -28,7 +28,8 @@ public sealed class ReplicationClientOptions
 
     /// <summary>
     /// Gets or sets how long one attempt may take, where another may follow: reads, and writes with a request id.
-    /// Other writes get at least half of the time that is left.
+    /// Other writes get at least half of the time that is left. An attempt whose request or response is still on its
+    /// way goes on, at most until <see cref="CallTimeout"/>.
     /// </summary>
     /// <value>The default value is 2 s. From 10 ms to 10 min.</value>
     public TimeSpan AttemptTimeout { get; set; } = TimeSpan.FromSeconds(2);

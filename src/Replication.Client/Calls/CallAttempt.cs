@@ -15,6 +15,7 @@ internal sealed class CallAttempt
 
     private readonly bool _isUnary;
     private int _sends;
+    private int _completeSends;
 
     private CallAttempt(bool isUnary) => _isUnary = isUnary;
 
@@ -22,6 +23,26 @@ internal sealed class CallAttempt
     public static CallAttempt? Current => Ambient.Value;
 
     public HttpResponseMessage? Response { get; set; }
+
+    /// <summary>Gets or sets the traffic of the connection that the call uses.</summary>
+    public ChannelTraffic? Traffic { get; set; }
+
+    /// <summary>Gets whether the request is large, and so counts as sent only with its last byte.</summary>
+    public bool IsUpload => Confirm is not null;
+
+    /// <summary>Gets whether the request or the response is on its way, so that a resend would only lose time.
+    /// </summary>
+    public bool MakesProgress => Traffic is { } traffic
+        && ((IsUpload && traffic.IsUploadAlive) || (Response is not null && traffic.IsReceiving));
+
+    /// <summary>Gets the timeout to tell the server, if the client may wait longer. A gRPC deadline would end the call
+    /// on both sides.</summary>
+    public TimeSpan? ServerTimeout { get; private init; }
+
+    /// <summary>Gets what is called whenever a part of a large response arrives.</summary>
+    public Action? Receiving { get; private init; }
+
+    private Action<ChannelTraffic>? Confirm { get; init; }
 
     /// <summary>Gets whether a connection refused the request unprocessed, and it went to another one.</summary>
     public bool WasResent => Volatile.Read(ref _sends) > 1;
@@ -31,7 +52,17 @@ internal sealed class CallAttempt
         && (!IsGrpc(response) || response.Headers.NonValidated.Contains(StatusHeader));
 
     /// <summary>Observes the call that the calling async method starts next.</summary>
-    public static CallAttempt Begin(bool isUnary) => Ambient.Value = new CallAttempt(isUnary);
+    public static CallAttempt Begin(bool isUnary, Action? receiving = null) =>
+        Ambient.Value = new CallAttempt(isUnary) { Receiving = receiving };
+
+    /// <summary>Observes the unary call that the calling async method starts next.</summary>
+    /// <param name="limits">Its times.</param>
+    /// <param name="confirm">Asks the node to confirm what was sent so far; null for a small request.</param>
+    public static CallAttempt Begin(CallLimits limits, Action<ChannelTraffic>? confirm) => Ambient.Value = new(true)
+    {
+        Confirm = confirm,
+        ServerTimeout = limits.MaxTime > limits.Timeout ? (limits.IsUpload ? limits.MaxTime : limits.Timeout) : null,
+    };
 
     /// <summary>Wraps the request body, to learn when a connection takes it.</summary>
     public HttpContent Track(HttpContent body) =>
@@ -43,6 +74,7 @@ internal sealed class CallAttempt
     public CallException Fail(Exception error, bool hasTimedOut = false)
     {
         bool isUnsent = Interlocked.CompareExchange(ref _sends, Withdrawn, 0) <= 0;
+        bool isCutShort = IsUpload && Interlocked.CompareExchange(ref _completeSends, Withdrawn, 0) <= 0 && !isUnsent;
         if (Response?.StatusCode == HttpStatusCode.RequestEntityTooLarge)
         {
             // The node never sees the end of such a request, so it does not execute it.
@@ -72,7 +104,7 @@ internal sealed class CallAttempt
             status = new Status(StatusCode.Unavailable, $"{summary}: {cause.Message}", status.DebugException);
         }
 
-        return new CallException(status) { WasNeverSent = isUnsent };
+        return new CallException(status) { WasNeverSent = isUnsent || isCutShort, WasUnderWay = isCutShort };
     }
 
     private static bool IsGrpc(HttpResponseMessage response) => response.StatusCode == HttpStatusCode.OK
@@ -100,14 +132,27 @@ internal sealed class CallAttempt
 
         private async Task SendAsync(Stream stream, Task previous)
         {
-            if (Interlocked.Increment(ref attempt._sends) < 0)
-            {
-                throw new IOException("The call ended before its request was sent.");
-            }
+            CountUnlessWithdrawn(ref attempt._sends);
 
             // A resent message shares its serialization buffer with the refused send.
             await previous.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await body.CopyToAsync(stream).ConfigureAwait(false);
+            await (attempt.IsUpload ? UploadAsync(stream) : body.CopyToAsync(stream)).ConfigureAwait(false);
+        }
+
+        private async Task UploadAsync(Stream stream)
+        {
+            using UploadStream upload = new(stream, attempt.Traffic!, attempt.Confirm!);
+            await body.CopyToAsync(upload).ConfigureAwait(false);
+            CountUnlessWithdrawn(ref attempt._completeSends);
+            await upload.ReleaseAsync(CancellationToken.None).ConfigureAwait(false);
+        }
+
+        private static void CountUnlessWithdrawn(ref int sends)
+        {
+            if (Interlocked.Increment(ref sends) < 0)
+            {
+                throw new IOException("The call ended before its request was sent.");
+            }
         }
     }
 }

@@ -18,6 +18,8 @@ internal delegate AsyncUnaryCall<TResponse> UnaryMethod<TRequest, TResponse>(
 /// <remarks>The channel has no retry policy: only the caller knows whether a write may be sent twice.</remarks>
 internal sealed class NodeChannel : IDisposable
 {
+    private static readonly TimeSpan ConfirmTimeout = TimeSpan.FromMinutes(1);
+
     private readonly GrpcChannel _channel;
     private readonly TimeProvider _time;
 
@@ -77,13 +79,14 @@ internal sealed class NodeChannel : IDisposable
         UnaryMethod<TRequest, TResponse> method, TRequest request, CallLimits limits)
     {
         // A gRPC deadline follows the wall clock, which may be set back.
-        using CancellationTokenSource end = new(limits.Timeout ?? Timeout.InfiniteTimeSpan, _time);
+        CallAttempt attempt = CallAttempt.Begin(limits, limits.IsUpload ? Confirm : null);
+        using AttemptTimer end = new(attempt, limits, _time);
         using CancellationTokenRegistration link = limits.CancellationToken.Register(end.Cancel);
-        CallAttempt attempt = CallAttempt.Begin(isUnary: true);
         try
         {
+            DateTime? deadline = attempt.ServerTimeout is null ? DateTime.UtcNow + limits.Timeout : null;
             using AsyncUnaryCall<TResponse> call =
-                method(this, request, new(CallTracing.Headers(), DateTime.UtcNow + limits.Timeout, end.Token));
+                method(this, request, new(CallTracing.Headers(), deadline, end.Token));
             return await call.ResponseAsync.ConfigureAwait(false);
         }
         catch (Exception e)
@@ -102,4 +105,20 @@ internal sealed class NodeChannel : IDisposable
     }
 
     public void Dispose() => _channel.Dispose();
+
+    private void Confirm(ChannelTraffic traffic) => _ = traffic == Http.Traffic ? ConfirmAsync(traffic) : null;
+
+    // A liveness check costs the node next to nothing, and every release answers it.
+    private async Task ConfirmAsync(ChannelTraffic traffic)
+    {
+        try
+        {
+            await UnaryAsync(HealthMethods.Check, new(), new(ConfirmTimeout)).ConfigureAwait(false);
+            traffic.Confirmed();
+        }
+        catch (CallException)
+        {
+            // The upload has its own timer.
+        }
+    }
 }

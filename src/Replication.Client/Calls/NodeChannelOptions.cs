@@ -44,6 +44,15 @@ internal sealed record NodeChannelOptions
     /// <summary>Gets what is called whenever bytes arrive, even within a TLS record; null for nothing.</summary>
     public Action? Received { get; init; }
 
+    /// <summary>Gets for how long a transfer may stand still before it no longer counts as progress.</summary>
+    public TimeSpan StallTimeout { get; init; } = TimeSpan.FromSeconds(2);
+
+    /// <summary>Gets what is called whenever some kilobytes have arrived; null for nothing.</summary>
+    public Action? Responded { get; init; }
+
+    /// <summary>Gets what tells that the node works, so that a large request gains nothing by a resend.</summary>
+    public Func<bool>? IsNodeServing { get; init; }
+
     /// <summary>Gets which of the host's addresses to try first, counted round-robin.</summary>
     public uint FirstAddress { get; init; }
 

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using Replication.Grpc.Wire;
@@ -7,16 +8,24 @@ namespace Replication.Grpc.Calls;
 /// <summary>The HTTP/2 connections of a channel, which can be replaced while calls run. Thread-safe.</summary>
 internal sealed class NodeHttpHandler : HttpMessageHandler
 {
+    private const long MaxTimeoutDigits = 99_999_999;
+
+    // Heartbeats and other small messages restart their reader's timer anyway.
+    private const int MinProgressBytes = 1024;
+
     private readonly NodeChannelOptions _options;
-    private volatile HttpMessageInvoker _invoker;
+    private volatile Connections _connections;
     private volatile uint _reconnects;
 
     public NodeHttpHandler(NodeChannelOptions options)
     {
         _options = options;
         _reconnects = options.FirstAddress;
-        _invoker = CreateInvoker(options);
+        _connections = CreateConnections(options);
     }
+
+    /// <summary>Gets the traffic of the connections that new calls use.</summary>
+    public ChannelTraffic Traffic => _connections.Traffic;
 
     /// <summary>Gets or sets whether an HTTP proxy was detected between this client and the node.</summary>
     public bool IsProxied { get; set; }
@@ -26,7 +35,7 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
     public void Reconnect()
     {
         _reconnects++;
-        Interlocked.Exchange(ref _invoker, CreateInvoker(_options)).Dispose();
+        Interlocked.Exchange(ref _connections, CreateConnections(_options)).Invoker.Dispose();
     }
 
     protected override async Task<HttpResponseMessage> SendAsync(
@@ -34,6 +43,13 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
     {
         CallAttempt? attempt = CallAttempt.Current;
         request.Content = attempt?.Track(request.Content!) ?? request.Content;
+        if (attempt?.ServerTimeout is { } timeout)
+        {
+            long milliseconds = Math.Clamp((long)Math.Ceiling(timeout.TotalMilliseconds), 1, MaxTimeoutDigits);
+            request.Headers.TryAddWithoutValidation(
+                "grpc-timeout", string.Create(CultureInfo.InvariantCulture, $"{milliseconds}m"));
+        }
+
         if (_options.Tokens is { } tokens && !HealthMethods.HasRoute(request.RequestUri!.AbsolutePath)
             && await tokens.GetHeaderAsync(cancellationToken).ConfigureAwait(false) is { } header)
         {
@@ -46,8 +62,20 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
             request.Headers.TryAddWithoutValidation(RoutingHeaders.Forwarded, RoutingHeaders.ForHost);
         }
 
-        HttpResponseMessage response = await _invoker.SendAsync(request, cancellationToken).ConfigureAwait(false);
+        (HttpMessageInvoker invoker, ChannelTraffic traffic) = _connections;
+        attempt?.Traffic = traffic;
+        HttpResponseMessage response = await invoker.SendAsync(request, cancellationToken).ConfigureAwait(false);
+        traffic.Answered.Record();
         attempt?.Response = response;
+        if (attempt?.Receiving is { } receiving)
+        {
+            Stream body = await response.Content.ReadAsStreamAsync(CancellationToken.None).ConfigureAwait(false);
+            response.Content = new StreamContent(new ObservedStream(body, receiving, MinProgressBytes))
+            {
+                Headers = { ContentType = response.Content.Headers.ContentType },
+            };
+        }
+
         if (response.Headers.NonValidated.TryGetValues(RoutingHeaders.Route, out var route))
         {
             _options.RouteReceived?.Invoke(RoutingHeaders.Decode(route.ToString()));
@@ -64,12 +92,13 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
 
     protected override void Dispose(bool disposing)
     {
-        _invoker.Dispose();
+        _connections.Invoker.Dispose();
         base.Dispose(disposing);
     }
 
-    private HttpMessageInvoker CreateInvoker(NodeChannelOptions options)
+    private Connections CreateConnections(NodeChannelOptions options)
     {
+        ChannelTraffic traffic = new(options);
         SocketsHttpHandler handler = new()
         {
             UseProxy = false,
@@ -84,13 +113,13 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
             KeepAlivePingTimeout = options.KeepAliveTimeout,
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
             InitialHttp2StreamWindowSize = options.IsFromNode ? StreamWindow.Bytes : options.StreamWindowBytes,
-            ConnectCallback = ConnectAsync,
+            ConnectCallback = (context, token) => ConnectAsync(context, traffic, token),
             PlaintextStreamFilter = static (context, _) => new(new GreetingStream(context.PlaintextStream)),
         };
-        return new HttpMessageInvoker(handler, disposeHandler: true);
+        return new(new HttpMessageInvoker(handler, disposeHandler: true), traffic);
     }
 
-    private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context,
+    private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, ChannelTraffic traffic,
         CancellationToken cancellationToken)
     {
         DnsEndPoint target = context.DnsEndPoint;
@@ -99,7 +128,8 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
             .ConfigureAwait(false);
         try
         {
-            Stream stream = new NetworkStream(socket, ownsSocket: true);
+            SendBuffer.LimitUnsent(socket);
+            Stream stream = new MeteredStream(new NetworkStream(socket, ownsSocket: true), traffic);
             stream = _options.Received is { } received ? new ObservedStream(stream, received) : stream;
 
             // The handler skips its own handshake when it is given an SslStream.
@@ -111,4 +141,6 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
             throw;
         }
     }
+
+    private sealed record Connections(HttpMessageInvoker Invoker, ChannelTraffic Traffic);
 }

@@ -1,7 +1,9 @@
+using System.Runtime.CompilerServices;
+
 namespace Replication.Grpc.Calls;
 
-/// <summary>A connection that reports each arrival of bytes.</summary>
-internal sealed class ObservedStream(Stream inner, Action received) : Stream
+/// <summary>A connection or response body that reports each arrival of at least so many bytes.</summary>
+internal sealed class ObservedStream(Stream inner, Action received, int minBytes = 1) : Stream
 {
     public override bool CanRead => inner.CanRead;
 
@@ -17,10 +19,11 @@ internal sealed class ObservedStream(Stream inner, Action received) : Stream
         set => throw new NotSupportedException();
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
         int count = await inner.ReadAsync(buffer, cancellationToken).ConfigureAwait(false);
-        if (count > 0)
+        if (count >= minBytes)
         {
             received();
         }

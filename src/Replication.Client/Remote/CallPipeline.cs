@@ -2,6 +2,7 @@ using Grpc.Core;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Wire;
+using WriteWindow = Replication.Primitives.WriteWindow;
 
 namespace Replication.Grpc.Remote;
 
@@ -32,6 +33,8 @@ internal sealed class CallPipeline : IDisposable
     private long _alarmAt = long.MaxValue;
     private ulong _sent;
     private ulong _dropped;
+    private long? _answeredAt;
+    private long _newestAnsweredStart;
     private volatile bool _hasAbandoned;
 
     // How many calls the node has begun, once it has said so at its end.
@@ -41,7 +44,7 @@ internal sealed class CallPipeline : IDisposable
     public CallPipeline(NodeChannel channel, TimeProvider time)
     {
         (_channel, _time) = (channel, time);
-        _createdAt = time.GetTimestamp();
+        _createdAt = _newestAnsweredStart = time.GetTimestamp();
         _alarm = time.CreateTimer(
             static state => ((CallPipeline)state!).EndLate(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _writer = new BatchWriter<PipelinedCall>(WriteAsync, Retire);
@@ -206,6 +209,7 @@ internal sealed class CallPipeline : IDisposable
     {
         lock (_lock)
         {
+            _answeredAt = _time.GetTimestamp();
             foreach (PipelinedAnswer answer in answers)
             {
                 Match(answer);
@@ -248,6 +252,7 @@ internal sealed class CallPipeline : IDisposable
             {
                 call.Keep(answer, revisionOffset: i);
                 _answered.Add(call);
+                _newestAnsweredStart = Math.Max(_newestAnsweredStart, call.Start);
             }
         }
     }
@@ -299,9 +304,10 @@ internal sealed class CallPipeline : IDisposable
         {
             long now = _time.GetTimestamp();
             long next = long.MaxValue;
+            ulong sent = _writer.Taken;
             foreach (PendingCall call in _calls.Values)
             {
-                if (call.Due <= now)
+                if (call.Due <= now && !TryExtend(call, isSent: call.Id <= sent, now))
                 {
                     late.Add(call);
                 }
@@ -326,11 +332,15 @@ internal sealed class CallPipeline : IDisposable
 
         // A node that doesn't even accept the stream gets no more time from the others: they may go elsewhere.
         bool neverLeft = late.Count > 0 && _writer.TryCancel();
+
+        // Any later write finds that these calls were abandoned, and drops them.
+        ulong taken = _writer.Taken;
         foreach (PendingCall call in late)
         {
             call.Fail(new CallException(StatusCode.DeadlineExceeded, "The deadline of the call has passed.")
             {
-                WasNeverSent = neverLeft,
+                WasNeverSent = call.Id > taken,
+                WasUnderWay = !neverLeft,
             });
         }
 
@@ -338,6 +348,32 @@ internal sealed class CallPipeline : IDisposable
         {
             _closing.Cancel();
         }
+    }
+
+    // Call with the lock held.
+    private bool TryExtend(PendingCall call, bool isSent, long now)
+    {
+        if (_stream?.Attempt.Traffic is not { } traffic)
+        {
+            return false;
+        }
+
+        LateCall late = new(
+            _time.GetElapsedTime(call.Start, now),
+            _time.GetElapsedTime(_newestAnsweredStart, now),
+            HasRecentAnswer: _answeredAt is { } at && _time.GetElapsedTime(at, now) < traffic.StallTimeout,
+            IsLineBusy: traffic.IsSending || traffic.IsReceiving);
+
+        // A write that left just before its deadline would have an unknown outcome.
+        TimeSpan left = (isSent ? call.MaxTime : call.MaxTime * WriteWindow.TimeoutShare) - late.Age;
+        if (left <= TimeSpan.Zero || !late.IsInBacklog)
+        {
+            return false;
+        }
+
+        double wait = Math.Min(left.TotalSeconds, AttemptTimer.CheckInterval.TotalSeconds);
+        call.Due = now + (long)(wait * _time.TimestampFrequency);
+        return true;
     }
 
     // Calls mostly end long before: the alarm rings for the earliest of them all, then for the next that is left.

@@ -1,4 +1,6 @@
 using System.Net;
+using Grpc.Core;
+using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authentication;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Security;
@@ -41,6 +43,12 @@ internal sealed class Endpoint : IDisposable
                     IsFromNode = owner?.Peers is not null,
                     RouteReceived = route => owner?.Routes.Learn(route),
                     ConnectTimeout = options.ConnectTimeout,
+                    StallTimeout =
+                        options.AttemptTimeout < MinResponseTimeout ? options.AttemptTimeout : MinResponseTimeout,
+
+                    // The answer to a health check may be behind the data that arrives.
+                    Responded = () => Health!.Responded(),
+                    IsNodeServing = IsWorking,
                     AllowsManyConnections = true,
                     MaxMessageBytes = ResponseLimits.MaxMessageBytes,
                     Time = time,
@@ -58,6 +66,7 @@ internal sealed class Endpoint : IDisposable
             options.ConnectTimeout,
             () => Array.ForEach(_connections, connection => connection.Reconnect()),
             time);
+        Uploads = new(ObserveActivity, time);
     }
 
     public Uri Address { get; }
@@ -66,6 +75,8 @@ internal sealed class Endpoint : IDisposable
     public bool IsConfigured { get; init; }
 
     public EndpointHealth Health { get; }
+
+    public UploadQueue Uploads { get; }
 
     /// <summary>Gets when a call last used this node, or would have if it had been ready.</summary>
     public LastEvent Used { get; }
@@ -87,6 +98,18 @@ internal sealed class Endpoint : IDisposable
 
     /// <summary>Gets whether a call may go here without a look at other nodes.</summary>
     public bool IsEligible => Health.IsReady && !IsAvoided;
+
+    /// <inheritdoc cref="ChannelTraffic.IsSending"/>
+    public bool IsSending => Array.Exists(_connections, each => each.Channel.Http.Traffic.IsSending);
+
+    private bool IsReceiving => Array.Exists(_connections, each => each.Channel.Http.Traffic.IsReceiving);
+
+    /// <summary>Tells whether a failure only shows load. A node that has just served other calls or moved data is
+    /// neither frozen nor cut off.</summary>
+    public bool IsOnlyBusy(CallException failure, ReplicationError? error, TimeSpan waited) => error is not null
+        ? IsServing && error.Reason == RejectReason.Overloaded
+        : failure.StatusCode == StatusCode.DeadlineExceeded && (!failure.WasNeverSent || failure.WasUnderWay)
+            && ((IsServing && Served.IsWithin(waited / 2)) || IsSending || (IsReceiving && Health.IsResponsive));
 
     /// <summary>Avoids the node for a moment, even as the leader, and checks it before the next call.</summary>
     public void Avoid()
@@ -114,10 +137,26 @@ internal sealed class Endpoint : IDisposable
 
     public void Dispose()
     {
+        Uploads.Dispose();
         foreach (NodeConnection connection in _connections)
         {
             connection.Dispose();
         }
+    }
+
+    // Only a node in use is checked, and a large request may take longer than that lasts.
+    private bool IsWorking()
+    {
+        Used.Record();
+        return Health.IsReady || IsServing;
+    }
+
+    private NodeActivity ObserveActivity()
+    {
+        Used.Record();
+        return IsSending ? NodeActivity.Receiving
+            : Health.IsResponsive && !IsAvoided ? NodeActivity.Idle
+            : NodeActivity.Lost;
     }
 
     private NodeConnection At(uint turn) => _connections[turn % (uint)_connections.Length];

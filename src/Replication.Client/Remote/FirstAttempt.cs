@@ -15,7 +15,7 @@ internal sealed class FirstAttempt<TRequest, TResponse>(
     private readonly ExecutionContext? _context = ExecutionContext.Capture();
     private Exception? _error;
 
-    public required long Start { get; init; }
+    public override TimeSpan MaxTime => caller.CallTimeout;
 
     public required TimeSpan Limit { get; init; }
 

@@ -26,8 +26,11 @@ internal interface IRemoteMethod<TRequest, TResponse>
     /// <summary>Finds the leader to be tried next; null for the node that answered, or none.</summary>
     NodeHint? LeaderOf(TResponse response) => null;
 
-    /// <summary>Gets whether a request goes on the shared stream.</summary>
-    bool IsPipelined(TRequest request) => false;
+    /// <summary>Gets a request's encoded size; zero if it is always small.</summary>
+    int SizeOf(TRequest request) => 0;
+
+    /// <summary>Gets whether a request of this size goes on the shared stream.</summary>
+    bool IsPipelined(TRequest request, int bytes) => false;
 
     /// <summary>Makes one attempt.</summary>
     /// <exception cref="CallException">The attempt failed.</exception>

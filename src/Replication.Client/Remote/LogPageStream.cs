@@ -18,11 +18,11 @@ internal sealed class LogPageStream(NodeConnection node, LogStreamRequest reques
     /// <summary>Waits for a page or a heartbeat. Returns null if the stream has ended.</summary>
     public async ValueTask<LogReadResponse?> NextAsync(CancellationToken token)
     {
-        _attempt ??= CallAttempt.Begin(isUnary: true);
+        _attempt ??= CallAttempt.Begin(isUnary: true, RestartSilence);
         try
         {
             // Only the wait counts as silence, not the time that the consumer spends on a page.
-            _silence.CancelAfter(node.SilenceTimeout);
+            RestartSilence();
             _call ??= node.Channel.Log.ReadStream(request, cancellationToken: _silence.Token);
             bool hasPage = await _call.ResponseStream.MoveNext(token).ConfigureAwait(false);
             _silence.CancelAfter(Timeout.InfiniteTimeSpan);
@@ -44,4 +44,6 @@ internal sealed class LogPageStream(NodeConnection node, LogStreamRequest reques
         _call?.Dispose();
         _silence.Dispose();
     }
+
+    private void RestartSilence() => _silence.CancelAfter(node.SilenceTimeout);
 }

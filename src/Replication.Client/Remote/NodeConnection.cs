@@ -31,7 +31,7 @@ internal sealed class NodeConnection(NodeChannel channel, TimeSpan openTimeout, 
     /// work.</exception>
     public Task<PipelinedAnswer> CallAsync(PipelinedCall call, CallLimits options)
     {
-        AwaitedCall pending = new();
+        AwaitedCall pending = new(options.MaxTime) { Start = time.GetTimestamp() };
         Start(call, pending, options);
         return pending.Task;
     }

@@ -19,7 +19,14 @@ internal abstract class PendingCall : IThreadPoolWorkItem
     /// <summary>Gets or sets how many earlier calls were never sent, and so are not counted by the node.</summary>
     public ulong DroppedBefore { get; set; }
 
+    /// <summary>Gets when the attempt began.</summary>
+    public long Start { get; init; }
+
+    /// <summary>Gets or sets when the attempt times out, or is next checked for progress.</summary>
     public long Due { get; set; }
+
+    /// <inheritdoc cref="Calls.CallLimits.MaxTime"/>
+    public abstract TimeSpan MaxTime { get; }
 
     public void Watch(CallPipeline pipeline, CancellationToken cancellationToken)
     {
@@ -78,11 +85,13 @@ internal abstract class PendingCall : IThreadPoolWorkItem
 }
 
 /// <summary>A pending call whose caller awaits the answer itself.</summary>
-internal sealed class AwaitedCall : PendingCall
+internal sealed class AwaitedCall(TimeSpan maxTime = default) : PendingCall
 {
     private readonly TaskCompletionSource<PipelinedAnswer> _source = new();
 
     public Task<PipelinedAnswer> Task => _source.Task;
+
+    public override TimeSpan MaxTime => maxTime;
 
     protected override void OnAnswer(PipelinedAnswer answer, int revisionOffset)
     {

@@ -58,7 +58,7 @@ internal sealed class RangeStream(StoreCalls calls, RemoteCaller caller, RangeRe
         TimeSpan timeout = options.Timeout ?? Timeout.InfiniteTimeSpan;
         using CancellationTokenSource end = new(timeout, caller.Time);
         using CancellationTokenRegistration link = options.CancellationToken.Register(end.Cancel);
-        CallAttempt attempt = CallAttempt.Begin(isUnary: true);
+        CallAttempt attempt = CallAttempt.Begin(isUnary: true, () => end.CancelAfter(timeout));
         try
         {
             using AsyncServerStreamingCall<ScanResponse> call =

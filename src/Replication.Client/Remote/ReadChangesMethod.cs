@@ -17,7 +17,7 @@ internal sealed class ReadChangesMethod(TimeProvider time) : IRemoteMethod<Chang
         TimeSpan timeout = options.Timeout ?? Timeout.InfiniteTimeSpan;
         using CancellationTokenSource end = new(timeout, time);
         using CancellationTokenRegistration link = options.CancellationToken.Register(end.Cancel);
-        CallAttempt attempt = CallAttempt.Begin(isUnary: true);
+        CallAttempt attempt = CallAttempt.Begin(isUnary: true, () => end.CancelAfter(timeout));
         try
         {
             using AsyncServerStreamingCall<ChangesResponse> call =

@@ -1,3 +1,4 @@
+using Grpc.Core;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
 
@@ -44,4 +45,11 @@ internal readonly record struct RemoteResult<TResponse>
 
     /// <summary>Gets whether the caller's token ended the call.</summary>
     public bool IsCancelled { get; init; }
+
+    /// <summary>Records that the client itself had no capacity for the last attempt.</summary>
+    public RemoteResult<TResponse> NotSent(string detail) => this with
+    {
+        Failure = new(StatusCode.ResourceExhausted, detail) { WasNeverSent = true },
+        Error = new() { Reason = RejectReason.Overloaded },
+    };
 }

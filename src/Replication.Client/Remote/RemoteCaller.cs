@@ -7,6 +7,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
 using Activity = System.Diagnostics.Activity;
+using WriteWindow = Replication.Primitives.WriteWindow;
 
 namespace Replication.Grpc.Remote;
 
@@ -16,6 +17,9 @@ namespace Replication.Grpc.Remote;
 internal sealed class RemoteCaller(
     EndpointSet endpoints, EndpointSelector selector, TimeSpan callTimeout, TimeSpan attemptTimeout, TimeProvider time)
 {
+    private const string NoTime = "The request could not be sent in time, because the line or the store is too slow. "
+        + "Send fewer large requests at once, or raise CallTimeout.";
+
     private static readonly RetrySchedule Retries = new(TimeSpan.FromMilliseconds(5), TimeSpan.FromMilliseconds(200));
     private static readonly RetrySchedule OverloadRetries = Retries with { Max = TimeSpan.FromSeconds(1) };
     private static readonly ReplicationError Overloaded = new() { Reason = RejectReason.Overloaded };
@@ -28,6 +32,8 @@ internal sealed class RemoteCaller(
     public bool HasOneEndpoint => endpoints.All.Length == 1;
 
     public TimeProvider Time => time;
+
+    public TimeSpan CallTimeout => callTimeout;
 
     private bool IsPatient { get; init; }
 
@@ -71,31 +77,6 @@ internal sealed class RemoteCaller(
             : TryPrepare(method, request, kind, cancellationToken)?.SendAsync()
                 ?? AttemptAsync(method, request, kind, span: null, failed: null, cancellationToken);
 
-    /// <summary>Makes a call once it has a permit. The wait is part of the call's time.</summary>
-    public async Task<RemoteResult<TResponse>> CallInTurnAsync<TRequest, TResponse>(
-        SemaphoreSlim permits, IRemoteMethod<TRequest, TResponse> method, TRequest request,
-        CancellationToken cancellationToken)
-        where TResponse : class
-    {
-        long start = time.GetTimestamp();
-
-        // A call that is sent with almost no time left only adds load.
-        if (!await permits.WaitAsync(callTimeout * 0.8, cancellationToken).ConfigureAwait(false))
-        {
-            const string Detail = "Earlier calls of this client still wait for the store. Retry with backoff.";
-            return new() { Failure = new(StatusCode.ResourceExhausted, Detail), Error = Overloaded };
-        }
-
-        try
-        {
-            return await StartedAt(start).CallAsync(method, request, cancellationToken).ConfigureAwait(false);
-        }
-        finally
-        {
-            permits.Release();
-        }
-    }
-
     private async Task<RemoteResult<TResponse>> TraceAsync<TRequest, TResponse>(
         IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, CancellationToken cancellationToken)
         where TResponse : class
@@ -115,7 +96,8 @@ internal sealed class RemoteCaller(
         IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, CancellationToken token)
         where TResponse : class
     {
-        if (method.Pipeline.Wrap is null || !method.IsPipelined(request)
+        int bytes = method.Pipeline.Wrap is null ? int.MaxValue : method.SizeOf(request);
+        if (bytes > WriteWindow.SmallBytes || !method.IsPipelined(request, bytes)
             || token.IsCancellationRequested || IsDisposed || callTimeout <= TimeSpan.Zero)
         {
             return null;
@@ -156,7 +138,8 @@ internal sealed class RemoteCaller(
         long start = failed?.Start ?? time.GetTimestamp();
         RemoteResult<TResponse> result = default;
         RetryState retry = new(callTimeout);
-        bool isPipelined = method.IsPipelined(request);
+        int bytes = method.SizeOf(request);
+        (bool isPipelined, bool isUpload) = (method.IsPipelined(request, bytes), RequestSize.IsUpload(bytes));
         string? group = method.Descriptor.RoutedGroupOf(request);
         Route route = new(start, Leader: null, Excluded: [], Tried: []);
         TimeSpan patience = attemptTimeout;
@@ -192,6 +175,23 @@ internal sealed class RemoteCaller(
                 continue;
             }
 
+            using UploadQueue.Turn? turn =
+                isUpload && failed is null ? endpoint.Uploads.Enter(group, bytes, left, callTimeout) : null;
+            if (turn is not null)
+            {
+                UploadQueue.Verdict verdict = await turn.WaitAsync(cancellationToken).ConfigureAwait(false);
+                left = TimeLeft(start);
+                if (verdict == UploadQueue.Verdict.Leave)
+                {
+                    continue;
+                }
+
+                if (verdict == UploadQueue.Verdict.TooLate || left <= TimeSpan.Zero)
+                {
+                    return result.NotSent(NoTime);
+                }
+            }
+
             if (failed is null && stamping.Advance(retry.MayHaveExecuted))
             {
                 request = method.WithStamp(request, stamping.Stamp, wasSent: attempt > 0);
@@ -203,9 +203,10 @@ internal sealed class RemoteCaller(
                 failed?.Rethrow();
                 endpoint.Used.Record();
                 span?.Attempted(attempt, endpoint.Address);
-                CallLimits options = new(limit, cancellationToken);
+                CallLimits options = new(limit, cancellationToken) { MaxTime = left, IsUpload = isUpload };
                 NodeConnection node = endpoint.NextConnection(isPipelined);
                 TResponse response = await method.CallAsync(node, request, isPipelined, options).ConfigureAwait(false);
+                turn?.End(hasSucceeded: true);
                 Succeeded(group, endpoint, kind, method.LeaderOf(response));
                 stamping.Succeeded(kind == CallKind.Write ? method.HeaderOf(response) : null);
                 return new() { Response = response, Endpoint = endpoint, MayHaveEntered = retry.MayHaveExecuted };
@@ -217,6 +218,7 @@ internal sealed class RemoteCaller(
             }
             catch (CallException e)
             {
+                turn?.End(hasSucceeded: false);
                 e.Address = endpoint.Address;
                 ReplicationError? error = ErrorDetails.Find(e);
                 (FailureVerdict verdict, CallKind sent) = stamping.Failed(e, error, kind);
@@ -226,11 +228,12 @@ internal sealed class RemoteCaller(
                     result = Record(result, e, error, verdict) with { MayHaveEntered = retry.MayHaveExecuted };
                 }
 
-                if (IsOnlyBusy(endpoint, e, error, limit))
+                if (endpoint.IsOnlyBusy(e, error, limit))
                 {
                     // New connections and equally short attempts would add load, and fail again.
                     verdict = verdict with { IsUnreachable = false };
                     patience = error is null ? limit * 2 : patience;
+                    result = error is null && e.WasNeverSent ? result.NotSent(NoTime) : result;
                 }
 
                 (route, TimeSpan pause) = Steer(route, group, kind, new(attempt, endpoint, error, verdict));
@@ -269,13 +272,6 @@ internal sealed class RemoteCaller(
 
     private static bool HasTooManyWatchers(ReplicationError? error) =>
         error is { StoreError: StoreErrorCode.TooManyWatchers };
-
-    // A node that has just served other calls is neither frozen nor cut off.
-    private static bool IsOnlyBusy(Endpoint node, CallException failure, ReplicationError? error, TimeSpan waited) =>
-        node.IsServing && (error is null
-            ? failure is { StatusCode: StatusCode.DeadlineExceeded, WasNeverSent: false }
-                && node.Served.IsWithin(waited / 2)
-            : error.Reason == RejectReason.Overloaded);
 
     private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
 

@@ -151,8 +151,10 @@ internal sealed class RemoteMethod<TRequest, TResponse>(
 
     public NodeHint? LeaderOf(TResponse response) => Leader is null ? HeaderOf(response)?.Leader : Leader(response);
 
-    public bool IsPipelined(TRequest request) =>
-        Pipeline.Wrap is not null && IsLarge?.Invoke(request) != true && request.CalculateSize() <= PipelinedBytesMax;
+    public int SizeOf(TRequest request) => request.CalculateSize();
+
+    public bool IsPipelined(TRequest request, int bytes) =>
+        Pipeline.Wrap is not null && IsLarge?.Invoke(request) != true && bytes <= PipelinedBytesMax;
 
     public async ValueTask<TResponse> CallAsync(
         NodeConnection node, TRequest request, bool isPipelined, CallLimits options)

@@ -8,6 +8,11 @@ namespace Replication.Grpc.Remote;
 /// <summary>Refuses a request that no node would receive. A node names its own limits for any smaller one.</summary>
 internal static class RequestSize
 {
+    /// <summary>Tells whether a request takes its turn in an <see cref="UploadQueue"/>. An oversized one is refused
+    /// without a wait.</summary>
+    public static bool IsUpload(int bytes) =>
+        bytes is > Primitives.WriteWindow.SmallBytes and <= BoundedGzip.MaxMessageBytes;
+
     /// <exception cref="ReplicationException">The request exceeds the message limit. Programs written against
     /// earlier releases catch this type.</exception>
     public static void Check(IMessage request)

@@ -71,7 +71,7 @@ internal sealed class WatchStream
     private async Task RunAsync()
     {
         using CancellationTokenSource silence = new(_silenceTimeout, _time);
-        CallAttempt attempt = CallAttempt.Begin(isUnary: false);
+        CallAttempt attempt = CallAttempt.Begin(isUnary: false, () => silence.CancelAfter(_silenceTimeout));
         CallException end = new(StatusCode.Unavailable, "The node ended the stream.");
         try
         {

@@ -39,6 +39,18 @@ internal sealed class BatchWriter<T>(Func<List<T>, Task> write, Action failed) :
     /// <summary>Gets an upper bound on the wire size of everything added so far.</summary>
     public long AddedBytes { get; private set; }
 
+    /// <summary>Gets how many messages have been handed to a write.</summary>
+    public ulong Taken
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _taken;
+            }
+        }
+    }
+
     /// <summary>Adds messages; they wait until the writer opens.</summary>
     /// <param name="messages">The messages. They are serialized later and must never change.</param>
     /// <param name="isLone">Whether no other is expected soon: they leave within this call. Otherwise threads that have

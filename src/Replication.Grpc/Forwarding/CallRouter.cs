@@ -184,7 +184,7 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
             node.Used.Record();
             await forwarded.WaitAsync(EndpointHealth.CheckInterval, time, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (node.Health is { IsResponsive: false, Failure: not null })
+            if (node.Health is { IsResponsive: false, Failure: not null } && !node.IsSending)
             {
                 await attempt.CancelAsync().ConfigureAwait(false);
             }

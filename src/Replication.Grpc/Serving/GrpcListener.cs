@@ -3,6 +3,7 @@ using Grpc.AspNetCore.Server;
 using Grpc.Core;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Features;
@@ -15,6 +16,7 @@ using Microsoft.Extensions.Logging;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Budgeting;
 using Replication.Grpc.Security;
+using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Serving;
 
@@ -78,6 +80,8 @@ internal sealed class GrpcListener : IAsyncDisposable
                     LingeringClose.RunAsync(connection, next, stopGrace / 2, _stopping.Token));
                 listen.Use(next => connection =>
                 {
+                    SendBuffer.LimitUnsent(connection.Features.Get<IConnectionSocketFeature>()?.Socket);
+
                     // The port opens before the host tells it the budget.
                     PortMemory.SetWindows(options.Limits.Http2, memory.WindowBytes);
                     return memory.ServeAsync(connection, next, _stopping.Token);

@@ -81,6 +81,36 @@ public sealed class FailoverTests : IAsyncLifetime
         Assert.Equal(WriteOutcome.Committed, await PutAsync(store));
     }
 
+    [Fact]
+    public async Task Large_writes_that_wait_behind_one_caught_by_a_freeze_go_to_another_node()
+    {
+        RemoteKeyValueStore store = Connect(_one.Address, _two.Address);
+        await PutAsync(store);
+        _one.IsFrozen = true;
+
+        Task<WriteOutcome>[] puts = [.. new int[4].Select(_ => PutAsync(store, 300_000))];
+
+        Assert.All(
+            await WhileTimePassesAsync(Task.WhenAll(puts[1..])), each => Assert.Equal(WriteOutcome.Committed, each));
+        Assert.Equal((1, 3), (_one.Host.Executed, _two.Host.Executed));
+    }
+
+    [Fact]
+    public async Task A_large_write_that_gets_no_turn_is_rejected_and_a_small_one_needs_none()
+    {
+        RemoteKeyValueStore store = Connect(_one.Address);
+        await PutAsync(store);
+        _one.Host.AfterWrite = token => _one.Host.Executed == 2 ? Task.Delay(-1, token) : Task.CompletedTask;
+        _ = PutAsync(store, 300_000);
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(_one.Host.Executed == 2));
+
+        Task<WriteOutcome> waiting = PutAsync(store, 300_000);
+        Assert.Equal(WriteOutcome.Committed, await PutAsync(store));
+        _time.Advance(TimeSpan.FromMinutes(9.5));
+
+        Assert.Equal((WriteOutcome.Rejected, 3), (await waiting, _one.Host.Executed));
+    }
+
     [Theory]
     [InlineData(false, true, 2)]
     [InlineData(false, null, 2)]

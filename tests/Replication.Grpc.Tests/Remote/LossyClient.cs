@@ -81,7 +81,9 @@ internal sealed class LossyClient : IDisposable
 
         public ResponseHeader? HeaderOf(TResponse response) => method.HeaderOf(response);
 
-        public bool IsPipelined(TRequest request) => method.IsPipelined(request);
+        public int SizeOf(TRequest request) => method.SizeOf(request);
+
+        public bool IsPipelined(TRequest request, int bytes) => method.IsPipelined(request, bytes);
 
         public ValueTask<TResponse> CallAsync(
             NodeConnection node, TRequest request, bool isPipelined, CallLimits options) =>
