@@ -234,7 +234,7 @@ internal sealed class LostNodesRun(RecoveryWorld world)
             run = Execute(Lost, acceptsLoss: true, Disturb);
             if (run is { HasEnded: true, Failure: null } && run.Plan!.Lost.SetEquals(Lost))
             {
-                if (isAlone && before.Any(each => each.IsUnfinished && each.Plan?.Lost.SetEquals(Lost) == true
+                if (isAlone && before.Any(each => each.Plan?.Number > each.Finished && each.Plan.Lost.SetEquals(Lost)
                     && each.Plan.Number != run.Plan.Number))
                 {
                     world.Violate("one-plan", "a repeated command has replaced the saved plan");
