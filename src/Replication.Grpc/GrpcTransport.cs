@@ -42,7 +42,7 @@ namespace Replication.Grpc;
 /// </remarks>
 public sealed class GrpcTransport
     : ITransport, ILinkTransport, ILinkDirectory, IFallbackTransport, IPlacementPolicy, ILivenessServer,
-    IRoutingTransport, IEnrollingTransport, IRedialingTransport
+    IRoutingTransport, IEnrollingTransport, IRedialingTransport, IPeerOutages
 {
     private readonly GrpcTransportOptions _options;
     private readonly IPeerJudge _judge;
@@ -377,6 +377,8 @@ public sealed class GrpcTransport
     Uri? IFallbackTransport.FallbackAddressOf(NodeId peer) => _links.Find(peer)?.FallbackAddress;
 
     void IRedialingTransport.Redial(NodeId peer) => _links.Find(peer)?.Wake();
+
+    PeerOutage? IPeerOutages.OutageOf(NodeId peer) => _links.Find(peer)?.Outage;
 
     bool IPlacementPolicy.AllowsPlacement(string group, NodeId peer) =>
         _gate is null || (peer == _judge.Hello.Identity.NodeId

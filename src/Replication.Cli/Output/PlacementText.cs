@@ -33,11 +33,16 @@ internal static class PlacementText
     {
         if (isJson)
         {
-            ReportLine.Write(new() { ["moves"] = JsonOf(plan.Moves), ["blocked"] = JsonOf(plan.Blocked) });
+            ReportLine.Write(new()
+            {
+                ["moves"] = JsonOf(plan.Moves),
+                ["blocked"] = JsonOf(plan.Blocked),
+                ["withoutRoom"] = JsonOf(plan.WithoutRoom),
+            });
             return;
         }
 
-        WriteMoves(("planned", plan.Moves), ("blocked", plan.Blocked));
+        WriteMoves(("planned", plan.Moves), ("blocked", plan.Blocked), ("left out", plan.WithoutRoom));
         long bytes = plan.Moves.Sum(move => move.Bytes);
         Console.WriteLine(
             $"Planned moves: {plan.Moves.Count}. Nothing was changed."
@@ -107,7 +112,7 @@ internal static class PlacementText
         ["replicas"] = node.Replicas,
     };
 
-    private static JsonArray JsonOf(IEnumerable<MoveInfo> moves) => moves.ToJsonArray(move => new JsonObject
+    public static JsonArray JsonOf(IEnumerable<MoveInfo> moves) => moves.ToJsonArray(move => new JsonObject
     {
         ["group"] = move.Group,
         ["from"] = IdOf(move.From),

@@ -70,7 +70,7 @@ internal static class BackupRules
                 FindingKind.BackupSettings, Severity.Warning,
                 $"There is no backup schedule on {Amounts.Nodes(unscheduled)}. Backups stop while such a node leads.",
                 "Give every node the same --backup-to and other backup settings.")
-            { Nodes = unscheduled };
+            { Nodes = unscheduled, Stops = unscheduled };
         }
 
         // Numbers from two directories can be equal, so the ages are compared too.
@@ -83,7 +83,7 @@ internal static class BackupRules
                 $"Node {health.Node} has the last good backup, number {latest.Number}, but it is not in the location "
                     + $"of {Amounts.Nodes(apart)}.",
                 "Use S3 or a directory that all nodes share. A backup on a node's own disk is lost with the node.")
-            { Nodes = apart };
+            { Nodes = apart, Stops = apart, Meanwhile = "Copy the backups to another machine." };
         }
 
         int[] Find(Func<NodeReport, bool> test) =>

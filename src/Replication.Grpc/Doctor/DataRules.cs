@@ -23,13 +23,15 @@ internal static class DataRules
     public static Finding Damage(int node, string error) => new(
         FindingKind.DamagedData, Severity.Critical, $"Node {node} cannot read its data back from disk: {error}",
         "Check the node's disk. With the built-in engine, the node copies the data from a healthy member by itself, "
-            + "and its log says what it waits for. If no member is healthy, put the file back or restore a backup. "
-            + "Or stop the node, and save what is intact with 'replication salvage'.")
+            + "and its log says what it waits for. If no member is healthy, put the file back, restore a backup, "
+            + "or stop the node and save what is intact with 'replication salvage'.")
     { Nodes = [node] };
 
     private static string Replace(int[] nodes) =>
         $"Stop {Amounts.Nodes(nodes)}, keep the data directory for analysis, and add an empty replacement with "
-        + "'replication node replace ID ADDRESS'. Check the machine's memory and disk.";
+        + $"'replication node replace {(nodes is [int only] ? $"{only}" : "ID")} ADDRESS'. "
+        + (nodes.Length > 1 ? "Finish one node before you stop the next. " : "")
+        + "Check the machine's memory and disk.";
 
     private static Finding Describe(PageMismatch mismatch)
     {
@@ -47,6 +49,11 @@ internal static class DataRules
                 ? Replace(suspects)
                 : "No majority agrees. Stop writes, copy every data directory, and compare the replicas with a backup "
                     + "before you replace any.")
-        { Nodes = suspects };
+        {
+            Nodes = suspects,
+            Stops = mismatch.HasMajority ? suspects : [],
+            ChangesCluster = mismatch.HasMajority,
+            Meanwhile = $"Keep clients and leaders off {Amounts.Nodes(suspects)}, whose data is wrong.",
+        };
     }
 }

@@ -32,7 +32,9 @@ internal sealed record Diagnosis(
         }
 
         HashSet<string> placed = [.. after.Placement.Groups.Select(group => group.Group)];
+        Precautions precautions = new(before, after);
         IEnumerable<Finding> findings = NodeRules.Check(before, after, groups)
+            .Concat(ConnectionRules.Check(before, after, groups))
             .Concat(groups.SelectMany(GroupRules.Check))
             .Concat(groups.Where(group => !group.IsUnchecked)
                 .SelectMany(group => ConsumerRules.Check(group.Earlier, group.View)))
@@ -45,6 +47,7 @@ internal sealed record Diagnosis(
             .Concat(comparisons.SelectMany(DataRules.Check))
             .GroupBy(finding => (finding.Evidence, finding.Remedy))
             .Select(same => same.First() with { Groups = [.. same.SelectMany(finding => finding.Groups)] })
+            .Select(precautions.Apply)
             .Select(finding => WithNames(finding, placed))
             .OrderBy(finding => finding.Severity).ThenByDescending(BlocksOtherRemedies).ThenBy(finding => finding.Kind);
         IEnumerable<SkippedCheck> omissions = NodeRules.Skipped(after).Concat(groups.SelectMany(GroupRules.Skipped))

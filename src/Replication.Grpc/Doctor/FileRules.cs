@@ -15,7 +15,11 @@ internal static class FileRules
                 $"The file '{file}' of node {node.Id} is damaged or missing, so the node may not start again.",
                 "Keep the node running with free disk space: it repairs the file by itself. If this lasts for minutes, "
                     + $"take a backup, start an empty node and run 'replication node replace {node.Id} ADDRESS'. "
-                    + "For a single node, restore that backup instead. Check the disk in any case.");
+                    + "For a single node, restore that backup instead. Check the disk in any case.")
+            {
+                ChangesCluster = true,
+                Meanwhile = "Keep the node running with free disk space: it repairs the file by itself.",
+            };
         }
 
         if (node.Report is { FileAccessProblem: { Length: > 0 } problem })

@@ -12,6 +12,16 @@ internal sealed record Finding(FindingKind Kind, Severity Severity, string Evide
 
     /// <summary>Gets the affected groups; empty if it concerns whole nodes.</summary>
     public IReadOnlyList<string> Groups { get; init; } = [];
+
+    /// <summary>Gets the nodes that the remedy stops or restarts, one at a time.</summary>
+    public IReadOnlyList<int> Stops { get; init; } = [];
+
+    /// <summary>Gets whether the remedy changes nodes, replicas or stores, which needs the catalog.</summary>
+    public bool ChangesCluster { get; init; }
+
+    /// <summary>Gets the part of the remedy that still applies when <see cref="Precautions"/> withholds the rest.
+    /// </summary>
+    public string Meanwhile { get; init; } = "";
 }
 
 /// <summary>The tool prints these names, so they must not change.</summary>
@@ -22,6 +32,7 @@ internal enum FindingKind
     InaccessibleFile,
     NoLeader,
     UnreachableNode,
+    BrokenConnection,
     NoFaultTolerance,
     SlowDisk,
     LaggingReplica,
@@ -46,12 +57,14 @@ internal enum FindingKind
     BackupLineage,
     UnfinishedRestore,
     MixedEncryption,
+    StalledEncryption,
     NoCatalogQuorum,
     UnderReplicated,
     StuckMove,
     BlockedDrain,
     MisplacedReplica,
     Imbalance,
+    NoRoomForReplica,
     ConflictingGroup,
     DormantGroup,
     PinnedGroup,

@@ -1,5 +1,9 @@
+using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Surveys;
+using Replication.Raft.Members;
+using CopyRule = Replication.Raft.Quorums.CopyRule;
+using Membership = Replication.Raft.Members.Membership;
 
 namespace Replication.Grpc.Doctor;
 
@@ -49,6 +53,37 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     /// </summary>
     public bool IsUpgradeHeld => _earlier is { UpgradeWaitsFor.Length: > 0 } && view.UpgradeWaitsFor.Length > 0
         && KnowsLeader(view) && Members.All(member => ProblemOf(member) is null);
+
+    /// <summary>Gets the members that can help to commit a write.</summary>
+    public int[] WorkingNodes => field ??= [.. Members.Where(m => ProblemOf(m) is null).Select(m => m.NodeId)];
+
+    /// <summary>Gets the pairs of working members of which at least one cannot connect to the other.</summary>
+    public (int Low, int High)[] BrokenPairs => field ??=
+    [
+        .. from low in WorkingNodes
+           from high in WorkingNodes
+           where low < high && (ConnectionRules.IsBroken(before, after, low, high)
+               || ConnectionRules.IsBroken(before, after, high, low))
+           select (low, high),
+    ];
+
+    /// <summary>Gets whether the working members can commit a write.</summary>
+    public bool Commits => CanCommit(WorkingNodes, BrokenPairs);
+
+    /// <summary>Gets the members whose loss would stop the writes; none if they have stopped.</summary>
+    public int[] NeededNodes => field ??= HasLeader && Commits
+        ? Array.FindAll(WorkingNodes, lost => !CanCommit([.. WorkingNodes.Except([lost])], BrokenPairs))
+        : [];
+
+    /// <summary>Tells whether the loss of a member would stop the writes even if all others worked.</summary>
+    public bool AlwaysNeeds(int node) => !CanCommit([.. Members.Select(member => member.NodeId).Except([node])], []);
+
+    /// <summary>Quotes why a member and the leader are not connected; empty if neither says.</summary>
+    public string WhyCutOff(int node) => ConnectionRules.Reason(after, view.Status.Leader.NodeId, node)
+        + ConnectionRules.Reason(after, node, view.Status.Leader.NodeId);
+
+    /// <inheritdoc cref="RecordRules.IsNamedAsLost"/>
+    public bool IsNamedAsLost(int node) => RecordRules.IsNamedAsLost(after, node);
 
     /// <summary>Gets the damage that a member reports in its replica; null if none.</summary>
     public string? DamageOf(int node) =>
@@ -111,6 +146,24 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
 
     private static PeerReport? PeerOf(GroupReport group, int node) =>
         group.Peers.FirstOrDefault(peer => peer.NodeId == node);
+
+    // One of the nodes must be connected to enough others to lead them.
+    private bool CanCommit(int[] nodes, (int Low, int High)[] broken)
+    {
+        (Membership membership, CopyRule rule) = (view.Members.ToMembership(), CopyRule.Parse(view.CommitRule));
+        return broken.Length == 0 ? Suffice(nodes) : nodes.Where(id => membership.MayLead(new(id))).Any(leader =>
+            Suffice(Array.FindAll(nodes, id => !broken.Contains((Math.Min(id, leader), Math.Max(id, leader))))));
+
+        bool Suffice(int[] ids) =>
+            AreQuorum(ids, membership.Members) && (!membership.IsJoint || AreQuorum(ids, membership.Outgoing));
+
+        bool AreQuorum(int[] ids, IReadOnlyList<RaftMember> members)
+        {
+            RaftMember[] left = [.. members.Where(member => ids.Contains(member.Id.Value))];
+            return 2 * left.Count(member => member.Votes) > members.Count(member => member.Votes)
+                && rule.Obstacle(left) is null;
+        }
+    }
 
     // A leader of release 0.1 does not report its peers.
     private bool IsApart(Survey survey, GroupReport newest, int node) => PeerOf(newest, node) is { } peer

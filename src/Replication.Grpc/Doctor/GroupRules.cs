@@ -1,8 +1,5 @@
-using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
-using Replication.Raft.Members;
 using CopyRule = Replication.Raft.Quorums.CopyRule;
-using Membership = Replication.Raft.Members.Membership;
 
 namespace Replication.Grpc.Doctor;
 
@@ -13,7 +10,8 @@ internal static class GroupRules
         FindingKind.UnfinishedRestore, Severity.Warning,
         "A restored copy is not complete. It serves nothing, and backups leave it out.",
         "If 'replication backup restore-store' is no longer running, repeat it, or run 'replication store delete "
-            + "NAME'.");
+            + "NAME'.")
+    { ChangesCluster = true };
 
     public static IEnumerable<Finding> Check(GroupHealth group) =>
         Leader(group).Concat(Tolerance(group)).Concat(Replicas(group)).Concat(GeoRules.Check(group.View))
@@ -65,9 +63,12 @@ internal static class GroupRules
         (string evidence, string remedy) = group.Members.Any()
             ? ($"No node knows a leader, so writes and linearizable reads fail. {DescribeVoters(group)}",
                 "Bring a majority of the voters back, with an application that defines the group, and check the "
-                    + $"network between them. If a majority is lost for good, {recovery}")
+                    + "network between them."
+                    + (group.DownMembers is [] ? "" : $" If a majority is lost for good, {recovery}"))
             : ("The nodes that responded have not been added to the group.",
-                "Start the group's members, or add these nodes with 'replication node add ADDRESS'.");
+                group.Record is null
+                    ? "Start the group's members, or add these nodes with 'replication node add ADDRESS'."
+                    : "Start the group's members. If it is newly declared, event 5602 in the logs says what it needs.");
         if (group.Members.Any() && group.Members.All(member => group.DamageOf(member.NodeId) is not null))
         {
             remedy = Errors.StorageCorruptedException.WithoutPeer;
@@ -90,58 +91,51 @@ internal static class GroupRules
 
     private static IEnumerable<Finding> Tolerance(GroupHealth group)
     {
-        Membership membership = group.View.Members.ToMembership();
-        CopyRule rule = CopyRule.Parse(group.View.CommitRule);
-        int[] working = [.. group.Members.Where(member => group.ProblemOf(member) is null).Select(m => m.NodeId)];
-        int[] needed = [.. working.Where(lost => !Commits(membership, rule, id => id != lost && working.Contains(id)))];
-        bool commits = Commits(membership, rule, working.Contains);
-        if (!group.HasLeader || !group.Members.Any() || (commits && needed.Length == 0))
+        int[] needed = group.NeededNodes;
+        if (!group.HasLeader || !group.Members.Any() || (group.Commits && needed.Length == 0))
         {
             yield break;
         }
 
-        string state = commits
+        CopyRule rule = CopyRule.Parse(group.View.CommitRule);
+        string state = group.Commits
             ? $"Writes stop if {(needed.Length == 1 ? "" : "one of ")}{Amounts.Nodes(needed)} fails."
             : "Too few members work to commit a write.";
         string ruleText = rule.Equals(CopyRule.Majority) ? "" : $" The commit rule is '{rule}'.";
+        string? repair = HowToRepair(group);
         yield return new(
-            FindingKind.NoFaultTolerance, commits ? Severity.Warning : Severity.Critical,
-            $"{state} {DescribeVoters(group)}{ruleText}", HowToTolerate(group, working));
+            FindingKind.NoFaultTolerance, group.Commits ? Severity.Warning : Severity.Critical,
+            $"{state} {DescribeVoters(group)}{ruleText}", repair ?? HowToGrow(group))
+        { ChangesCluster = repair is null };
     }
 
-    private static string HowToTolerate(GroupHealth group, int[] working)
+    private static string? HowToRepair(GroupHealth group)
     {
         // Beside fewer than three voters, a learner that works would not help.
         Member[] voters = [.. group.Members.Where(member => member.Role != Member.Types.Role.Learner)];
-        if ((voters.Length < 3 ? voters : group.Members).Any(member => !working.Contains(member.NodeId)))
+        if ((voters.Length < 3 ? voters : group.Members).Any(member => !group.WorkingNodes.Contains(member.NodeId)))
         {
             return group.ClusterRecovery is { } recovery
                 ? $"Start the members that are down, and restart no other node. If they are lost for good, {recovery}"
                 : "Repair or replace the members that do not work. Until then, restart no other node.";
         }
 
+        return group.BrokenPairs is [] ? null : "Restore the connections. Until then, restart no node.";
+    }
+
+    private static string HowToGrow(GroupHealth group)
+    {
+        int voters = group.Members.Count(member => member.Role != Member.Types.Role.Learner);
         return group.View.Members.Placed && !group.LacksNodes
-                ? voters.Length < group.IntendedReplicas
+                ? voters < group.IntendedReplicas
                     ? "It lacks some of its replicas. Follow them with 'replication rebalance --status'."
-                    : $"Run 'replication store update NAME --replicas {Math.Max(3, voters.Length + 1)}'."
+                    : $"Run 'replication store update NAME --replicas {Math.Max(3, voters + 1)}'."
             : group.Record is { Voters: >= 3 } record && record.Pinned.Contains(group.Name)
                 ? "Run 'replication store update NAME --replicas all'."
-            : voters.Length == 1 && group.Members.Count() == 2
+            : voters == 1 && group.Members.Count() == 2
                 ? "Add a third node with 'replication node add ADDRESS'. The second is a learner until then."
             : "Add voters with 'replication node add ADDRESS'. Use at least three, and one more than a commit rule "
                 + "needs.";
-    }
-
-    private static bool Commits(Membership membership, CopyRule rule, Func<int, bool> works)
-    {
-        return Commit(membership.Members) && (!membership.IsJoint || Commit(membership.Outgoing));
-
-        bool Commit(IReadOnlyList<RaftMember> members)
-        {
-            RaftMember[] left = [.. members.Where(member => works(member.Id.Value))];
-            return 2 * left.Count(member => member.Votes) > members.Count(member => member.Votes)
-                && rule.Obstacle(left) is null;
-        }
     }
 
     private static string DescribeVoters(GroupHealth group)
@@ -154,7 +148,9 @@ internal static class GroupRules
                where problem is not null
                select $"; node {member.NodeId} {problem}",
         ];
-        return $"Working voters: {voters.Length - problems.Length} of {voters.Length}{string.Concat(problems)}.";
+        return $"Working voters: {voters.Length - problems.Length} of {voters.Length}{string.Concat(problems)}"
+            + string.Concat(group.BrokenPairs.Select(pair => $"; nodes {pair.Low} and {pair.High} are not connected"))
+            + ".";
     }
 
     private static IEnumerable<Finding> Replicas(GroupHealth group)
@@ -167,9 +163,11 @@ internal static class GroupRules
                 yield return new(
                     FindingKind.UnreachableNode, Severity.Critical,
                     $"Node {node} is running, but has no contact with the leader, "
-                        + $"node {group.View.Status.Leader.NodeId}.",
-                    "Check the network between the two, and that the node hosts the group. Their logs say why a "
-                        + "connection is refused.")
+                        + $"node {group.View.Status.Leader.NodeId}.{group.WhyCutOff(node)}",
+                    group.IsNamedAsLost(node)
+                        ? "A recovery names it as lost, so the survivors refuse it. Keep clients away from it."
+                        : "Check the network between the two, and that the node hosts the group. Their logs say why a "
+                            + "connection is refused.")
                 { Nodes = [node] };
             }
 

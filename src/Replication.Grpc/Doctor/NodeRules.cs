@@ -19,7 +19,7 @@ internal static class NodeRules
     public static IEnumerable<Finding> Check(Survey before, Survey after, IReadOnlyList<GroupHealth> groups) =>
         after.Nodes
             .SelectMany(node => Running(node, after).Concat(Disk(node)).Concat(Certificates(node)).Concat(Jump(node))
-                .Concat(FileRules.Check(node)).Concat(EtcdPort(node))
+                .Concat(FileRules.Check(node)).Concat(Encryption(node)).Concat(EtcdPort(node))
                 .Select(finding => finding with { Nodes = [node.Id] }))
             .Concat(Clocks(before, after)).Concat(Versions(after, groups)).Concat(Outsiders(before, after))
             .Concat(MixedEncryption(after));
@@ -48,24 +48,51 @@ internal static class NodeRules
             yield return new(
                 FindingKind.UnreachableNode, isHeard ? Severity.Warning : Severity.Critical,
                 node.IsStarting ? $"Node {node.Id} does not serve at {node.Address}: {node.Error}"
-                : node.WasAsked
+                : (node.WasAsked
                     ? $"Node {node.Id} did not respond at {node.Address}"
                         + $"{(isHeard ? ", although its peers hear from it" : "")}: {node.Error}"
-                    : $"The nodes that reported do not hear from node {node.Id}.",
+                    : $"The nodes that reported do not hear from node {node.Id}.")
+                    + ConnectionRules.Refusal(survey, node.Id),
                 isHeard
                     ? "Check the node's advertised address, and the network and TLS settings of this machine."
-                : node.IsStarting
-                    ? "If it is starting, wait. If it is empty, check the path of its data directory. If its data is "
-                        + $"lost, {HowToReplace(node, survey)}"
-                : "Start the node, or check its log, its address and the network. If it is lost for good, "
-                    + HowToReplace(node, survey));
+                    : HowToBringBack(node, survey));
         }
     }
 
-    private static string HowToReplace(SurveyedNode node, Survey survey) => RecordRules.RecoveryOf(survey)
-        ?? (RecordRules.RecordOf(survey) is not null ? $"replace it with 'replication node replace {node.Id} ADDRESS'."
-            : survey.Placement.Groups.Count > 0 ? "replace it with 'replication node add', 'drain' and 'remove'."
-            : "replace it with 'replication members'.");
+    private static string HowToBringBack(SurveyedNode node, Survey survey) =>
+        RecordRules.IsNamedAsLost(survey, node.Id)
+            ? "Do not start the node: an unfinished recovery names it as lost. Resolve that first."
+        : RecordRules.IsRecovering(survey)
+            ? "Unless the unfinished recovery names the node as lost, start it: the recovery needs every other node. "
+                + "If it is lost for good too, add it to --lost-nodes when you repeat the recovery."
+        : node.IsStarting
+            ? "If it is starting, wait. If it is empty, check the path of its data directory. If its data is lost, "
+                + HowToReplace(node, survey)
+        : "Start the node, or check its log, its address and the network. If it is lost for good, "
+            + HowToReplace(node, survey);
+
+    private static string HowToReplace(SurveyedNode node, Survey survey) =>
+        RecordRules.RecoveryOf(survey) ?? RecordRules.RecordOf(survey) switch
+        {
+            null when survey.Placement.Groups.Count > 0 =>
+                "replace it with 'replication node add', 'drain' and 'remove'.",
+            null => "replace it with 'replication members'.",
+            { } record when record.JoiningNodes.Contains(node.Id) =>
+                $"end its unfinished addition with 'replication node remove {node.Id}'.",
+            _ when FindLostMajority(node.Id, survey) is [_, ..] lost => RecordRules.RecoveryWithout(lost),
+            _ => $"replace it with 'replication node replace {node.Id} ADDRESS'.",
+        };
+
+    // A replacement would never get the replica of a group without a majority.
+    private static int[] FindLostMajority(int node, Survey survey) =>
+    [
+        .. (from view in survey.Groups
+            let voters = view.Members.Members.Where(member => member.Role != Member.Types.Role.Learner).ToArray()
+            let down = voters.Select(member => member.NodeId).Where(survey.IsDown).ToArray()
+            where down.Contains(node) && 2 * down.Length >= voters.Length && !RecordRules.IsLost(survey, view)
+            from id in down
+            select id).Distinct().Order(),
+    ];
 
     private static IEnumerable<Finding> MixedEncryption(Survey survey)
     {
@@ -78,21 +105,38 @@ internal static class NodeRules
                 $"Files are encrypted on {Amounts.Nodes(encrypted[true])}, but not on "
                     + $"{Amounts.Nodes(encrypted[false])}.",
                 "Restart each unencrypted node with --encryption-key, one at a time.")
-            { Nodes = [.. encrypted[false]] };
+            { Nodes = [.. encrypted[false]], Stops = [.. encrypted[false]] };
+        }
+    }
+
+    // An unusable key file has its own finding.
+    private static IEnumerable<Finding> Encryption(SurveyedNode node)
+    {
+        if (node.Report is { Encryption.Problem: { Length: > 0 } problem, UnusableFiles.Count: 0 })
+        {
+            yield return new(
+                FindingKind.StalledEncryption, Severity.Warning,
+                $"Node {node.Id} cannot rotate its key or encrypt a file. {problem}",
+                "Remove the cause, and keep the previous key until then. The node retries by itself.");
         }
     }
 
     private static IEnumerable<Finding> Outsiders(Survey before, Survey after) =>
         from node in after.Nodes
         where IsOutside(before, node.Id) && IsOutside(after, node.Id)
+        let isGivenUp = after.IsGivenUp(node.Id)
         select new Finding(
             FindingKind.NotAMember, Severity.Warning,
-            $"Node {node.Id} is running, but is not a member of any group. It was removed, replaced or never added.",
-            node.Report!.Groups.Any(view => view.Members.Members.Count > 0)
+            $"Node {node.Id} is running, but is not a member of any group. "
+                + (isGivenUp ? "A recovery gave it up." : "It was removed, replaced or never added."),
+            isGivenUp
+                ? "Stop it, and remove it from the clients' endpoints. Keep its data directory, which may have writes "
+                    + "that the recovery lost."
+            : node.Report!.Groups.Any(view => view.Members.Members.Count > 0)
                 ? "Stop it, and remove it from the clients' endpoints. To use it again, delete its data directory, "
                     + "start it empty, and run 'replication node add ADDRESS'."
                 : "Add it with 'replication node add ADDRESS', or stop it and remove it from the clients' endpoints.")
-        { Nodes = [node.Id] };
+        { Nodes = [node.Id], ChangesCluster = !isGivenUp };
 
     private static bool IsOutside(Survey survey, int node) =>
         survey.Groups.Any(
@@ -102,8 +146,9 @@ internal static class NodeRules
 
     private static IEnumerable<Finding> Disk(SurveyedNode node)
     {
-        const string Remedy = "Check the volume for errors, throttling and other users, or move the data directory "
-            + "to a faster one. Meanwhile keep leaders off the node with 'replication transfer-leader ID'.";
+        const string Meanwhile = "Check the volume for errors, throttling and other users. Keep leaders off the node "
+            + "with 'replication transfer-leader ID'.";
+        const string Remedy = $"{Meanwhile} If it stays slow, move the data directory to a faster one.";
         if (node.Report is not { Flushes: { } flushes })
         {
             yield break;
@@ -116,7 +161,8 @@ internal static class NodeRules
                 FindingKind.SlowDisk, Severity.Critical,
                 $"A flush on node {node.Id} has been waiting for "
                     + $"{Amounts.Of(TimeSpan.FromMicroseconds(flushes.StalledUs))}.",
-                Remedy);
+                Remedy)
+            { Stops = [node.Id], Meanwhile = Meanwhile };
         }
         else if (flushes.Seconds >= MinFlushSeconds && typical >= SlowFlush)
         {
@@ -124,7 +170,8 @@ internal static class NodeRules
                 FindingKind.SlowDisk, Severity.Warning,
                 $"The last {flushes.Count} flushes on node {node.Id} typically took {Amounts.Of(typical)}, and up to "
                     + $"{Amounts.Of(TimeSpan.FromMicroseconds(flushes.MaxUs))}. The limit is {Amounts.Of(SlowFlush)}.",
-                Remedy);
+                Remedy)
+            { Stops = [node.Id], Meanwhile = Meanwhile };
         }
     }
 
@@ -152,7 +199,8 @@ internal static class NodeRules
                 FindingKind.OpenEtcdPort, Severity.Warning,
                 $"The etcd port of node {node.Id} lets callers without a client certificate read and write all keys.",
                 "Restart the node with '--require-client-certificate true' or --policy. If the port is meant to be "
-                    + "open, give '--require-client-certificate false' (EtcdServerOptions.ExpectAnonymousClients).");
+                    + "open, give '--require-client-certificate false' (EtcdServerOptions.ExpectAnonymousClients).")
+            { Stops = [node.Id], Meanwhile = "Block the port in a firewall, unless it is meant to be open." };
         }
     }
 
@@ -214,7 +262,7 @@ internal static class NodeRules
         [
             .. survey.Nodes.Where(node => node.Report is not null)
                 .GroupBy(node => (node.Report!.Protocol, node.Report.Version), node => node.Id)
-                .OrderBy(nodes => nodes.Key.Protocol),
+                .OrderBy(nodes => nodes.Key.Protocol).ThenBy(nodes => nodes.Key.Version, StringComparer.Ordinal),
         ];
         if (versions.Length > 1)
         {
@@ -222,7 +270,8 @@ internal static class NodeRules
                 nodes => $"{nodes.Key.Version} (protocol {nodes.Key.Protocol}) on {Amounts.Nodes(nodes)}");
             yield return new(
                 FindingKind.MixedVersions, Severity.Warning, $"The nodes run {string.Join("; ", parts)}.",
-                "Finish the rolling upgrade, one node at a time. New features wait until every node has them.");
+                "Finish the rolling upgrade, one node at a time. New features wait until every node has them.")
+            { Stops = [.. versions[..^1].SelectMany(nodes => nodes)] };
             yield break;
         }
 
@@ -231,8 +280,9 @@ internal static class NodeRules
             yield return new(
                 FindingKind.UpgradePending, Severity.Warning,
                 $"The format upgrade waits for {held.Key}. New features are refused, and rollback is still possible.",
-                "To finish it, restart every node without '--hold-upgrade true' and '--enable-revisions false'.")
-            { Groups = [.. held.Select(group => group.Name)] };
+                "To finish it, restart every node without '--hold-upgrade true' and '--enable-revisions false', one at "
+                    + "a time.")
+            { Groups = [.. held.Select(group => group.Name)], Stops = [.. survey.Nodes.Select(node => node.Id)] };
         }
     }
 }

@@ -17,7 +17,7 @@ internal static class PlacementRules
     }
 
     private static IEnumerable<Finding> FindingsOf(Survey survey, HashSet<string> names) =>
-        Quorum(survey).Concat(Copies(survey)).Concat(Moves(survey.Placement))
+        Quorum(survey).Concat(Copies(survey)).Concat(Moves(survey.Placement)).Concat(Room(survey, names))
             .Concat(RecordRules.RecoveryOf(survey) is null ? Balance(survey.Placement, names) : [])
             .Where(finding => finding.Groups.All(names.Contains));
 
@@ -50,22 +50,29 @@ internal static class PlacementRules
             $"Working replicas: {working} of {placed.Replicas}."
                 + (down.Length > 0 ? $" No response from {Amounts.Nodes(down)}." : ""),
             down.Length > 0
-                ? HowToRepair(survey, down, hasMajority: working > down.Length)
-                : $"{HowToGrow(survey)} The missing replicas are then created automatically.")
+                ? HowToRepair(survey, placed, down)
+                : $"{HowToGrow(survey, placed)} The missing replicas are then created automatically.")
         { Nodes = down, Groups = [placed.Group] };
 
     // Only a group with a majority can replace a replica.
-    private static string HowToRepair(Survey survey, int[] down, bool hasMajority) =>
-        "Start the node. If it is lost for good, "
-        + (RecordRules.RecoveryOf(survey) ?? (RecordRules.RecordOf(survey) is not null, hasMajority) switch
-        {
-            (true, true) => $"run 'replication node replace {down[0]} ADDRESS', or 'node drain' to do without it.",
-            (true, false) => RecordRules.RecoveryWithout(down),
-            (false, true) => $"replace its replicas with 'replication node drain {down[0]}'.",
-            (false, false) => "see 'Recovery' in the manual.",
-        });
+    private static string HowToRepair(Survey survey, GroupPlacement placed, int[] down)
+    {
+        bool hasMajority = placed.Nodes.Count > 2 * down.Length;
+        return "Start the node. If it is lost for good, "
+            + (RecordRules.RecoveryOf(survey) ?? (RecordRules.RecordOf(survey) is not null, hasMajority) switch
+            {
+                (true, true) => $"run 'replication node replace {down[0]} ADDRESS'"
+                    + (HasSpareNode(survey, placed) ? ", or 'node drain' to do without it." : "."),
+                (true, false) => RecordRules.RecoveryWithout(down),
+                (false, true) => $"replace its replicas with 'replication node drain {down[0]}'.",
+                (false, false) => "see 'Recovery' in the manual.",
+            });
+    }
 
-    private static string HowToGrow(Survey survey)
+    private static bool HasSpareNode(Survey survey, GroupPlacement placed) => survey.Placement.Nodes.Any(node =>
+        !node.Member.IsWitness && !node.IsDraining && Works(survey, node.Id) && !placed.Nodes.Contains(node.Id));
+
+    private static string HowToGrow(Survey survey, GroupPlacement placed)
     {
         int[] down =
         [
@@ -73,8 +80,12 @@ internal static class PlacementRules
                 .Where(node => !node.Member.IsWitness && !node.IsDraining && !Works(survey, node.Id))
                 .Select(node => node.Id.Value),
         ];
+        MoveInfo? blocked = survey.Placement.Blocked.FirstOrDefault(
+            move => move.Group == placed.Group && move.Reason == MoveReason.MissingReplica);
         return down.Length > 0
-            ? $"Start {Amounts.Nodes(down)}; during a restore, restore each one's share first."
+                ? $"Start {Amounts.Nodes(down)}; during a restore, restore each one's share first."
+            : blocked?.Obstacle is { } obstacle && HasSpareNode(survey, placed)
+                ? $"{obstacle} To add a node, run 'replication node add ADDRESS'."
             : "Add nodes with 'replication node add ADDRESS'.";
     }
 
@@ -87,7 +98,7 @@ internal static class PlacementRules
                 $"A move{(move.To.IsNone ? "" : $" to node {move.To}")} cannot proceed. {move.Obstacle}",
                 "Remove the cause, and the move continues."
                     + (move.To.IsNone ? "" : " To give up on its target, drain that node."))
-            { Groups = [move.Group] };
+            { Groups = [move.Group], ChangesCluster = true };
         }
 
         foreach (MoveInfo move in placement.Blocked.Concat(placement.Pending))
@@ -98,7 +109,7 @@ internal static class PlacementRules
                 yield return new(
                     FindingKind.BlockedDrain, Severity.Warning, $"Node {move.From} cannot be drained. {move.Obstacle}",
                     $"Remove the cause, or run 'replication node drain {move.From} --cancel'.")
-                { Nodes = [move.From.Value], Groups = [move.Group] };
+                { Nodes = [move.From.Value], Groups = [move.Group], ChangesCluster = true };
             }
             else if (move.Reason == MoveReason.Residency)
             {
@@ -106,7 +117,39 @@ internal static class PlacementRules
                     FindingKind.MisplacedReplica, Severity.Warning,
                     $"A residency rule forbids the replica on node {move.From}.",
                     move.Obstacle ?? "Run 'replication rebalance'.")
-                { Nodes = [move.From.Value], Groups = [move.Group] };
+                { Nodes = [move.From.Value], Groups = [move.Group], ChangesCluster = true };
+            }
+            else if (move is { Reason: MoveReason.SurplusReplica, Obstacle: { } obstacle })
+            {
+                yield return new(
+                    FindingKind.StuckMove, Severity.Warning, $"A surplus replica cannot be removed. {obstacle}",
+                    "Remove the cause, or raise the count again with 'replication store update NAME --replicas N'.")
+                { Groups = [move.Group], ChangesCluster = true };
+            }
+        }
+    }
+
+    private static IEnumerable<Finding> Room(Survey survey, HashSet<string> names)
+    {
+        foreach (ClusterNode node in survey.Placement.Nodes.Where(node => !node.IsDraining && !node.Member.IsWitness))
+        {
+            MoveInfo? smallest = survey.Placement.WithoutRoom
+                .Where(move => move.To == node.Id && names.Contains(move.Group)).MinBy(move => move.Bytes);
+
+            // A disk that is nearly full has its own finding. One that deleted a copy which did not fit looks fine.
+            bool hasFailedCopy = node.IsDiskFull && survey.Find(node.Id.Value)?.Report is { } report
+                && report.DiskAvailableBytes >= 2 * report.DiskReserveBytes;
+            if (smallest is not null || hasFailedCopy)
+            {
+                string space = smallest is null ? "Free or add space on its volume, and wait five minutes."
+                    : $"Give its volume {Amounts.Bytes(2.0 * smallest.Bytes)} or more of free space above the reserve.";
+                yield return new(
+                    FindingKind.NoRoomForReplica, Severity.Warning,
+                    smallest is null
+                        ? $"Node {node.Id} gets no replicas, because it recently lacked disk space."
+                        : $"Node {node.Id} gets less than its share of replicas, because it lacks disk space.",
+                    $"{space} Then run 'replication rebalance'.")
+                { Nodes = [node.Id.Value], ChangesCluster = true, Meanwhile = space };
             }
         }
     }
@@ -126,7 +169,8 @@ internal static class PlacementRules
                 FindingKind.Imbalance, Severity.Warning,
                 $"The nodes hold {loads.Min()} to {loads.Max()} placed replicas each. Moving {moves} would spread "
                     + "the stores more evenly over nodes and regions.",
-                "Run 'replication rebalance'. Add --dry-run to see the moves first.");
+                "Run 'replication rebalance'. Add --dry-run to see the moves first.")
+            { ChangesCluster = true };
         }
     }
 }

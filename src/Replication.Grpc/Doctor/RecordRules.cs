@@ -55,6 +55,13 @@ internal static class RecordRules
             : RecoveryWithout([.. down.Select(node => node.Id)]);
     }
 
+    public static bool IsRecovering(Survey survey) =>
+        survey.Nodes.Any(node => node.Report?.Record?.IsRecovering == true);
+
+    /// <summary>Tells whether a recovery, finished or not, names a node as lost.</summary>
+    public static bool IsNamedAsLost(Survey survey, int id) =>
+        survey.IsGivenUp(id) || survey.Nodes.Any(node => node.Report?.Record?.RefusedNodes.Contains(id) == true);
+
     /// <summary>Gives the command that gives up these nodes, as the end of a sentence.</summary>
     public static string RecoveryWithout(int[] nodes) =>
         $"run 'replication recover --lost-nodes {(nodes is [] ? "IDS" : string.Join(',', nodes))}'.";
@@ -90,7 +97,12 @@ internal static class RecordRules
                 + "but is not served, replicated or backed up.",
             "Deploy a version that defines the group. If it is no longer needed, call "
                 + $"ReplicaHost.RemoveGroupAsync(\"{nodes.Key}\") on each node that has it.")
-        { Nodes = [.. nodes], Groups = [nodes.Key] };
+        {
+            Nodes = [.. nodes],
+            Groups = [nodes.Key],
+            Stops = [.. nodes],
+            Meanwhile = "The group needs a version of the application that defines it.",
+        };
 
     private static IEnumerable<Finding> Conflicts(Survey survey) =>
         from nodes in NodesBy(survey, record => record.Conflicts)
@@ -99,7 +111,12 @@ internal static class RecordRules
             $"'{nodes.Key}' on {Amounts.Nodes(nodes)} is not the group that the catalog has under that name.",
             "Save what you need of its data with 'replication export' from there, and correct any declaration of "
                 + "another kind. Then run 'replication node replace ID ADDRESS' for each such node, with an empty one.")
-        { Nodes = [.. nodes], Groups = [nodes.Key] };
+        {
+            Nodes = [.. nodes],
+            Groups = [nodes.Key],
+            ChangesCluster = true,
+            Meanwhile = "Save what you need of its data with 'replication export' from there.",
+        };
 
     private static IEnumerable<Finding> Deleted(Survey survey) =>
         from nodes in NodesBy(survey, record => record.DeclaredButDeleted)
@@ -108,7 +125,7 @@ internal static class RecordRules
             $"The application on {Amounts.Nodes(nodes)} declares '{nodes.Key}', which was deleted. Calls to it fail.",
             $"Deploy a version without the declaration. Or run 'replication store create {nodes.Key}' for an empty "
                 + "one, with '--kind log' for a log.")
-        { Nodes = [.. nodes], Groups = [nodes.Key] };
+        { Nodes = [.. nodes], Groups = [nodes.Key], Stops = [.. nodes], ChangesCluster = true };
 
     private static IEnumerable<Finding> Pinned(Survey survey, ClusterRecord record) =>
         from view in survey.Groups
@@ -120,7 +137,7 @@ internal static class RecordRules
             $"'{name}' is pinned to {Amounts.Nodes(voters.Select(voter => voter.NodeId))}. Failed nodes that it "
                 + $"tolerates: {(voters.Length - 1) / 2}. The cluster tolerates {(record.Voters - 1) / 2}.",
             $"Run 'replication store update {name} --replicas all'.")
-        { Groups = [name] };
+        { Groups = [name], ChangesCluster = true };
 
     private static IEnumerable<Finding> Regions(Survey survey, ClusterRecord record)
     {
@@ -153,7 +170,8 @@ internal static class RecordRules
             FindingKind.ConcentratedVoters, Severity.Warning,
             $"The loss of region '{region}' would stop the catalog and the groups that are on every node, although "
                 + $"{although}.",
-            remedy);
+            remedy)
+        { ChangesCluster = true };
     }
 
     // A cluster with a custom engine or transport never passes the gate, which is no fault.
@@ -176,7 +194,7 @@ internal static class RecordRules
                         + "'--enable-revisions false'. Define or remove any dormant group that has no name."
                     : "Run release 0.4 there without '--hold-upgrade true', or remove a lost node with "
                         + "'replication node remove ID'.")
-            { Nodes = blocking };
+            { Nodes = blocking, Stops = holding.Length > 0 ? holding : blocking };
         }
     }
 }

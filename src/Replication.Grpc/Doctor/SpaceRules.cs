@@ -46,7 +46,11 @@ internal static class SpaceRules
                 AddSpace(node.Id, replica.RefusedCopyBytes - room) + (mayDrop
                     ? $" Or bring all other members back: it then deletes its old copy first, {DropCondition}."
                     : $" Or replace it with a larger one: 'replication node replace {node.Id} ADDRESS'."))
-            { Nodes = [node.Id] };
+            {
+                Nodes = [node.Id],
+                ChangesCluster = !mayDrop,
+                Meanwhile = AddSpace(node.Id, replica.RefusedCopyBytes - room),
+            };
         }
 
         return !replica.HasDroppedTables ? null : new(

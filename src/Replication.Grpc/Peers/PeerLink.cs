@@ -1,4 +1,6 @@
+using System.Security.Authentication;
 using Microsoft.Extensions.Logging;
+using Replication.Errors;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
@@ -22,7 +24,8 @@ internal sealed class PeerLink : IAsyncDisposable
     private volatile bool _isUp;
     private volatile bool _isRetired;
     private volatile Uri? _otherAddress;
-    private string? _lastFailure;
+    private Exception? _lastFailure;
+    private long _downAt;
     private long _connectedAt;
     private bool _wasConnected;
 
@@ -33,6 +36,7 @@ internal sealed class PeerLink : IAsyncDisposable
             PeerStream.Control, settings.QueueMessagesMax, settings.ControlQueueBytesMax, settings.ControlBacklog);
         Bulk = new PeerQueue(PeerStream.Bulk, settings.QueueMessagesMax, settings.BulkQueueBytesMax);
         _delay = new ReconnectDelay(settings.ReconnectDelayMin, settings.ReconnectDelayMax, settings.Time);
+        _downAt = settings.Time.GetTimestamp();
     }
 
     /// <summary>Gets where the peer is dialled.</summary>
@@ -71,7 +75,17 @@ internal sealed class PeerLink : IAsyncDisposable
     public Task WhenUp => _up.Task;
 
     /// <summary>Gets why the last attempt to connect failed; null if it did not.</summary>
-    public string? LastFailure => Volatile.Read(ref _lastFailure);
+    public string? LastFailure => Volatile.Read(ref _lastFailure)?.Message;
+
+    /// <summary>Gets for how long and why messages cannot leave; null while they can.</summary>
+    public PeerOutage? Outage => _isUp ? null : Volatile.Read(ref _lastFailure) switch
+    {
+        ReplicationException e and not StorageFailedException =>
+            new(Downtime, $"it does not reply like a node ({e.Message.TrimEnd('.')})", IsRefused: true),
+        var e => new(Downtime, e?.Message, IsRefused: e is PeerRefusedException or AuthenticationException),
+    };
+
+    private TimeSpan Downtime => _settings.Time.GetElapsedTime(Volatile.Read(ref _downAt));
 
     /// <summary>Begins to dial.</summary>
     public void Start() => _running = RunAsync(_stopping.Token);
@@ -242,6 +256,7 @@ internal sealed class PeerLink : IAsyncDisposable
 
     private void Down()
     {
+        Volatile.Write(ref _downAt, _settings.Time.GetTimestamp());
         _isUp = false;
         if (_up.Task.IsCompleted)
         {
@@ -270,7 +285,7 @@ internal sealed class PeerLink : IAsyncDisposable
                 _delay.Reset();
             }
         }
-        else if (Interlocked.Exchange(ref _lastFailure, reason) != reason)
+        else if (Interlocked.Exchange(ref _lastFailure, error)?.Message != reason)
         {
             _logger.PeerUnreachable(_settings.Peer.Value, address, reason.TrimEnd('.'));
         }

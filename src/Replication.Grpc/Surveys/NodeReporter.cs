@@ -77,6 +77,11 @@ internal sealed class NodeReporter(
         foreach (MemberReport member in report.Members.Where(member => member.NodeId != report.NodeId))
         {
             member.IsConnected = host.Network.IsConnectedTo(new(member.NodeId));
+            if ((host.Network as IPeerOutages)?.OutageOf(new(member.NodeId)) is var (duration, reason, isRefused))
+            {
+                member.DisconnectedMs = (long)duration.TotalMilliseconds;
+                (member.ConnectionError, member.IsRefused) = (reason ?? "", isRefused);
+            }
         }
 
         if (vitals.DiskAvailableBytes >= 0)

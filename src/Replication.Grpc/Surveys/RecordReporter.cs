@@ -33,6 +33,8 @@ internal static class RecordReporter
             Voters = state.HasRecord ? state.Roster.ActiveMembers().Members.Count(node => node.Votes) : 0,
             CrowdedRegions = { state.HasRecord ? FindCrowded(state, definition.Options.CommitRule) : [] },
             Pinned = { pinned.Select(group => group.Name).Where(isVisible) },
+            JoiningNodes = { state.Roster.NodesIn(Placement.NodeState.Joining).Select(node => node.Id.Value) },
+            RefusedNodes = { host.Recovery.Progress.Refused.Select(node => node.Value) },
             Conflicts = { host.Record.Conflicts.Where(isVisible) },
             IsRecovering = host.Recovery.Progress.IsUnfinished,
             NamedNodes = { host.Recovery.Named.Select(node => node.Value) },

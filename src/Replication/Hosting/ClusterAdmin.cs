@@ -160,7 +160,7 @@ public sealed class ClusterAdmin
     {
         ClusterPlacement placement =
             await _watcher.ReadCurrentAsync(balance: true, cancellationToken).ConfigureAwait(false);
-        return new(placement.Pending, placement.Blocked);
+        return new(placement.Pending, placement.Blocked) { WithoutRoom = placement.WithoutRoom };
     }
 
     /// <summary>Spreads the placed replicas evenly over the reachable nodes, and waits for the moves.</summary>

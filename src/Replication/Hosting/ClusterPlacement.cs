@@ -40,6 +40,9 @@ public sealed record ClusterPlacement
     /// </summary>
     public TimeSpan? EstimatedTimeLeft => MoveInfo.TimeFor(RemainingBytes, Moves.Sum(move => move.BytesPerSecond));
 
+    /// <summary>Gets the moves that a rebalance leaves out because their targets lack disk space.</summary>
+    internal IReadOnlyList<MoveInfo> WithoutRoom { get; init; } = [];
+
     internal bool WasRebalanceCanceled { get; init; }
 
     /// <summary>Gets a number that orders the copies of different nodes.</summary>
@@ -147,4 +150,8 @@ public enum MoveReason
 /// <summary>What a rebalance would do after the moves in progress.</summary>
 /// <param name="Moves">The moves, the most urgent first.</param>
 /// <param name="Blocked">The replicas that must move but cannot.</param>
-public sealed record RebalancePlan(IReadOnlyList<MoveInfo> Moves, IReadOnlyList<MoveInfo> Blocked);
+public sealed record RebalancePlan(IReadOnlyList<MoveInfo> Moves, IReadOnlyList<MoveInfo> Blocked)
+{
+    /// <inheritdoc cref="ClusterPlacement.WithoutRoom"/>
+    internal IReadOnlyList<MoveInfo> WithoutRoom { get; init; } = [];
+}

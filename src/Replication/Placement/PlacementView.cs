@@ -67,6 +67,16 @@ internal sealed class PlacementView(
         return small.Complete(plan with { Moves = PlanFor(standIns, groups, balance, replacesDead).Moves });
     }
 
+    /// <summary>Lists the moves that a rebalance with nothing left to do would make if their targets had the room.
+    /// </summary>
+    public IEnumerable<PlannedMove> MovesWithoutRoom()
+    {
+        PlannerInput input = ToPlannerInput();
+        return PlacementPlanner.Plan(input with { FreeBytesOf = _ => null }, balance: true).Moves.Where(move =>
+            move.Cause is MoveCause.Balance or MoveCause.RegionSpread
+            && input.FreeBytesOf(move.To) < 2 * Sizes.Of(move.Group));
+    }
+
     /// <summary>Tells why a planned move cannot start now; null if it only waits for its turn.</summary>
     public string? ObstacleOf(PlannedMove move) =>
         state.Find(move.Group) is { } group ? ObstacleOf(group, move.From) : null;

@@ -14,6 +14,7 @@ internal static class Checkup
     [
         FindingKind.NoLeader, FindingKind.UnreachableNode, FindingKind.NoFaultTolerance, FindingKind.SlowDisk,
         FindingKind.LaggingReplica, FindingKind.LaggingLink, FindingKind.MemoryQuota, FindingKind.DiskQuota,
+        FindingKind.BrokenConnection,
     ];
 
     public static Task<Diagnosis> ExamineAsync(this ReplicationClient client, DoctorOptions? options = null) =>

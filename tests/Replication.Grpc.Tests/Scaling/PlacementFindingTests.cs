@@ -92,6 +92,8 @@ public sealed class PlacementFindingTests
         (FindingKind Kind, ClusterPlacement State)[] cases =
         [
             (FindingKind.StuckMove, Still with { Moves = [stuck] }),
+            (FindingKind.StuckMove, Still with { Blocked = [stuck with { Reason = MoveReason.SurplusReplica }] }),
+            (FindingKind.NoRoomForReplica, Still with { WithoutRoom = [stuck] }),
             (FindingKind.BlockedDrain, Still with { Nodes = draining, Blocked = [stuck] }),
             (FindingKind.MisplacedReplica, Still with { Pending = [Move with { Reason = MoveReason.Residency }] }),
             (FindingKind.Imbalance, Still with { Pending = [Move, Move] }),
@@ -203,7 +205,8 @@ public sealed class PlacementFindingTests
         NodeReport report = ReportOf(new() { Nodes = Still.Nodes, Groups = [new(Partition, [new(1)])] }, 1);
         report.Groups.Add(report.Groups[0].Clone());
         (report.Groups[1].Status.Group, report.Groups[1].Members.Placed) = ("kv", false);
-        Survey survey = new([new(1, "", NodeState.Reported) { Report = report }]);
+        Survey survey = new([.. Enumerable.Range(1, 4).Select(id =>
+            new SurveyedNode(id, "", NodeState.Reported) { Report = id == 1 ? report : new() })]);
         GroupHealth[] groups = [.. survey.Groups.Select(group => new GroupHealth(survey, survey, group))];
 
         Finding finding = Assert.Single(

@@ -50,6 +50,9 @@ internal sealed class PlacementDescription(Cataloging.CatalogContext host, HostP
             ],
             Pending = [.. plan.Moves.Select(m => Describe(m.Group, m.From, m.To, m.Cause, view.ObstacleOf(m)))],
             Blocked = [.. plan.Blocked.Select(m => Describe(m.Group, m.From, NodeId.None, m.Cause, m.Obstacle))],
+            WithoutRoom = balance && plan is { Moves: [], DependsOnSpace: true } && !state.Moving.Any()
+                ? [.. view.MovesWithoutRoom().Select(m => Describe(m.Group, m.From, m.To, m.Cause, NoRoom(m.To)))]
+                : [],
             CompletedMoves = state.CompletedMoves,
             IsRebalancing = state.IsRebalancing,
             WasRebalanceCanceled = state.WasRebalanceCancelled,
@@ -63,6 +66,9 @@ internal sealed class PlacementDescription(Cataloging.CatalogContext host, HostP
                 Bytes = target.IsNone ? 0 : view.Sizes.Of(id) ?? 0,
             };
     }
+
+    private static string NoRoom(NodeId node) =>
+        $"Node {node} lacks disk space: it needs twice the replica's size above its reserve.";
 
     private static MoveInfo WithProgress(MoveInfo move, MoveProgress running, CopyProgress? copy)
     {

@@ -47,6 +47,20 @@ public sealed class DiskSpaceTests
     }
 
     [Fact]
+    public void A_move_that_only_lacks_room_is_known()
+    {
+        ModelCluster cluster = Holding([(1, 300), (1, 300), (1, 300), (2, 500)]);
+
+        Rebalance(cluster, capacity: 1000);
+        Assert.Equal(0, cluster.State.CompletedMoves);
+        Assert.Equal(2, Assert.Single(cluster[1].Agent.View().MovesWithoutRoom()).To.Value);
+
+        Rebalance(cluster, capacity: 1200);
+        Assert.Equal(1, cluster.State.CompletedMoves);
+        Assert.Empty(cluster[1].Agent.View().MovesWithoutRoom());
+    }
+
+    [Fact]
     public void A_drain_waits_for_space_and_continues_when_there_is_some()
     {
         ModelCluster cluster = Holding([(1, 600), (2, 600)]);
