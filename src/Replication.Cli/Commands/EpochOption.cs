@@ -75,7 +75,7 @@ internal static class EpochOption
         }
         catch (LinkException e)
         {
-            throw new NodeException(ExitCode.NotDone, $"Raising the epoch failed. {e.Message}", e);
+            throw new NodeException(ExitCode.NotDone, $"The new epoch was not confirmed. {e.Message}", e);
         }
     }
 }

@@ -89,8 +89,8 @@ internal static class RestoreStoreCommand
             if (restore.IsUnfinished)
             {
                 await Console.Error.WriteLineAsync(
-                    "The restore is unfinished. Repeat the command to continue it, or run 'replication store delete "
-                    + $"{name}'.");
+                    "The restore may be unfinished. Repeat the command to continue it, or run 'replication store "
+                    + $"delete {name}'.");
             }
         }
     }

@@ -68,7 +68,8 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
         CatalogCalls.CheckLength(name);
 
         // A partition is never listed. The server explains why it cannot be deleted.
-        if (id == default && !Primitives.PartitionName.TryParse(name, out _))
+        bool isListed = id == default && !Primitives.PartitionName.TryParse(name, out _);
+        if (isListed)
         {
             // The request may be sent more than once, and must not hit a newer group of this name.
             if (await ListAsync(name, token).ConfigureAwait(false) is not [var found])
@@ -80,7 +81,11 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
         }
 
         DeleteStoreRequest request = new() { Group = name, Id = id.Value };
-        return (await CallAsync(DeleteStore, request, name, token).ConfigureAwait(false)).Deleted;
+        RemoteResult<DeleteStoreResponse> result =
+            await caller.CallAsync(DeleteStore, request, token).ConfigureAwait(false);
+
+        // After an attempt whose reply was lost, the next one finds nothing to delete.
+        return ResponseOf(result, request, name, token).Deleted || (result.MayHaveEntered && isListed);
     }
 
     private static StoreInfo Read(StoreDescription store) =>
@@ -98,13 +103,18 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
     {
         // A node that waits for new members must get the time to say why it gave up.
         RemoteCaller chosen = request is UpdateStoreRequest { All: true } ? caller.WithoutAttemptTimeout() : caller;
-        RemoteResult<TResponse> result =
-            await chosen.CallAsync(method, request, token).ConfigureAwait(false);
+        return ResponseOf(await chosen.CallAsync(method, request, token).ConfigureAwait(false), request, name, token);
+    }
+
+    private static TResponse ResponseOf<TRequest, TResponse>(
+        RemoteResult<TResponse> result, TRequest request, string name, CancellationToken token)
+        where TResponse : class
+    {
         return result.Response ?? throw result switch
         {
             { Error.CatalogError: not CatalogErrorCode.Unspecified and var code } => new CatalogException(
                 Enum.IsDefined((CatalogError)code) ? (CatalogError)code : CatalogError.None,
-                result.Failure!.Status.Detail),
+                RemoteOutcomes.DetailOf(result)),
             { Failure.StatusCode: StatusCode.Unimplemented } => new CatalogException(
                 CatalogError.MembersNotReady,
                 $"The server at {result.Endpoint?.Address.Authority} "

@@ -39,8 +39,15 @@ internal sealed class RemoteCluster(RemoteCaller caller) : IClusterCalls, INodeE
         return new((await CallAsync(EnrollNode, request, token).ConfigureAwait(false)).NodeId);
     }
 
-    public async Task<bool> RemoveAsync(NodeId node, CancellationToken token) =>
-        (await CallAsync(RemoveNode, new() { NodeId = node.Value }, token).ConfigureAwait(false)).Removed;
+    public async Task<bool> RemoveAsync(NodeId node, CancellationToken token)
+    {
+        // After an attempt whose reply was lost, the next one finds nothing to remove.
+        bool isListed = (await ReadStaleAsync(token).ConfigureAwait(false)).Nodes.Any(each => each.Id == node);
+        RemoveNodeRequest request = new() { NodeId = node.Value };
+        RemoteResult<RemoveNodeResponse> result =
+            await caller.CallAsync(RemoveNode, request, token).ConfigureAwait(false);
+        return ResponseOf(result, request, token).Removed || (result.MayHaveEntered && isListed);
+    }
 
     public Task ChangeAsync(MembershipChange change, CancellationToken token) =>
         CallAsync(ChangeNodes, new() { Change = change.ToApi("") }, token);
@@ -57,13 +64,18 @@ internal sealed class RemoteCluster(RemoteCaller caller) : IClusterCalls, INodeE
     {
         // A node that waits for a new member must get the time to say why it gave up.
         RemoteCaller chosen = request is AddNodeRequest or EnrollNodeRequest ? caller.WithoutAttemptTimeout() : caller;
-        RemoteResult<TResponse> result =
-            await chosen.CallAsync(method, request, token).ConfigureAwait(false);
+        return ResponseOf(await chosen.CallAsync(method, request, token).ConfigureAwait(false), request, token);
+    }
+
+    private static TResponse ResponseOf<TRequest, TResponse>(
+        RemoteResult<TResponse> result, TRequest request, CancellationToken token)
+        where TResponse : class
+    {
         return result.Response ?? throw result switch
         {
             { Error.CatalogError: not CatalogErrorCode.Unspecified and var code } => new CatalogException(
                 Enum.IsDefined((CatalogError)code) ? (CatalogError)code : CatalogError.None,
-                result.Failure!.Status.Detail),
+                RemoteOutcomes.DetailOf(result)),
             { Failure.StatusCode: StatusCode.Unimplemented } => new ClusterException(
                 ClusterError.Refused,
                 $"The server at {result.Endpoint?.Address.Authority} is a gateway or runs a release before "

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Grpc.Api;
@@ -16,16 +17,23 @@ internal sealed class RemoteLinks(string group, RemoteCaller caller, TimeSpan ca
 
     public async ValueTask<ReadOnlyMemory<byte>> CallAsync(ReadOnlyMemory<byte> message, CancellationToken token)
     {
-        bool isStatus = LinkMessage.Decode(message).Call == LinkCall.Status;
+        LinkCall call = LinkMessage.Decode(message).Call;
+        bool isStatus = call == LinkCall.Status;
         Exchange method = new(isStatus ? null : callTimeout > MinOperationTimeout ? callTimeout : MinOperationTimeout);
         LinkRequest request = new() { Group = group, Message = ApiConversions.Wrap(message) };
         RemoteResult<LinkResponse> result =
-            await caller.CallAsync(method, request, token).ConfigureAwait(false);
+            await caller.CallAsync(method, request, KindOf(call), token).ConfigureAwait(false);
         if (isStatus && result.Response?.Leader is { } leader && !Interlocked.Exchange(ref _hasSoughtLeader, true))
         {
             // Only the leader knows why copying fails. Later calls follow it in the background.
             caller.MoveTo(group, leader.Address);
             return await CallAsync(message, token).ConfigureAwait(false);
+        }
+
+        if (result is { MayHaveEntered: true, Response: { } response }
+            && LinkMessage.Decode(response.Message.Memory) is { Error: not null } refusal)
+        {
+            return AfterLostReply(call, refusal).Encode();
         }
 
         return result.Response?.Message.Memory ?? throw (result.Failure?.StatusCode == StatusCode.Unimplemented
@@ -34,6 +42,22 @@ internal sealed class RemoteLinks(string group, RemoteCaller caller, TimeSpan ca
                 $"The node at {result.Endpoint?.Address.Authority} does not support links. Upgrade all nodes.")
             : RemoteOutcomes.OfFailedRead(result, group, token));
     }
+
+    private static CallKind KindOf(LinkCall call) =>
+        call is LinkCall.Status or LinkCall.ReadReport or LinkCall.ReadConflicts or LinkCall.CheckCreate
+            ? CallKind.Read
+            : CallKind.RepeatableWrite;
+
+    // An earlier attempt may have done the work, or stopped before it told the other cluster.
+    private static LinkMessage AfterLostReply(LinkCall call, LinkMessage refusal) => (call, refusal.Error) switch
+    {
+        (LinkCall.Delete, LinkError.NotFound) => LinkMessage.Reply with
+        {
+            Warning = "A reply was lost. If the other cluster still lists the link, delete it there too.",
+        },
+        (LinkCall.DeleteReport or LinkCall.RemovePeer, LinkError.NotFound) => LinkMessage.Reply,
+        _ => refusal with { ErrorText = $"{refusal.ErrorText} {RemoteOutcomes.MayHaveChanged}" },
+    };
 
     private sealed class Exchange(TimeSpan? timeout) : IRemoteMethod<LinkRequest, LinkResponse>
     {

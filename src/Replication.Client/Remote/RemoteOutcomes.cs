@@ -13,6 +13,13 @@ namespace Replication.Grpc.Remote;
 /// <summary>Says in the words of the store how a remote call ended.</summary>
 internal static class RemoteOutcomes
 {
+    /// <summary>A failure says nothing about an attempt whose reply was lost.</summary>
+    public const string MayHaveChanged = "An attempt was not confirmed, so the change may have taken effect.";
+
+    /// <summary>Gets the server's explanation of a refusal.</summary>
+    public static string DetailOf<TResponse>(in RemoteResult<TResponse> result)
+        where TResponse : class => result.Failure?.Status.Detail + CaveatOf(result);
+
     /// <param name="response">The answer.</param>
     /// <param name="batchCount">How many operations the batch had, whose results may be trimmed; 0 for other
     /// writes.</param>
@@ -56,6 +63,9 @@ internal static class RemoteOutcomes
         if (result.MayHaveEntered)
         {
             // Also if the last attempt was rejected: an earlier one may stand in a log.
+            detail = result.Error is { Outcome: Api.V1.WriteOutcome.Rejected }
+                ? $"{detail}. That concerns only the last attempt"
+                : detail;
             return Result(WriteOutcome.Indeterminate, RejectReason.None, result.Error, detail);
         }
 
@@ -83,25 +93,29 @@ internal static class RemoteOutcomes
         }
 
         string detail = result.FailureText ?? "timed out before the first attempt";
-        ThrowIfMistake(result.Failure?.Status.Detail, result.Error, group);
+        ThrowIfMistake(DetailOf(result), result.Error, group);
         bool isRefused = result.Failure is { } failure
             && !FailureVerdict.Of(failure, result.Error).IsTemporary;
         if (isRefused && result.Error is null)
         {
-            return new ReplicationException($"The call to '{group}' was refused: {detail}.", result.Failure!);
+            return new ReplicationException(
+                $"The call to '{group}' was refused: {detail}.{CaveatOf(result)}", result.Failure!);
         }
 
         return new QuorumUnavailableException(
             isRefused
-                ? $"The call to '{group}' was refused: {detail}."
+                ? $"The call to '{group}' was refused: {detail}.{CaveatOf(result)}"
                 : $"No node could answer for '{group}' in time; last error: {detail}. Check the endpoints, and "
-                    + "that a majority of the nodes is running.",
+                    + $"that a majority of the nodes is running.{CaveatOf(result)}",
             ReasonOf(result.Error),
             new NodeId(result.Error?.Leader?.NodeId ?? 0))
         {
             IsNodeStarting = result.Error?.Reason == WireReason.Starting,
         };
     }
+
+    private static string CaveatOf<TResponse>(in RemoteResult<TResponse> result)
+        where TResponse : class => result.MayHaveEntered ? $" {MayHaveChanged}" : "";
 
     private static void ThrowIfMistake(string? detail, ReplicationError? error, string group)
     {

@@ -19,7 +19,7 @@ internal readonly struct GroupCapacity(long limitBytes)
 
     /// <summary>Explains why a creation that leaves a node with so many groups is refused; null if they fit.</summary>
     public string? Refusal(string name, long groups) => groups <= MaxGroups ? null
-        : $"'{name}' was not created: a node would hold {groups} stores, logs and partitions, and the memory limit of "
-            + $"{limitBytes >> 20} MiB has room for {MaxGroups}. Delete some, place them on more nodes, or raise "
+        : $"'{name}' cannot be created: a node would hold {groups} stores, logs and partitions, and the memory limit "
+            + $"of {limitBytes >> 20} MiB has room for {MaxGroups}. Delete some, place them on more nodes, or raise "
             + $"MemoryLimitBytes (--memory-limit-bytes) to at least {MebibytesFor(groups)} MiB.";
 }

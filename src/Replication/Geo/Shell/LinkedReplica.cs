@@ -169,8 +169,11 @@ internal sealed class LinkedReplica(
         ? CommandResult.Read(completion).Body.Span is [1, ..]
         : throw new LinkException(
             LinkError.Unavailable,
-            $"Cluster {environment.ClusterId} could not commit to '{group.Name}' ({completion.Outcome}, reason "
-            + $"{completion.Reason}). Check its nodes, then retry.");
+            completion.Outcome == WriteOutcome.Indeterminate
+                ? $"Cluster {environment.ClusterId} did not confirm a change to '{group.Name}', which may have taken "
+                    + "effect. Check its nodes and 'link status', then retry."
+                : $"Cluster {environment.ClusterId} could not commit to '{group.Name}' ({completion.Outcome}, reason "
+                    + $"{completion.Reason}). Check its nodes, then retry.");
 
     /// <summary>Replaces the state that a new one was derived from. Returns false if that is no longer current.
     /// </summary>

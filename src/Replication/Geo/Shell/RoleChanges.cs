@@ -32,10 +32,7 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
 
             // Writes stop only once the standby is close.
             await ReachAsync(source, cancellationToken).ConfigureAwait(false);
-            LinkMessage drained =
-                await contacts.CallAsync(link, new(LinkCall.Drain, name), cancellationToken).ConfigureAwait(false);
-            source = drained.Sender!;
-            await FinishSwitchoverAsync(link, source, cancellationToken).ConfigureAwait(false);
+            source = await DrainAndPromoteAsync(link, cancellationToken).ConfigureAwait(false);
         }
 
         // A failover may have come first, for example by the arbiter while the source was draining.
@@ -156,6 +153,29 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
 
     private static LinkException WrongState(string message) => new(LinkError.WrongState, message);
 
+    // From the request on, a failure does not mean that the clusters are as they were.
+    private async Task<PeerState> DrainAndPromoteAsync(Link link, CancellationToken cancellationToken)
+    {
+        PeerState? source = null;
+        try
+        {
+            source = (await contacts.CallAsync(link, new(LinkCall.Drain, link.Name), cancellationToken)
+                .ConfigureAwait(false)).Sender!;
+            await FinishSwitchoverAsync(link, source, cancellationToken).ConfigureAwait(false);
+            return source;
+        }
+        catch (LinkException error)
+            when (error.Error == LinkError.Unavailable && (source is null || replica.State.Role == GeoRole.Primary))
+        {
+            throw new LinkException(
+                error.Error,
+                replica.State.Role == GeoRole.Primary
+                    ? $"This cluster is now the primary, but the other one may not know it yet. {error.Message}"
+                    : "The primary may have stopped its writes. If so, the switchover completes by itself once the "
+                        + $"clusters are connected; check 'link status'. {error.Message}");
+        }
+    }
+
     private void RequirePromotable(Link link)
     {
         replica.RequireUnusedEpoch();
@@ -179,7 +199,7 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
                 $"The standby is at revision {replica.Head!.Revision} and did not reach {source.Position.Revision} in "
                 + (source.Role == GeoRole.Draining
                     ? "time. Writes have stopped, and the switchover completes by itself when it does."
-                    : "time. Nothing was changed. Retry when the lag is lower."));
+                    : "time, so this attempt did not stop the writes. Retry when the lag is lower."));
         }
     }
 

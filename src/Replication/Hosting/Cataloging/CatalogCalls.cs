@@ -238,7 +238,7 @@ internal sealed class CatalogCalls(
         {
             throw new CatalogException(
                 CatalogError.MembersNotReady,
-                $"'{name}' was not deleted: {Name(silent)} did not respond, and may still declare it. Start, replace "
+                $"'{name}' cannot be deleted: {Name(silent)} did not respond, and may still declare it. Start, replace "
                     + "or remove each such node first.");
         }
     }

@@ -15,7 +15,7 @@ internal sealed class CatalogClient(CatalogContext host, CatalogFounder founder,
         {
             throw new CatalogException(
                 CatalogError.LimitReached,
-                $"'{name}' was not created. " + (verdict == CatalogVerdict.TooManyGroups
+                $"'{name}' cannot be created. " + (verdict == CatalogVerdict.TooManyGroups
                     ? $"The catalog holds at most {CatalogState.MaxGroups} stores, logs and partitions; delete some."
                     : $"The catalog has reached its lifetime limit of {CatalogState.MaxCreations} creations. Restore a "
                         + "backup into a new cluster to start a new catalog."));

@@ -26,7 +26,7 @@ internal static class CatalogEpochs
         {
             throw new CatalogException(
                 CatalogError.LimitReached,
-                $"'{group.Name}' was not created: earlier stores of that name reached epoch {last}, and a new one "
+                $"'{group.Name}' cannot be created: earlier stores of that name reached epoch {last}, and a new one "
                 + $"must start by {EpochFloors.Max}. Choose another name.");
         }
 

@@ -145,8 +145,8 @@ internal sealed class PlacedStores(
         CopyRule rule = host.CommitRuleOf(name);
         return rule.Obstacle(founders.Members) is null ? founders : throw new CatalogException(
             CatalogError.TooFewNodes,
-            $"'{name}' was not created: nodes {founders} could never satisfy its commit rule. Ask for more replicas, "
-                + "or give the name its own rule in GroupCommitRules.");
+            $"'{name}' cannot be created: nodes {founders} could never satisfy its commit rule. Ask for more "
+                + "replicas, or give the name its own rule in GroupCommitRules.");
     }
 
     private static CatalogException TooFewNodes(
@@ -161,7 +161,7 @@ internal sealed class PlacedStores(
         ];
         return new CatalogException(
             CatalogError.TooFewNodes,
-            $"'{name}' was not created: it needs {replicas} of the nodes, and "
+            $"'{name}' cannot be created: it needs {replicas} of the nodes, and "
                 + $"{cluster.Members.Count - obstacles.Length} can hold it. {string.Concat(obstacles)}"
                 + "Add or start nodes, or ask for fewer replicas.");
     }

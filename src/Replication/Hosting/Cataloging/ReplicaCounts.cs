@@ -103,7 +103,7 @@ internal sealed class ReplicaCounts(
         {
             throw new CatalogException(
                 CatalogError.MembersNotReady,
-                $"'{name}' was not changed. That needs every node to run release 0.4 with the built-in engine and "
+                $"'{name}' cannot change yet. That needs every node to run release 0.4 with the built-in engine and "
                     + "transport, and without HoldUpgrade."
                     + (record().WaitingFor is [_, ..] late ? $" Waiting for node {string.Join(", ", late)}." : ""));
         }
@@ -135,7 +135,7 @@ internal sealed class ReplicaCounts(
         {
             throw new CatalogException(
                 CatalogError.TooFewNodes,
-                $"'{name}' was not changed: it needs {replicas} of the nodes, and {fit.Length} can hold it. "
+                $"'{name}' cannot reach that count: it needs {replicas} of the nodes, and {fit.Length} can hold it. "
                     + $"{string.Concat(nodes.Select(ObstacleOf))}Add nodes, or ask for fewer replicas.");
         }
 
@@ -143,7 +143,7 @@ internal sealed class ReplicaCounts(
         CopyRule rule = host.CommitRuleOf(name);
         return rule.Obstacle(voters.Members) is null ? voters : throw new CatalogException(
             CatalogError.TooFewNodes,
-            $"'{name}' was not changed: a replica count of {replicas} could never satisfy its commit rule ({rule}). "
+            $"A replica count of {replicas} could never satisfy the commit rule of '{name}' ({rule}). "
                 + "Ask for more replicas, or give the name its own rule in GroupCommitRules.");
 
         string? ObstacleOf(NodeHealth node) => node.Member is { HoldsData: false } ? $"Node {node.Id} is a witness. "

@@ -171,7 +171,7 @@ internal sealed class EnrollmentRules(NewNode request, Roster roster, Membership
             || (Find(id) ?? running.Self) is not { } member)
         {
             throw Refusal(
-                $"is not empty: its data directory belongs to node {id}. Nothing was changed. Check the address, or "
+                $"is not empty: its data directory belongs to node {id}. Check the address, or "
                 + "start that node with an empty directory and without Join."
                 + (Find(id) is null && !(roster.Reserved.ContainsKey(id) && roster.Find(id) is null)
                     ? $" To add it under its own id, run 'replication node add {id}={request.Address.Authority}'."

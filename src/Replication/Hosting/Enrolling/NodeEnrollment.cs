@@ -67,8 +67,8 @@ internal sealed class NodeEnrollment(ReplicaHostDefinition host, HostPlacement p
                 if (found.Identity.ClusterId != host.Options.ClusterId)
                 {
                     throw rules.Refusal(
-                        $"belongs to cluster {found.Identity.ClusterId}, not to {host.Options.ClusterId}. Nothing was "
-                        + "changed. Check the address, and that node's ClusterName or --cluster-id.");
+                        $"belongs to cluster {found.Identity.ClusterId}, not to {host.Options.ClusterId}. Check the "
+                        + "address, and that node's ClusterName or --cluster-id.");
                 }
 
                 if (!found.IsEmpty)
