@@ -279,7 +279,9 @@ public sealed class ReplicationClient : IDisposable
     /// exists and a member is empty, or the certificate is neither an operator's nor a member's.</exception>
     /// <remarks>Do not call this at every start: it would hide the loss of all data directories.</remarks>
     public Task<bool> BootstrapAsync(CancellationToken cancellationToken = default) =>
-        new BootstrapRun(_endpoints, _callTimeout, _time, cancellationToken).RunAsync();
+        CreateBootstrap(cancellationToken).RunAsync();
+
+    internal BootstrapRun CreateBootstrap(CancellationToken token) => new(_endpoints, _callTimeout, _time, token);
 
     /// <summary>Prepares surveys that start at the configured endpoints and use this client's connections.</summary>
     internal ClusterSurvey CreateSurvey() => new(

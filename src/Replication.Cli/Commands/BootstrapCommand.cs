@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Replication.Cli.Output;
+using Replication.Grpc.Founding;
 
 namespace Replication.Cli.Commands;
 
@@ -11,7 +12,11 @@ internal static class BootstrapCommand
 
     private static async Task BootstrapAsync(ClientContext context)
     {
-        bool founded = await Terminal.WithProgressAsync("Founding the cluster", context.Client.BootstrapAsync());
+        BootstrapRun run = context.Client.CreateBootstrap(CancellationToken.None);
+        Task<bool> founding = run.RunAsync();
+        await Terminal.WithProgressAsync(
+            "Founding the cluster", WaitNotices.WatchAsync(founding, () => Task.FromResult<string[]>([run.Awaited])));
+        bool founded = await founding;
         if (context.IsJson)
         {
             ReportLine.Write(new() { ["founded"] = founded });

@@ -170,7 +170,7 @@ internal sealed class ClientContext
     {
         try
         {
-            return _groups = await Terminal.WithProgressAsync("Connecting", Client.GetGroupsAsync());
+            return _groups = await Client.WaitAsync("Connecting", Client.GetGroupsAsync());
         }
         catch (ReplicationException e) when (IsConnectionFailure(e))
         {

@@ -20,7 +20,8 @@ internal static class ConfirmClockCommand
     {
         await context.GetGroupsAsync();
         ClusterSurvey cluster = context.Client.CreateSurvey();
-        Survey survey = await cluster.RunAsync(context.Timeout, CancellationToken.None);
+        Survey survey =
+            await context.Client.WaitAsync("Querying nodes", cluster.RunAsync(context.Timeout, CancellationToken.None));
         int[] waiting = [.. survey.Nodes.Where(node => node.Report?.HasTrustedUnixTimeMs == true).Select(n => n.Id)];
         if (waiting.Length > 0)
         {
@@ -48,7 +49,9 @@ internal static class ConfirmClockCommand
             }
             catch (CallException e)
             {
-                errors.Add($"Node {node.Id} did not confirm: {e.Status.Detail}");
+                errors.Add(e.IsFromServer || e.WasNeverSent
+                    ? $"Node {node.Id} did not confirm: {e.Status.Detail}"
+                    : $"Node {node.Id} did not reply, and may have accepted the time: {e.Status.Detail}");
             }
         }
 

@@ -71,11 +71,19 @@ internal static class DoctorCommand
         try
         {
             Examination examination = new(client.CreateSurvey(), options, TimeProvider.System);
-            return await Terminal.WithProgressAsync("Checking the cluster", examination.RunAsync());
+            return await Terminal.WithProgressAsync("Checking the cluster", WatchAsync(examination.RunAsync()));
         }
         catch (ReplicationException e) when (ClientContext.IsConnectionFailure(e))
         {
             throw new ReplicationException(context.WithTlsHint(e.Message), e);
+        }
+
+        // The sample is no wait for a node.
+        async Task<Diagnosis> WatchAsync(Task<Diagnosis> work)
+        {
+            await Task.WhenAny(work, Task.Delay(options.Sample));
+            await context.Client.WatchAsync(work);
+            return await work;
         }
     }
 

@@ -139,7 +139,8 @@ internal static class KeyCommands
         byte[] key = KeyOf(context);
         ReadConsistency consistency = StoreOptions.ConsistencyOf(context.Arguments, context.StoreName);
         IKeyValueStore store = await context.OpenStoreOfKeyAsync(key);
-        KeyValueReadResult result = await new PartialReads(context, store, consistency).GetAsync(key);
+        KeyValueReadResult result =
+            await context.Client.WaitAsync("Reading", new PartialReads(context, store, consistency).GetAsync(key));
         context.ReportLevel(consistency, result.Level);
         if (context.IsJson)
         {

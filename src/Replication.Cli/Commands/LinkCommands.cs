@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Geo;
+using Replication.Grpc.Surveys;
 using Replication.Primitives;
 using Whole = Replication.Cli.Commands.PartitionedLinkCommands;
 
@@ -101,10 +102,17 @@ internal static class LinkCommands
 
     public static string NameOf(ClientContext context) => context.Arguments.GetRequiredValue(Name);
 
+    /// <summary>Waits for a change of a link. Once it is slow, this names the other cluster's addresses.</summary>
+    public static async Task<T> WaitAsync<T>(ClientContext context, string description, Task<T> work)
+    {
+        await context.Client.WaitAsync(description, (Task)work, survey => NamePeers(context, survey));
+        return await work;
+    }
+
     public static async Task ReportAsync(ClientContext context, Task work, string outcome)
     {
         string name = NameOf(context);
-        await Terminal.WithProgressAsync($"Link '{name}'", work);
+        await context.Client.WaitAsync($"Link '{name}'", work, survey => NamePeers(context, survey));
         context.Print($"Link '{name}' {outcome}.", new JsonObject { ["link"] = name, ["outcome"] = outcome });
     }
 
@@ -123,6 +131,20 @@ internal static class LinkCommands
         }
     }
 
+    private static IEnumerable<string> NamePeers(ClientContext context, Survey survey)
+    {
+        string[] given =
+        [
+            .. context.Arguments.CommandResult.Command.Options.OfType<Option<IReadOnlyList<string>>>()
+                .Where(option => option.Name != "--target").SelectMany(each => context.Arguments.GetValue(each) ?? []),
+        ];
+        return given.Length > 0
+            ? [$"Waiting for {string.Join(", ", given)}."]
+            : survey.Groups.Where(group => Survey.Matches(group, StoreOf(context))).SelectMany(group => group.Links)
+                .Where(link => link.Name == NameOf(context)).Take(1)
+                .Select(link => $"Waiting for {string.Join(", ", link.PeerEndpoints)}. {link.Error}".TrimEnd());
+    }
+
     private static async Task StatusAsync(ClientContext context, GroupLinks links)
     {
         GeoStatus status = await links.GetStatusAsync();
@@ -137,7 +159,7 @@ internal static class LinkCommands
         ClientContext context, GroupLinks links, Func<Task<Promotion>> promote, FencingEpoch? fencing = null)
     {
         GeoStatus before = await links.GetStatusAsync();
-        (long epoch, long cut, TimeSpan? rpo) = await Terminal.WithProgressAsync("Promoting", promote());
+        (long epoch, long cut, TimeSpan? rpo) = await WaitAsync(context, "Promoting", promote());
         bool isChanged = before.Role != GeoRole.Primary || before.Epoch != epoch;
         string state = $"the primary of '{GroupOf(context)}' in link epoch {epoch}, after revision {cut}.";
         JsonObject json = new()
@@ -194,7 +216,7 @@ internal static class LinkCommands
             + "are saved in a divergence report, and then removed.");
         GeoStatus before = await links.GetStatusAsync();
         DivergenceReport? report =
-            await Terminal.WithProgressAsync("Failing back", links.FailbackAsync(NameOf(context)));
+            await WaitAsync(context, "Failing back", links.FailbackAsync(NameOf(context)));
         bool isChanged = before.Role != GeoRole.Standby || (report is not null && !before.Reports.Contains(report));
         string? lost = report is null ? null : LinkText.Summary(report);
         context.Print(

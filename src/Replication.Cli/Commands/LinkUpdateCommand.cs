@@ -42,7 +42,7 @@ internal static class LinkUpdateCommand
     {
         LinkUpdate update = UpdateOf(context);
         (DivergenceReport? report, string? warning) =
-            await Terminal.WithProgressAsync($"Link '{update.Name}'", links.UpdateWithWarningAsync(update));
+            await LinkCommands.WaitAsync(context, $"Link '{update.Name}'", links.UpdateWithWarningAsync(update));
         LinkCommands.Warn(warning);
         context.Print(
             $"Link '{update.Name}' updated.{(report is null ? "" : " " + LinkText.Summary(report))}",

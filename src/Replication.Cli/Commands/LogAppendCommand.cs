@@ -45,9 +45,11 @@ internal static class LogAppendCommand
         RemoteReplicatedLog log = await context.OpenLogAsync();
 
         // A plain append also works before the upgrade to 0.3, and with a custom engine.
-        LogAppendResult result = records is [var only] && headers.Count == 0 && expected is null
-            ? await log.AppendAsync(only.Value)
-            : await log.AppendBatchAsync(records, new() { ExpectedPosition = expected });
+        LogAppendResult result = await context.Client.WaitAsync(
+            "Appending",
+            records is [var only] && headers.Count == 0 && expected is null
+                ? log.AppendAsync(only.Value).AsTask()
+                : log.AppendBatchAsync(records, new() { ExpectedPosition = expected }).AsTask());
         if (result.Outcome == WriteOutcome.ConditionFailed)
         {
             if (context.IsJson)

@@ -3,8 +3,10 @@ using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Errors;
 using Replication.Grpc;
+using Replication.Grpc.Surveys;
 using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 
@@ -28,12 +30,13 @@ internal static class MembersCommand
         {
             using ReplicationClient client = NewClient(settings, AnswerTimeout);
             using ReplicationClient patient = NewClient(settings, members.Timeout);
-            GroupMembership[] all = await client.ListMembersAsync();
+            GroupMembership[] all = await client.WaitAsync("Connecting", client.ListMembersAsync());
             string[] chosen = Choose(all, members);
             if (members.IsChange && chosen is [] && all is not [])
             {
-                Write(isJson, await Terminal.WithProgressAsync(
-                    "Waiting for the catalog", ChangeCatalogAsync(patient.Cluster, ChangeOf(settings))));
+                Write(isJson, await client.WaitAsync(
+                    "Waiting for the catalog", ChangeCatalogAsync(patient.Cluster, ChangeOf(settings)),
+                    survey => NameNewVoters(survey, members, group: null)));
             }
 
             foreach (string group in chosen)
@@ -46,8 +49,10 @@ internal static class MembersCommand
                     continue;
                 }
 
-                Write(isJson, await Terminal.WithProgressAsync($"Waiting for '{group}'", members.IsChange
-                    ? ChangeAsync(patient, client, group, settings) : client.GetMembersAsync(group)));
+                Write(isJson, await client.WaitAsync(
+                    $"Waiting for '{group}'",
+                    members.IsChange ? ChangeAsync(patient, client, group, settings) : client.GetMembersAsync(group),
+                    survey => NameNewVoters(survey, members, group)));
             }
 
             return ExitCode.Stopped;
@@ -81,6 +86,30 @@ internal static class MembersCommand
         }
 
         return chosen;
+    }
+
+    // A new voter must catch up as a learner first, which it never does if its handshake fails.
+    private static IEnumerable<string> NameNewVoters(Survey survey, MemberSettings members, string? group)
+    {
+        IEnumerable<int> learners = group is null
+            ? survey.Placement.Nodes.Where(node => node.Role == Raft.Members.MemberRole.Learner).Select(n => n.Id.Value)
+            : survey.Groups.Where(view => view.Status.Group == group).SelectMany(Survey.MembersOf)
+                .Where(member => member.Role == Grpc.Api.V1.Member.Types.Role.Learner).Select(member => member.NodeId);
+        foreach (ClusterMember node in members.Voters.IntersectBy(learners, node => node.NodeId.Value))
+        {
+            string name = $"node {node.NodeId} at {node.Address.Authority}";
+            var views = survey.Nodes.SelectMany(each => each.Report?.Members ?? [])
+                .Where(view => view.NodeId == node.NodeId.Value && view.HasIsConnected).ToList();
+            if (!views.Exists(view => view.IsConnected) && views.Find(view => view.IsRefused) is { } refused)
+            {
+                throw new NodeException(
+                    ExitCode.NotDone,
+                    $"The handshake with {name} failed: {refused.ConnectionError.TrimEnd('.')}. It stays a learner. "
+                        + $"Correct that and repeat the command, or run 'replication members --remove {node.NodeId}'.");
+            }
+
+            yield return $"Waiting for {name} to catch up.";
+        }
     }
 
     private static MembershipChange ChangeOf(NodeSettings settings) => new()
@@ -117,7 +146,8 @@ internal static class MembersCommand
             GroupMembership now = await client.GetMembersAsync(group);
             throw new NodeException(
                 ExitCode.NotDone,
-                $"Group {group} did not change as asked within {members.Timeout}; its members are now {now.Members}. "
+                $"The change of group {group} was not confirmed within {members.Timeout}; its members are now "
+                    + $"{now.Members}. "
                     + "Check that the new nodes were created with init --join true and are running, that they "
                     + "define this group (--stores, --logs) unless it is in the catalog, and that all "
                     + "nodes can reach each other. Then run the same command again. An empty, waiting node needs "

@@ -86,7 +86,7 @@ internal static class PartitionedLinkCommands
     {
         try
         {
-            PrintAll(await Terminal.WithProgressAsync($"Link '{LinkCommands.NameOf(context)}'", work));
+            PrintAll(await LinkCommands.WaitAsync(context, $"Link '{LinkCommands.NameOf(context)}'", work));
         }
         catch (PartitionedLinkException e)
         {

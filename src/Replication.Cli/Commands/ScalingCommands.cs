@@ -3,6 +3,7 @@ using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Errors;
 using Replication.Grpc;
+using Replication.Grpc.Doctor;
 using Replication.Hosting;
 using Replication.Parsing;
 using Replication.Raft.Members;
@@ -15,6 +16,9 @@ namespace Replication.Cli.Commands;
 internal static class ScalingCommands
 {
     private const string Repeat = "The change may be incomplete. Run the command again to continue.";
+
+    private const string Continues = "An accepted request continues. Follow it with 'replication rebalance --status', "
+        + "or repeat this command with --cancel.";
 
     // The default scheme depends on other options, so these texts are read again later.
     private static readonly Argument<string> Member = CommandLine.Argument(
@@ -88,12 +92,9 @@ internal static class ScalingCommands
         }
 
         ClusterMember member = settings.Ranked([SettingText.Member(text, settings.DefaultScheme)])[0];
-        if (!context.IsJson)
-        {
-            await Console.Error.WriteLineAsync($"Waiting for node {member.NodeId} at {member.Address.Authority}.");
-        }
-
-        await ChangeAsync(context, $"Adding node {member.NodeId}", cluster => cluster.AddNodeAsync(member));
+        await ChangeAsync(
+            context, $"Adding node {member.NodeId}", cluster => cluster.AddNodeAsync(member),
+            $"Waiting for node {member.NodeId} at {member.Address.Authority}.");
         await PrintAddedAsync(context, member.NodeId, NodeId.None);
     }
 
@@ -114,13 +115,20 @@ internal static class ScalingCommands
             context, old.IsNone ? $"Adding {address.Authority}" : $"Replacing node {old}",
             async cluster => id = old.IsNone
                 ? await cluster.AddNodeAsync(address, region, priority)
-                : await cluster.ReplaceNodeAsync(old, address, region, priority));
+                : await cluster.ReplaceNodeAsync(old, address, region, priority),
+            $"Waiting for the node at {address.Authority}.");
         await PrintAddedAsync(context, id, old);
     }
 
     private static async Task PrintAddedAsync(ClientContext context, NodeId id, NodeId old)
     {
-        ClusterPlacement placement = await context.Client.Cluster.GetPlacementAsync();
+        string result = old.IsNone ? "is in the cluster" : $"has replaced node {old}";
+        if (await TryReadAsync(context.Client.Cluster.GetPlacementAsync()) is not { } placement)
+        {
+            context.Print($"Node {id} {result}.", new() { ["node"] = id.Value });
+            return;
+        }
+
         ClusterNode? node = placement.Nodes.FirstOrDefault(each => each.Id == id);
         ClusterNode[] voters = [.. placement.Nodes.Where(each => each.Role != MemberRole.Learner)];
         string roles = voters.Length > 1 ? $"The voters are nodes {IdsOf(voters)}."
@@ -134,16 +142,31 @@ internal static class ScalingCommands
             : node is { Replicas: 0 } && placement.Groups.Count > 0
                 ? " Run 'replication rebalance' to give it replicas."
             : "";
-        string result = old.IsNone ? "is in the cluster" : $"has replaced node {old}";
         context.Print(
             $"Node {id} {result}. {roles}{advice}",
             node is null ? new() { ["node"] = id.Value } : PlacementText.JsonOf(node));
     }
 
+    // A change that is done must not look failed because a read for its report fails.
+    private static async Task<T?> TryReadAsync<T>(Task<T> read)
+        where T : class
+    {
+        try
+        {
+            return await read;
+        }
+        catch (ReplicationException e)
+        {
+            await Console.Error.WriteLineAsync(DataText.Printable($"Warning: the details are missing. {e.Message}"));
+            return null;
+        }
+    }
+
     private static async Task RemoveAsync(ClientContext context)
     {
         (NodeId node, bool isRemoved) = (new(context.Arguments.GetValue(Id)), false);
-        IReadOnlyList<ClusterNode> before = await context.Client.Cluster.ListNodesAsync();
+        IReadOnlyList<ClusterNode> before =
+            await context.Client.WaitAsync("Listing", context.Client.Cluster.ListNodesAsync());
         await ChangeAsync(
             context, $"Removing node {node}", async cluster => isRemoved = await cluster.RemoveNodeAsync(node));
         isRemoved |= before.Any(each => each.Id == node);
@@ -192,21 +215,24 @@ internal static class ScalingCommands
         }
     }
 
-    private static async Task ChangeAsync(ClientContext context, string work, Func<ClusterAdmin, Task> change)
+    private static async Task ChangeAsync(
+        ClientContext context, string work, Func<ClusterAdmin, Task> change, string? awaited = null)
     {
         using ReplicationClient patient =
             new(ClientContext.OptionsOf(context.Settings, context.Settings.Change.Timeout));
         try
         {
             Task changing = change(patient.Cluster);
-            await Terminal.WithProgressAsync(work, Task.WhenAll(changing, WarnWithoutMajorityAsync(context, changing)));
+            await context.Client.WaitAsync(
+                work, Task.WhenAll(changing, WarnWithoutMajorityAsync(context, changing)),
+                _ => awaited is null ? [] : [awaited]);
         }
         catch (QuorumUnavailableException e)
         {
             throw new NodeException(
                 ExitCode.NotDone,
-                $"{work} did not finish. {e.Message} A new node may still be catching up; see 'replication doctor'. "
-                    + "Run the command again to continue.",
+                $"{work} was not confirmed. {e.Message} A new node may still be catching up; see 'replication "
+                    + "doctor'. Run the command again to continue.",
                 e);
         }
     }
@@ -219,17 +245,18 @@ internal static class ScalingCommands
         (ClusterAdmin cluster, NodeId node) = (context.Client.Cluster, new(context.Arguments.GetValue(Id)));
         if (context.Arguments.GetValue(Cancel))
         {
-            await cluster.CancelDrainAsync(node);
+            await context.Client.WatchAsync(cluster.CancelDrainAsync(node));
             Print("active", "It gets its share in the next 'replication rebalance'.");
         }
         else if (context.Arguments.GetValue(NoWait))
         {
-            await cluster.StartDrainAsync(node);
+            await context.Client.WatchAsync(cluster.StartDrainAsync(node));
             Print("draining", "Follow it with 'replication rebalance --status'.");
         }
         else
         {
-            await FollowAsync(cluster, progress => cluster.DrainNodeAsync(node, progress));
+            using IDisposable interrupt = Terminal.OnInterrupt(Continues);
+            await FollowAsync(context, progress => cluster.DrainNodeAsync(node, progress));
             Print("drained", $"Remove it with 'replication node remove {node}'.");
         }
 
@@ -242,7 +269,8 @@ internal static class ScalingCommands
         ClusterAdmin cluster = context.Client.Cluster;
         if (context.Arguments.GetValue(DryRun))
         {
-            PlacementText.WritePlan(await cluster.PlanRebalanceAsync(), context.IsJson);
+            PlacementText.WritePlan(
+                await context.Client.WaitAsync("Planning", cluster.PlanRebalanceAsync()), context.IsJson);
         }
         else if (context.Arguments.GetValue(Status))
         {
@@ -250,54 +278,83 @@ internal static class ScalingCommands
         }
         else if (context.Arguments.GetValue(Cancel))
         {
-            await cluster.CancelRebalanceAsync();
+            await context.Client.WatchAsync(cluster.CancelRebalanceAsync());
             context.Print("The rebalance is canceled. Completed moves stay.", new() { ["state"] = "canceled" });
         }
         else if (context.Arguments.GetValue(NoWait))
         {
-            await cluster.StartRebalanceAsync();
+            await context.Client.WatchAsync(cluster.StartRebalanceAsync());
             context.Print("The rebalance has started. Follow it with --status.", new() { ["state"] = "started" });
         }
         else
         {
-            foreach (ClusterNode down in (await cluster.ListNodesAsync()).Where(IsStranded))
-            {
-                await Console.Error.WriteLineAsync($"Warning: {AdviceFor(down)}");
-            }
-
-            (ClusterPlacement end, long moved) =
-                await FollowAsync(cluster, progress => cluster.RebalanceAsync(progress));
-            context.Print(
-                end.Groups.Count == 0 ? PlacementText.NothingPlaced : $"The cluster is balanced. Moves: {moved}.",
-                new() { ["state"] = "balanced", ["moved"] = moved });
-            foreach (ClusterNode node in end.Nodes.Where(node => node is { IsReachable: false, IsDraining: false }))
-            {
-                await Console.Error.WriteLineAsync(
-                    $"Warning: node {node.Id} is unreachable and was left out. If it is lost, drain it.");
-            }
-
-            if (end.Groups.Any(group => group.Nodes.Count < group.Replicas))
-            {
-                await Console.Error.WriteLineAsync("Warning: some groups lack replicas until you add nodes.");
-            }
+            await BalanceAsync(context);
         }
     }
 
-    private static async Task<(ClusterPlacement End, long Moved)> FollowAsync(
-        ClusterAdmin cluster, Func<IProgress<ClusterPlacement>, Task<ClusterPlacement>> run)
+    private static async Task BalanceAsync(ClientContext context)
     {
-        using IDisposable interrupt = Terminal.OnInterrupt(
-            "An accepted request continues. Follow it with 'replication rebalance --status', or repeat this command "
-            + "with --cancel.");
-        long before = (await cluster.GetPlacementAsync()).CompletedMoves;
+        ClusterAdmin cluster = context.Client.Cluster;
+        foreach (ClusterNode down in (await context.Client.WaitAsync("Listing", cluster.ListNodesAsync()))
+            .Where(IsStranded))
+        {
+            await Console.Error.WriteLineAsync($"Warning: {AdviceFor(down)}");
+        }
+
+        using IDisposable interrupt = Terminal.OnInterrupt(Continues);
+        ClusterPlacement end = new();
+        long before = await FollowAsync(context, async progress => end = await cluster.RebalanceAsync(progress));
+        long moved = end.CompletedMoves - before;
+        IReadOnlyList<MoveInfo> leftOut = (await TryReadAsync(cluster.PlanRebalanceAsync()))?.WithoutRoom ?? [];
+        context.Print(
+            end.Groups.Count == 0 ? PlacementText.NothingPlaced
+            : leftOut.Count == 0 ? $"The cluster is balanced. Moves: {moved}."
+            : $"The cluster is as balanced as its disks allow. Moves: {moved}.",
+            new() { ["state"] = "balanced", ["moved"] = moved, ["withoutRoom"] = PlacementText.JsonOf(leftOut) });
+        foreach (MoveInfo move in leftOut.OrderBy(move => move.Bytes).DistinctBy(move => move.To))
+        {
+            await Console.Error.WriteLineAsync(DataText.Printable(
+                $"Warning: '{move.Group}' ({Amounts.Bytes(move.Bytes)}) did not move. {move.Obstacle}"));
+        }
+
+        foreach (ClusterNode node in end.Nodes.Where(node => node is { IsReachable: false, IsDraining: false }))
+        {
+            await Console.Error.WriteLineAsync(
+                $"Warning: node {node.Id} is unreachable and was left out. If it is lost, drain it.");
+        }
+
+        if (end.Groups.Any(group => group.Nodes.Count < group.Replicas))
+        {
+            await Console.Error.WriteLineAsync("Warning: some groups lack replicas until you add nodes.");
+        }
+    }
+
+    /// <summary>Makes a request that moves replicas, and shows its progress and obstacles.</summary>
+    /// <returns>How many moves the cluster had completed before.</returns>
+    public static async Task<long> FollowAsync(ClientContext context, Func<IProgress<ClusterPlacement>, Task> run)
+    {
+        ReplicationClient client = context.Client;
+        long before = (await client.WaitAsync("Listing", client.Cluster.GetPlacementAsync())).CompletedMoves;
         using ProgressLine<ClusterPlacement> progress = new(now => PlacementText.ProgressOf(now, before));
-        ClusterPlacement end = await run(progress);
-        return (end, end.CompletedMoves - before);
+        try
+        {
+            await client.WatchAsync(run(progress), _ => progress.Latest is { } now
+                ? now.Moves.Concat(now.Pending).Concat(now.Blocked).Select(move => move.Obstacle).OfType<string>()
+                    .Distinct().Take(3).Select(obstacle => $"Still waiting. {obstacle}")
+                : []);
+            return before;
+        }
+        catch (QuorumUnavailableException e) when (progress.Latest is not null)
+        {
+            throw new NodeException(
+                ExitCode.NotDone, $"The request was accepted, and continues when it can. {e.Message}", e);
+        }
     }
 
     private static async Task<ClusterPlacement> ReadAsync(ClientContext context)
     {
-        ClusterPlacement placement = await context.Client.Cluster.GetPlacementAsync();
+        ClusterPlacement placement =
+            await context.Client.WaitAsync("Listing", context.Client.Cluster.GetPlacementAsync());
         if (!placement.IsCurrent)
         {
             await Console.Error.WriteLineAsync("Warning: no majority confirmed this, so it may be out of date.");

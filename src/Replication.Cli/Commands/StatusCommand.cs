@@ -25,7 +25,7 @@ internal static class StatusCommand
     private static async Task ExecuteAsync(ClientContext context)
     {
         (SurveyedNode[] nodes, PlacedStoreStatus[] placed) =
-            await Terminal.WithProgressAsync("Querying nodes", SurveyStoresAsync(context));
+            await context.Client.WaitAsync("Querying nodes", SurveyStoresAsync(context));
         Survey survey = new(nodes);
         bool hasDetails = context.Arguments.GetValue(Details);
         string LabelOf(Replica replica) =>

@@ -64,7 +64,7 @@ internal static class StoreCommands
             Replicas = context.Arguments.GetValue(Replicas),
             Partitions = context.Arguments.GetValue(Partitions),
         };
-        StoreInfo store = await Terminal.WithProgressAsync("Creating", CreateAndWaitAsync(context, name, kind, layout));
+        StoreInfo store = await context.Client.WaitAsync("Creating", CreateAndWaitAsync(context, name, kind, layout));
         await EpochOption.ApplyToStoreAsync(context, name);
         context.Print($"The {KindOf(store)} '{name}' is ready.", JsonOf(store));
         if (layout is { Replicas: null, Partitions: not null })
@@ -113,7 +113,7 @@ internal static class StoreCommands
 
     private static async Task ListAsync(ClientContext context)
     {
-        IReadOnlyList<StoreInfo> stores = await context.Client.ListStoresAsync();
+        IReadOnlyList<StoreInfo> stores = await context.Client.WaitAsync("Listing", context.Client.ListStoresAsync());
         if (context.IsJson)
         {
             foreach (StoreInfo store in stores)
@@ -146,7 +146,7 @@ internal static class StoreCommands
     private static async Task DeleteAsync(ClientContext context)
     {
         string name = context.Arguments.GetRequiredValue(Name);
-        IReadOnlyList<StoreInfo> stores = await context.Client.ListStoresAsync();
+        IReadOnlyList<StoreInfo> stores = await context.Client.WaitAsync("Listing", context.Client.ListStoresAsync());
         if (PartitionName.TryParse(name, out PartitionName partition)
             && stores.Any(each => each.Name == partition.Store && each.Partitions == partition.Count))
         {
@@ -174,7 +174,7 @@ internal static class StoreCommands
         Confirmation.Require(
             context.Arguments,
             $"This permanently deletes the {KindOf(store)} '{name}' and all its data from every node.");
-        await Terminal.WithProgressAsync("Deleting", context.Client.DeleteStoreAsync(name, store.Id));
+        await context.Client.WaitAsync("Deleting", context.Client.DeleteStoreAsync(name, store.Id));
         context.Print($"The {KindOf(store)} '{name}' is deleted.", JsonOf(store));
     }
 

@@ -38,18 +38,13 @@ internal static class StoreUpdateCommand
         await context.GetGroupsAsync();
         using ReplicationClient patient =
             new(ClientContext.OptionsOf(context.Settings, context.Settings.Change.Timeout));
-        await Terminal.WithProgressAsync("Updating", patient.UpdateStoreAsync(name, replicas: null));
+        await context.Client.WaitAsync("Updating", patient.UpdateStoreAsync(name, replicas: null));
         context.Print($"'{name}' is on every node.", new() { ["name"] = name, ["replicas"] = null });
     }
 
     private static async Task ResizeAsync(ClientContext context, string name, int count)
     {
-        long before = (await context.Client.Cluster.GetPlacementAsync()).CompletedMoves;
-        using (ProgressLine<ClusterPlacement> progress = new(now => PlacementText.ProgressOf(now, before)))
-        {
-            await context.Client.UpdateStoreAsync(name, count, progress);
-        }
-
+        await ScalingCommands.FollowAsync(context, progress => context.Client.UpdateStoreAsync(name, count, progress));
         context.Print(
             $"'{name}' has {count} replica{(count == 1 ? "" : "s")}.", new() { ["name"] = name, ["replicas"] = count });
         if (count < 3)

@@ -29,8 +29,9 @@ internal static class StoreWriter
         _ = write.Kind == TxnOperationKind.Put ? batch.Put(write.Key, write.Value) : batch.Delete(write.Key);
         IKeyValueStore store = await context.OpenStoreOfKeyAsync(write.Key);
         CommitOptions options = OptionsOf(context);
-        KeyValueWriteResult result =
-            await (options == default ? store.WriteAsync(batch) : store.CommitBatchAsync(batch, options));
+        KeyValueWriteResult result = await context.Client.WaitAsync(
+            "Writing",
+            options == default ? store.WriteAsync(batch).AsTask() : store.CommitBatchAsync(batch, options).AsTask());
         KeyCommands.RequireCommitted(result.Outcome, result.Reason);
         context.Print("OK", ResultJson.Of(result, context.Session));
     }
@@ -66,7 +67,8 @@ internal static class StoreWriter
             return null;
         }
 
-        TransactionResult result = await store.CommitAsync(transaction, OptionsOf(context));
+        TransactionResult result =
+            await context.Client.WaitAsync("Writing", store.CommitAsync(transaction, OptionsOf(context)).AsTask());
         KeyCommands.RequireCommitted(result.Outcome, result.Reason);
         return result;
     }

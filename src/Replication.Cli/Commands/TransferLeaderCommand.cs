@@ -44,7 +44,7 @@ internal static class TransferLeaderCommand
 
         foreach (string group in await ChooseAsync(context, new NodeId(node)))
         {
-            await Terminal.WithProgressAsync(
+            await context.Client.WaitAsync(
                 $"Transferring '{group}'", context.Client.TransferLeadershipAsync(group, new NodeId(node)));
             if (context.IsJson)
             {

@@ -64,6 +64,16 @@ internal static class Terminal
         return await work;
     }
 
+    /// <summary>Writes a line to standard error, in place of any line of progress.</summary>
+    public static void WriteNotice(string text)
+    {
+        if (!Tool.IsKvNode)
+        {
+            text = DataText.Printable(text);
+            Console.Error.WriteLine(Console.IsErrorRedirected ? text : $"\r{text,-79}");
+        }
+    }
+
     /// <summary>Prints advice on Ctrl+C, until the result is disposed. The signal still ends the process.</summary>
     public static IDisposable OnInterrupt(string advice) => PosixSignalRegistration.Create(
         PosixSignal.SIGINT, _ => Console.Error.WriteLine($"{Environment.NewLine}Interrupted. {advice}"));

@@ -1,9 +1,11 @@
+using System.Security.Authentication;
 using Grpc.Core;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
+using Replication.Grpc.Wire;
 using Replication.Primitives;
 
 namespace Replication.Grpc.Founding;
@@ -23,8 +25,12 @@ internal sealed class BootstrapRun(
     // The nodes that have yet to confirm their start; null until all are prepared.
     private HashSet<int>? _unstarted;
     private long _began = time.GetTimestamp();
-    private Uri? _lastCalled;
+    private volatile Uri? _lastCalled;
+    private volatile string? _failure;
     private bool _hasSeenElection;
+
+    /// <summary>Gets a sentence that names the node that the run waits for. Thread-safe.</summary>
+    public string Awaited => _failure ?? $"Waiting for {_lastCalled?.Authority}.";
 
     private TimeSpan Remaining => timeout - time.GetElapsedTime(_began);
 
@@ -64,7 +70,7 @@ internal sealed class BootstrapRun(
                     await AdvanceAsync(next).ConfigureAwait(false);
                 }
 
-                previous = nodes;
+                (previous, _failure) = (nodes, null);
                 problem = hasActed || nodes.Exists(node => node.Waiting is not null)
                     ? ""
                     : " The nodes run but have never elected a leader. Founding members must not have Join set.";
@@ -79,6 +85,9 @@ internal sealed class BootstrapRun(
             }
             catch (CallException e)
             {
+                await ThrowIfWrongReplyAsync(e).ConfigureAwait(false);
+                _failure = $"Waiting for {_lastCalled!.Authority}. {e.Status.Detail}";
+
                 // A call that the timeout cut short says less than the failure before it.
                 if (problem.Length == 0 || e.StatusCode != StatusCode.DeadlineExceeded)
                 {
@@ -91,6 +100,18 @@ internal sealed class BootstrapRun(
 
         throw new ReplicationException(
             $"The bootstrap did not finish within {timeout.TotalSeconds} s. Start all members and repeat it.{problem}");
+    }
+
+    private async Task ThrowIfWrongReplyAsync(CallException failure)
+    {
+        string? mismatch = failure.StatusCode == StatusCode.Unimplemented ? "It is not a node. Check the port."
+            : failure.IsFromServer || failure.StatusCode == StatusCode.DeadlineExceeded ? null
+            : await PortProbe.FindMismatchAsync(_lastCalled!, cancellationToken).ConfigureAwait(false)
+                ?? (failure.Status.DebugException?.GetBaseException() as AuthenticationException)?.Message;
+        if (mismatch is not null)
+        {
+            throw new ReplicationException($"The bootstrap cannot use {_lastCalled}. {mismatch}", failure);
+        }
     }
 
     private async Task AdvanceAsync(ObservedNode[] nodes)

@@ -6,6 +6,7 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Security;
+using Replication.Grpc.Wire;
 using Replication.Hosting.Enrolling;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
@@ -40,6 +41,14 @@ internal sealed class CandidateChannel : ICandidateChannel
     }
 
     private Enrollment.EnrollmentClient Stub => new(_channel.Invoker);
+
+    public async Task CheckProtocolAsync(CancellationToken token)
+    {
+        if (await PortProbe.FindMismatchAsync(_channel.Address, token).ConfigureAwait(false) is { } mismatch)
+        {
+            throw Refusal(mismatch);
+        }
+    }
 
     public async Task<Candidate> DescribeAsync(CancellationToken token)
     {
@@ -82,8 +91,15 @@ internal sealed class CandidateChannel : ICandidateChannel
         }
         catch (CallException e)
         {
+            if (!e.IsFromServer && e.StatusCode != StatusCode.DeadlineExceeded)
+            {
+                await CheckProtocolAsync(token).ConfigureAwait(false);
+            }
+
             throw e.StatusCode switch
             {
+                StatusCode.Cancelled or StatusCode.Internal when e.IsFromServer =>
+                    Refusal($"It does not reply like a node, so check the address. {e.Status.Detail}"),
                 StatusCode.Unimplemented => Refusal("It is not a node of release 0.4 or later. Check the address."),
                 StatusCode.Unauthenticated when _channel.Address.Scheme == "http" => Refusal(
                     "Under an access policy, it accepts an id only over TLS. Use 'replication node add ID=ADDRESS'."),

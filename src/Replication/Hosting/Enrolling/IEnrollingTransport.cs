@@ -16,6 +16,9 @@ internal interface IEnrollingTransport
 /// <see cref="IOException"/>.</summary>
 internal interface ICandidateChannel : IDisposable
 {
+    /// <summary>Refuses an address at which a server replies in another protocol. Silence is no error.</summary>
+    Task CheckProtocolAsync(CancellationToken token);
+
     Task<Candidate> DescribeAsync(CancellationToken token);
 
     /// <summary>Initializes the empty node to join, and starts it.</summary>

@@ -2,6 +2,7 @@ using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups.Formats;
 using Replication.Hosting.Cataloging;
+using Replication.Hosting.Enrolling;
 using Replication.Hosting.Placing;
 using Replication.Placement;
 using Replication.Primitives;
@@ -56,6 +57,7 @@ internal sealed class ClusterCalls(
                 {
                     ThrowIfIdIsInUse(node.NodeId);
                     ThrowIfIdIsReserved(node.NodeId);
+                    await CheckProtocolAsync(node, either).ConfigureAwait(false);
 
                     // The mark of a node that was just removed may still be there.
                     await MarkAsync(node.NodeId, false, either).ConfigureAwait(false);
@@ -274,6 +276,15 @@ internal sealed class ClusterCalls(
 
     private static bool IsRefusal(Exception failure) =>
         failure is ClusterException or QuorumUnavailableException { Reason: RejectReason.MajorityNotActive };
+
+    private async Task CheckProtocolAsync(ClusterMember node, CancellationToken token)
+    {
+        if (host.Definition.Transport is IEnrollingTransport network)
+        {
+            using ICandidateChannel channel = network.Dial(node.Address, node.NodeId);
+            await channel.CheckProtocolAsync(token).ConfigureAwait(false);
+        }
+    }
 
     private async Task<bool> RemoveFromRecordAsync(NodeId node, CancellationToken token)
     {

@@ -77,7 +77,7 @@ internal sealed class NodeChanges(
             patience,
             token).ConfigureAwait(false))
         {
-            throw Silent(node);
+            throw Silent(node, host.Definition.Transport);
         }
 
         await ChangeAllAsync((group, now) => ChoiceFor(group, first).Grow(now.Members), null, token)
@@ -152,10 +152,12 @@ internal sealed class NodeChanges(
         ClusterMember node, TimeSpan patience, CancellationToken token)
     {
         (ITransport network, NodeId id) = (host.Definition.Transport, node.NodeId);
-        if (!await waits.UntilAsync(() => id == host.Self || network.IsConnectedTo(id), patience, token)
-            .ConfigureAwait(false))
+        await waits.UntilAsync(
+            () => id == host.Self || network.IsConnectedTo(id) || IsRefused(network, id), patience, token)
+            .ConfigureAwait(false);
+        if (id != host.Self && !network.IsConnectedTo(id))
         {
-            return Silent(node);
+            return Silent(node, network);
         }
 
         // Only the node's contacts know the address that it announces. Other nodes and clients could not reach it.
@@ -166,7 +168,7 @@ internal sealed class NodeChanges(
 
         return host.Groups.Catalog is null || host.Speaks(id) ? null
             : network.IsConnectedTo(id) ? Refusal($"Node {id} runs an older release. Upgrade it, and add it again.")
-            : Silent(node);
+            : Silent(node, network);
     }
 
     // The catalog follows the unplaced groups by itself, so it is changed directly only if there are none.

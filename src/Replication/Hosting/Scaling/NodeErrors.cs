@@ -4,6 +4,7 @@ using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
+using Replication.Transport;
 
 namespace Replication.Hosting.Scaling;
 
@@ -17,9 +18,20 @@ internal static class NodeErrors
 
     public static ClusterException Refusal(string message) => new(ClusterError.Refused, message);
 
-    public static ClusterException Silent(ClusterMember node) => Refusal(
-        $"Node {node.NodeId} does not respond at {node.Address}. Its log says why a connection is refused. Add an "
-        + "empty node with 'replication node add ADDRESS'; one with a chosen id needs 'replication init --join true'.");
+    /// <summary>Tells whether the handshake with a node has failed, so that waiting for it is pointless.</summary>
+    public static bool IsRefused(ITransport network, NodeId node) =>
+        (network as IPeerOutages)?.OutageOf(node) is { IsRefused: true };
+
+    public static ClusterException Silent(ClusterMember node, ITransport network) => Refusal(
+        (network as IPeerOutages)?.OutageOf(node.NodeId) switch
+        {
+            { IsRefused: true, Reason: { } reason } =>
+                $"The handshake with node {node.NodeId} at {node.Address} failed: {reason.TrimEnd('.')}.",
+            { Reason: { } reason } => $"Node {node.NodeId} does not respond at {node.Address}: {reason.TrimEnd('.')}.",
+            _ => $"Node {node.NodeId} does not respond at {node.Address}. Its log says why a connection is refused.",
+        }
+        + " Add an empty node with 'replication node add ADDRESS'; one with a chosen id needs 'replication init --join "
+        + "true'.");
 
     public static QuorumUnavailableException Late(ClusterMember node, bool isConnected) => new(
         $"Node {node.NodeId} at {node.Address.Authority} "

@@ -42,11 +42,11 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
         try
         {
             await RecordAsync(plan => PlanAddition(plan, node, old), token).ConfigureAwait(false);
-            if (!await waits.UntilAsync(
-                () => exists || IsConnected(node.NodeId) || IsDecided(node), Limited(patience), token)
-                .ConfigureAwait(false))
+            await waits.UntilAsync(() => IsThere() || IsRefused(loop.Transport, node.NodeId), Limited(patience), token)
+                .ConfigureAwait(false);
+            if (!IsThere())
             {
-                throw Silent(node);
+                throw Silent(node, loop.Transport);
             }
         }
         catch (Exception e)
@@ -62,6 +62,8 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
             old.IsNone ? $"Adding node {node.NodeId}" : $"Replacing node {old}",
             patience - host.Time.GetElapsedTime(start),
             token).ConfigureAwait(false);
+
+        bool IsThere() => exists || IsConnected(node.NodeId) || IsDecided(node);
     }
 
     /// <returns>Whether the node was a member.</returns>

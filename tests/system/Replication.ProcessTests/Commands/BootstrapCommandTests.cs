@@ -91,10 +91,17 @@ public sealed class BootstrapCommandTests : ToolTestBase
         await StopAsync(nodes[1]);
 
         Process replace = Start("node", "replace", "2", _addresses[1], "--endpoints", _addresses[0], "--timeout", "5s");
-        string? warning = await replace.StandardError.ReadLineAsync().WaitAsync(TestCluster.Patience);
+        string said = "";
+        while (!(said.Contains("Warning:", StringComparison.Ordinal)
+                && said.Contains($"node 2 at http://{_addresses[1]} is unavailable", StringComparison.Ordinal)))
+        {
+            said += await replace.StandardError.ReadLineAsync().WaitAsync(TestCluster.Patience)
+                ?? throw new InvalidOperationException(said);
+        }
+
         PosixSignals.Send(replace.Id, PosixSignals.Interrupt);
 
-        Assert.Contains("'replication recover --lost-nodes 2'", warning, StringComparison.Ordinal);
+        Assert.Contains("'replication recover --lost-nodes 2'", said, StringComparison.Ordinal);
         Assert.Equal(130, await ExitCodeAsync(replace));
         Assert.Contains("Interrupted.", await replace.StandardError.ReadToEndAsync(), StringComparison.Ordinal);
     }
