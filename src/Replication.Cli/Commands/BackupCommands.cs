@@ -123,7 +123,7 @@ internal static class BackupCommands
         }
 
         BackupInfo backup = await RunAsync(parsed, parsed.GetValue(To)!, "Backing up", (storage, stop) =>
-            context.Client.BackupAsync(storage, options, stop));
+            context.Client.WatchTransferAsync(context.Client.BackupAsync(storage, options, stop)));
         Print(parsed, [backup]);
     }
 

@@ -75,7 +75,7 @@ internal static class RestoreStoreCommand
             new(context.Client.Restores(parsed.GetValue(Replicas), parsed.GetValue(AllowOtherAccess)), name, stop);
         try
         {
-            return await restore.RunAsync(storage, options);
+            return await context.Client.WatchTransferAsync(restore.RunAsync(storage, options));
         }
         catch (Exception e) when (e is StorageFailedException or IOException or UnauthorizedAccessException)
         {

@@ -44,6 +44,23 @@ internal static class WaitNotices
         await work;
     }
 
+    /// <summary>Waits for work that moves data, and names such nodes only while its progress stays the same.</summary>
+    /// <param name="client">Asks the nodes.</param>
+    /// <param name="work">The work.</param>
+    /// <param name="progress">Reads its progress; null if it reports none.</param>
+    public static async Task<T> WatchTransferAsync<T>(
+        this ReplicationClient client, Task<T> work, Func<long>? progress = null)
+    {
+        long? last = progress?.Invoke();
+        await WatchAsync(work, async () =>
+        {
+            long? before = last;
+            last = progress?.Invoke();
+            return last != before ? [] : [.. Outages(await client.CreateSurvey().RunAsync(FirstDelay, default))];
+        });
+        return await work;
+    }
+
     /// <summary>Shows progress, and the notices of a slow command.</summary>
     public static Task WaitAsync(
         this ReplicationClient client, string description, Task work,

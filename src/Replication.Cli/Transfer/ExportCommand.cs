@@ -70,7 +70,8 @@ internal static class ExportCommand
 
         async Task<ExportResult> ExportAsync(Stream stream, CancellationToken stop)
         {
-            ExportResult done = await WriteAsync(context, log, stream, options, stop);
+            ExportResult done = await context.Client.WatchTransferAsync(
+                WriteAsync(context, log, stream, options, stop), () => progress.Latest);
             progress.Clear();
             if (done.IsFiltered)
             {

@@ -189,7 +189,8 @@ internal static class ImportCommand
                 await Console.Error.WriteLineAsync(DataText.Printable(header.Description));
             }
 
-            await import.CompleteAsync(default);
+            await context.Client.WatchTransferAsync(
+                import.CompleteAsync(default), () => progress.Latest.Records + progress.Latest.Imported);
         }
         catch (Exception) when (import.IsWriting)
         {
