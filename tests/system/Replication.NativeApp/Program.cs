@@ -51,6 +51,15 @@ app.MapGet("/typed", async Task<string> () =>
 app.MapGet("/event", async Task<string> () =>
     (await typed.Outbox!.SubscribeAsync(1).FirstAsync()).ReadJson(ShopJson.Default.Order)!.Item);
 
+// An older type updates what a newer one, with other casing, has stored.
+JsonCollection<Account> accounts = new(orders, "accounts/", AccountJson.Default.Account);
+app.MapGet("/account", async Task<string> () =>
+{
+    await orders.PutAsync("accounts/1", """{"balance":5,"payments":[5],"owner":"Ada"}""");
+    await accounts.UpdateAsync("1", account => account.Pay(2));
+    return (await orders.GetStringAsync("accounts/1"))!;
+});
+
 await app.StartAsync();
 await client.Services.GetRequiredService<ReplicationClient>().BootstrapAsync();
 await client.StartAsync();
@@ -63,3 +72,22 @@ internal sealed record Order(string Item);
 [JsonSerializable(typeof(Order))]
 internal sealed partial class ShopJson : JsonSerializerContext;
 // end
+
+internal sealed class Account
+{
+    public int Balance { get; private set; }
+
+    public List<int> Payments { get; } = [];
+
+    public bool IsEmpty => Balance == 0;
+
+    public Account Pay(int amount)
+    {
+        Balance += amount;
+        Payments.Add(amount);
+        return this;
+    }
+}
+
+[JsonSerializable(typeof(Account))]
+internal sealed partial class AccountJson : JsonSerializerContext;

@@ -50,6 +50,8 @@ public sealed class EmbeddingTests
         Assert.Equal("tea", await http.GetStringAsync("/remote/1"));
         Assert.Equal("green tea", await http.GetStringAsync("/typed"));
         Assert.Equal("tea", await http.GetStringAsync("/event"));
+        Assert.Equal(
+            """{"Balance":7,"Payments":[5,2],"IsEmpty":false,"owner":"Ada"}""", await http.GetStringAsync("/account"));
         Assert.Contains("counter", await http.GetStringAsync("/replication/dashboard/state"));
         await Databases.DatabaseServer.UntilAsync(async () => (await http.GetAsync("/health")).IsSuccessStatusCode);
 
