@@ -14,7 +14,7 @@ internal sealed class RemoteRecovery(RemoteCaller caller)
             await caller.WithoutAttemptTimeout()
                 .CallAsync(ClusterMethods.Recover, request, token).ConfigureAwait(false);
         return result.Response ?? throw Failure(
-            result, mayChange: request.AcceptDataLoss.Length > 0,
+            result with { MayHaveEntered = result.MayHaveEntered && request.AcceptDataLoss.Length > 0 },
             "0.4. Send the request to a node, or use 'replication recover-quorum' for an older cluster.", token);
     }
 
@@ -23,27 +23,14 @@ internal sealed class RemoteRecovery(RemoteCaller caller)
         RemoteResult<CancelRecoveryResponse> result =
             await caller.WithoutAttemptTimeout()
                 .CallAsync(ClusterMethods.CancelRecovery, new(), token).ConfigureAwait(false);
-        return result.Response ?? throw Failure(
-            result, mayChange: true, "0.5. Upgrade the survivors, and send the request to one.", token);
+        return result.Response
+            ?? throw Failure(result, "0.5. Upgrade the survivors, and send the request to one.", token);
     }
 
-    private static Exception Failure<T>(RemoteResult<T> result, bool mayChange, string needed, CancellationToken token)
-        where T : class
-    {
-        if (result.Failure?.StatusCode == StatusCode.Unimplemented)
-        {
-            return new ClusterException(
-                ClusterError.Refused,
-                $"The server at {result.Endpoint?.Address.Authority} is a gateway or runs a release before {needed}");
-        }
-
-        // The node that refuses knows only its own attempt.
-        Exception error = RemoteOutcomes.OfFailedRead(result, "the cluster", token);
-        return mayChange && result.MayHaveEntered && error is ClusterException refusal
-            ? new ClusterException(
-                refusal.Error,
-                $"{refusal.Message} An earlier attempt of this command lost its node, and may have left a recovery "
-                + "unfinished.")
-            : error;
-    }
+    private static Exception Failure<T>(RemoteResult<T> result, string needed, CancellationToken token)
+        where T : class => result.Failure?.StatusCode == StatusCode.Unimplemented
+        ? new ClusterException(
+            ClusterError.Refused,
+            $"The server at {result.Endpoint?.Address.Authority} is a gateway or runs a release before {needed}")
+        : RemoteOutcomes.OfFailedRead(result, "the cluster", token);
 }

@@ -51,7 +51,8 @@ internal static class RecoveryRules
         }
 
         ClusterRecord[] records = Array.ConvertAll(nodes, node => node.Report!.Record);
-        int[] named = [.. records.SelectMany(record => record.NamedNodes).Distinct().Order()];
+        int[] named =
+            [.. records.SelectMany(each => each.RefusedNodes).Distinct().Where(id => !survey.IsGivenUp(id)).Order()];
         int[] returned = Array.FindAll(named, id => survey.Find(id)?.Report is not null
             || (survey.Find(id) is not { WasAsked: true } && records.Any(record => record.ReturnedNodes.Contains(id))));
         string repeat = $"'replication recover{(named is [] ? "" : $" --lost-nodes {string.Join(',', named)}")}'";

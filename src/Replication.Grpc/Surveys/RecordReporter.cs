@@ -37,7 +37,6 @@ internal static class RecordReporter
             RefusedNodes = { host.Recovery.Progress.Refused.Select(node => node.Value) },
             Conflicts = { host.Record.Conflicts.Where(isVisible) },
             IsRecovering = host.Recovery.Progress.IsUnfinished,
-            NamedNodes = { host.Recovery.Named.Select(node => node.Value) },
             ReturnedNodes = { host.Recovery.Contacts.Returned.Select(node => node.Value) },
             CanCancelRecovery = host.Recovery.Progress is { IsUnfinished: true, IsPastCancel: false },
             Rivals =

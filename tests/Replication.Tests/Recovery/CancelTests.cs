@@ -129,6 +129,6 @@ public sealed class CancelTests
     {
         ClusterException error = await Assert.ThrowsAsync<ClusterException>(() => via.Recovery.CancelAsync(default));
         Assert.Contains(reason, error.Message, StringComparison.Ordinal);
-        Assert.NotEmpty(via.Recovery.Named);
+        Assert.True(via.Recovery.Progress.IsUnfinished);
     }
 }

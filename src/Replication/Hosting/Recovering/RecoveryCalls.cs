@@ -46,9 +46,6 @@ internal sealed class RecoveryCalls(CatalogContext host, RecoveryLoop loop, Cata
 
     public RecoveryProgress Progress => loop.Progress;
 
-    /// <inheritdoc cref="RecoveryAgent.Named"/>
-    public IReadOnlyCollection<NodeId> Named => loop.Named;
-
     /// <inheritdoc cref="RecoveryAgent.Report"/>
     public ContactReport Contacts => loop.Contacts;
 

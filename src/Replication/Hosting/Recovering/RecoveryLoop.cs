@@ -62,9 +62,6 @@ internal sealed class RecoveryLoop : IRecoveryNode, IHandshakeObserver
 
     public DeclaredLoss Loss { get; private set; }
 
-    /// <inheritdoc cref="RecoveryAgent.Named"/>
-    public IReadOnlyCollection<NodeId> Named => _agent.Named;
-
     /// <inheritdoc cref="RecoveryAgent.Report"/>
     public ContactReport Contacts => _agent.Report;
 
