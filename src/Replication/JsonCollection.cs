@@ -234,7 +234,13 @@ public sealed class JsonCollection<T>
             {
                 results.Add(read(source));
             }
-            catch (JsonException error) when (_codec.Options.SkipUnreadableItems)
+            catch (JsonException error) when (!_codec.Options.SkipUnreadableItems)
+            {
+                throw new JsonException(
+                    $"{error.Message} To read past such items, set JsonCollectionOptions.SkipUnreadableItems.",
+                    error.Path, error.LineNumber, error.BytePositionInLine, error.InnerException);
+            }
+            catch (JsonException error)
             {
                 KeyValueItem item = itemOf(source);
                 unreadable.Add(new()

@@ -73,7 +73,7 @@ public static class KeyValueJsonExtensions
                 contract.CheckReadsBack(read.Value);
             }
 
-            return (value, contract.Keep(unknown, contract.Write(value, ValueUse.Item), value));
+            return (value, contract.Keep(unknown, contract.Write(value, ValueUse.Item), value, key));
         }
     }
 

@@ -33,7 +33,7 @@ internal sealed class ItemCodec<T>
 
     public T Read(KeyValueItem item)
     {
-        string key = Encoding.UTF8.GetString(item.Key.Span);
+        string key = KeyOf(item);
         return Contract.Read<T>(item.Value, "key", key) ?? throw new JsonException(
             $"The value of key '{key}' is null, not a {typeof(T).Name}. Replace or delete it.");
     }
@@ -44,7 +44,7 @@ internal sealed class ItemCodec<T>
         Contract.CheckReadsBack(current.Value);
         UnknownMembers? unknown = Options.KeepUnknownMembersOnUpdate ? Contract.FindUnknown(current.Value, read) : null;
         T value = update(read);
-        return (value, Contract.Keep(unknown, Write(value), value));
+        return (value, Contract.Keep(unknown, Write(value), value, KeyOf(current)));
     }
 
     /// <summary>Gets what replaces an item.</summary>
@@ -60,7 +60,9 @@ internal sealed class ItemCodec<T>
         }
 
         return Options.KeepUnknownMembersOnReplace
-            ? Contract.Keep(Contract.FindUnknown(current.Value, Read(current)), json, value)
+            ? Contract.Keep(Contract.FindUnknown(current.Value, Read(current)), json, value, KeyOf(current))
             : json;
     }
+
+    private static string KeyOf(KeyValueItem item) => Encoding.UTF8.GetString(item.Key.Span);
 }

@@ -84,8 +84,9 @@ internal sealed class JsonContract
         {
             // A constructor, setter or converter may throw anything.
             var parsing = error as JsonException;
+            string problem = error is NotSupportedException ? "cannot be read into the type" : "is not JSON for";
             throw new JsonException(
-                $"The value of {source} '{name}' is not JSON for {_writer.Type.Name}: {error.Message}", parsing?.Path,
+                $"The value of {source} '{name}' {problem} {_writer.Type.Name}: {error.Message}", parsing?.Path,
                 parsing?.LineNumber, parsing?.BytePositionInLine, error);
         }
     }
@@ -118,16 +119,16 @@ internal sealed class JsonContract
     }
 
     /// <summary>Adds the unknown members of a stored value to the JSON of the value that follows it.</summary>
-    public byte[] Keep(UnknownMembers? unknown, byte[] json, object? value)
+    public byte[] Keep(UnknownMembers? unknown, byte[] json, object? value, string key)
     {
         if (unknown is null)
         {
             return json;
         }
 
-        byte[] merged = MemberMerge.Apply(unknown, json, value, Shape, withConverted: true);
+        byte[] merged = MemberMerge.Apply(unknown, json, value, Shape, key, withConverted: true);
         return unknown.HasConverted && ReadsDifferently(json, merged)
-            ? MemberMerge.Apply(unknown, json, value, Shape, withConverted: false)
+            ? MemberMerge.Apply(unknown, json, value, Shape, key, withConverted: false)
             : merged;
     }
 

@@ -152,6 +152,11 @@ internal sealed class JsonModel
             info.OnDeserialized = reverse + info.OnDeserialized;
         }
 
+        if (PrivateState.ConstructorOf(info) is { } create)
+        {
+            info.CreateObject = create;
+        }
+
         for (int at = 0; at < info.Properties.Count; at++)
         {
             string name = info.Properties[at].Name;

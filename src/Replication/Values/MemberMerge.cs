@@ -19,7 +19,8 @@ internal sealed class MemberMerge
         (_unknown, _edits, _withConverted) = (unknown, new(json), withConverted);
 
     /// <exception cref="InvalidOperationException">An element with unknown members was changed or replaced.</exception>
-    public static byte[] Apply(UnknownMembers unknown, byte[] json, object? value, JsonShape shape, bool withConverted)
+    public static byte[] Apply(
+        UnknownMembers unknown, byte[] json, object? value, JsonShape shape, string key, bool withConverted)
     {
         using JsonDocument document = shape.Model.Parse(json);
         MemberMerge merge = new(unknown, json, withConverted);
@@ -27,9 +28,9 @@ internal sealed class MemberMerge
         if (merge._maybeChanged.Select(merge.FindUnplaced).FirstOrDefault(path => path is not null) is { } lost)
         {
             throw new InvalidOperationException(
-                $"The update would lose the unknown member {lost}: it cannot tell whether the array's element was "
-                + "changed or replaced. Change the element in place, give the elements an Id, or remove and add it "
-                + "in two updates.");
+                $"The update of key '{key}' would lose the unknown member {lost}: it cannot tell whether the array's "
+                + "element was changed or replaced. Change the element in place, give the elements an Id, or remove "
+                + "and add it in two updates.");
         }
 
         return merge._edits.ToArray();
@@ -41,8 +42,12 @@ internal sealed class MemberMerge
             ? id.Compact()
             : null;
 
+    // A member that is null holds nothing, so it is no reason to refuse an update.
+    private static string? FindData(KeptValue kept) => kept.Discriminator?.Name ?? kept.First.Concat(kept.Last)
+        .Where(member => member.Value.ValueKind != JsonValueKind.Null).Select(member => member.Name).FirstOrDefault();
+
     private string? FindUnplaced(KeptValue kept) => _placed.Contains(kept) ? null
-        : kept.HasMembers ? $"{kept.Path}.{(kept.Discriminator ?? kept.First.Concat(kept.Last).First()).Name}"
+        : FindData(kept) is { } name ? $"{kept.Path}.{name}"
         : kept.Inner.Values.Concat(kept.Elements.Select(element => element.Kept).OfType<KeptValue>())
             .Select(FindUnplaced).FirstOrDefault(path => path is not null);
 

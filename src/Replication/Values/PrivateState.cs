@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
 
 namespace Replication.Values;
 
@@ -206,6 +207,14 @@ internal sealed class PrivateState
     private static bool CanHold(FieldInfo field, PropertyInfo property) => field.FieldType == property.PropertyType
         || (Sequences.IsSequence(field.FieldType) && Sequences.IsSequence(property.PropertyType)
             && Sequences.ElementOf(field.FieldType) == Sequences.ElementOf(property.PropertyType));
+
+    /// <summary>Gets the non-public constructor of a class that the serializer cannot create; otherwise null.</summary>
+    public static Func<object>? ConstructorOf(JsonTypeInfo info) =>
+        info is { Kind: JsonTypeInfoKind.Object, CreateObject: null, ConstructorAttributeProvider: null }
+        && !info.Type.IsAbstract
+        && info.Type.GetConstructor(BindingFlags.Instance | BindingFlags.NonPublic, Type.EmptyTypes) is { } hidden
+            ? () => hidden.Invoke(null)
+            : null;
 
     [UnconditionalSuppressMessage("Trimming", "IL2067", Justification = "Only for the default of a value type.")]
     private static bool HasData(object? value, Type type) => value is not null && !Sequences.IsEmpty(value)

@@ -33,6 +33,15 @@ public sealed partial class PrivateStateTests : StoredJson
     }
 
     [Fact]
+    public async Task A_class_with_only_a_private_constructor_comes_back()
+    {
+        await Items<Ticket>().AddAsync("1", Ticket.Open("late"));
+
+        Assert.Equal("late", (await Items<Ticket>().GetAsync("1"))!.Value.Title);
+        await AssertRefusedAsync<JsonException>("into the type IEvent", () => Items<IEvent>().GetAsync("1"));
+    }
+
+    [Fact]
     public void They_come_back_without_the_code_of_getters_as_with_Native_AOT()
     {
         JsonModel model = new(Generated.Default.Options, null, seesCode: false);
@@ -348,6 +357,17 @@ public sealed partial class PrivateStateTests : StoredJson
         public string Unit { get; } = "kg";
 
         public int N { get; set; }
+    }
+
+    private sealed class Ticket
+    {
+        private Ticket()
+        {
+        }
+
+        public string Title { get; private set; } = "";
+
+        public static Ticket Open(string title) => new() { Title = title };
     }
 
     private sealed class WriteOnly : JsonConverter<string>

@@ -104,7 +104,11 @@ public sealed partial class UnknownMemberTests : StoredJson
         await PutAsync(Lines);
 
         await AssertRefusedAsync<InvalidOperationException>(
-            "$[].x", () => Items<Line[]>().UpdateAsync("1", all => [all[0] with { N = 2 }, all[1]]));
+            "'c/1' would lose the unknown member $[].x",
+            () => Items<Line[]>().UpdateAsync("1", all => [all[0] with { N = 2 }, all[1]]));
+        Assert.Equal(
+            "[{'name':'a','n':2}]",
+            await UpdateAsync<Line[]>("[{'name':'a','n':1,'x':null}]", all => [all[0] with { N = 2 }]));
     }
 
     [Fact]

@@ -23,6 +23,7 @@ public sealed class UnreadableItemTests : StoredJson
         await AssertRefusedAsync<JsonException>("'c/1'", () => strict.GetAsync("1"));
         await AssertRefusedAsync<JsonException>("'c/1'", () => skipping.UpdateAsync("1", same => same));
         await AssertRefusedAsync<JsonException>("'c/1'", () => strict.GetPageAsync());
+        await AssertRefusedAsync<JsonException>("SkipUnreadableItems", () => strict.GetPageAsync());
         await AssertRefusedAsync<JsonException>("'c/1'", () => strict.WatchAsync(start).CountAsync().AsTask());
 
         JsonPage<Counted> first = await skipping.GetPageAsync(1);
