@@ -225,7 +225,7 @@ internal sealed class RemoteCaller(
                 RetryStep step = retry.After(sent, verdict.Failure, time.GetElapsedTime(start));
                 if (verdict.Failure != AttemptFailure.StampRefused || step == RetryStep.Indeterminate)
                 {
-                    result = Record(result, e, error, verdict) with { MayHaveEntered = retry.MayHaveExecuted };
+                    result = Record(result, e, error, verdict, limit) with { MayHaveEntered = retry.MayHaveExecuted };
                 }
 
                 if (endpoint.IsOnlyBusy(e, error, limit))
@@ -337,14 +337,16 @@ internal sealed class RemoteCaller(
     }
 
     // A store's refusal says more than a later attempt that only ran out of time or reached no node. So does the
-    // reason for which a node has given up a long wait.
+    // reason for which a node has given up a long wait, even if it answers a last, very short attempt.
     private RemoteResult<TResponse> Record<TResponse>(
-        in RemoteResult<TResponse> before, CallException failure, ReplicationError? error, FailureVerdict verdict)
+        in RemoteResult<TResponse> before, CallException failure, ReplicationError? error, FailureVerdict verdict,
+        TimeSpan limit)
         where TResponse : class
     {
-        bool isTelling = before.Error is { Reason: RejectReason.StoreError }
-            || (IsPatient && before.Error is { Reason: RejectReason.NoQuorum });
-        return isTelling && error is null && verdict.IsTemporary ? before : new() { Failure = failure, Error = error };
+        bool isTelling = IsPatient && before.Error is { Reason: RejectReason.NoQuorum }
+            ? error is null || limit < callTimeout / 10
+            : error is null && before.Error is { Reason: RejectReason.StoreError };
+        return isTelling && verdict.IsTemporary ? before : new() { Failure = failure, Error = error };
     }
 
     private TimeSpan TimeLeft(long start) => new RetryState(callTimeout).Remaining(time.GetElapsedTime(start));

@@ -25,7 +25,7 @@ public sealed class UnfinishedNodeChangeTests
         };
         await cluster.StartAsync(1, 2);
         using CancellationTokenSource interrupt = new();
-        Task adding = cluster[1].Cluster.AddNodeAsync(_members[1] with { NodeId = new(7) }, interrupt.Token);
+        Task adding = cluster[1].Cluster.AddNodeAsync(_members[2] with { NodeId = new(7) }, interrupt.Token);
         await UntilAsync(async () => adding.IsCompleted || MembersOf(cluster) == "(1 7:Learner)"
             || (await cluster[1].Cluster.ListNodesAsync()).Count == 2);
 

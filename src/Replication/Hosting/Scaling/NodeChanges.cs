@@ -152,9 +152,11 @@ internal sealed class NodeChanges(
         ClusterMember node, TimeSpan patience, CancellationToken token)
     {
         (ITransport network, NodeId id) = (host.Definition.Transport, node.NodeId);
+        long start = host.Time.GetTimestamp();
         await waits.UntilAsync(
-            () => id == host.Self || network.IsConnectedTo(id) || IsRefused(network, id), patience, token)
-            .ConfigureAwait(false);
+            () => id == host.Self || network.IsConnectedTo(id)
+                || IsRefused(network, id, host.Time.GetElapsedTime(start)),
+            patience, token).ConfigureAwait(false);
         if (id != host.Self && !network.IsConnectedTo(id))
         {
             return Silent(node, network);

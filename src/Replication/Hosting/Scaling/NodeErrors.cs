@@ -18,9 +18,10 @@ internal static class NodeErrors
 
     public static ClusterException Refusal(string message) => new(ClusterError.Refused, message);
 
-    /// <summary>Tells whether the handshake with a node has failed, so that waiting for it is pointless.</summary>
-    public static bool IsRefused(ITransport network, NodeId node) =>
-        (network as IPeerOutages)?.OutageOf(node) is { IsRefused: true };
+    /// <summary>Tells whether the handshake with a node keeps failing, so that waiting for it is pointless.</summary>
+    /// <remarks>The first failure may be an old one, and the node's other address may still work.</remarks>
+    public static bool IsRefused(ITransport network, NodeId node, TimeSpan waited) =>
+        waited >= TimeSpan.FromSeconds(3) && (network as IPeerOutages)?.OutageOf(node) is { IsRefused: true };
 
     public static ClusterException Silent(ClusterMember node, ITransport network) => Refusal(
         (network as IPeerOutages)?.OutageOf(node.NodeId) switch

@@ -42,8 +42,10 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
         try
         {
             await RecordAsync(plan => PlanAddition(plan, node, old), token).ConfigureAwait(false);
-            await waits.UntilAsync(() => IsThere() || IsRefused(loop.Transport, node.NodeId), Limited(patience), token)
-                .ConfigureAwait(false);
+            long recorded = host.Time.GetTimestamp();
+            await waits.UntilAsync(
+                () => IsThere() || IsRefused(loop.Transport, node.NodeId, host.Time.GetElapsedTime(recorded)),
+                Limited(patience), token).ConfigureAwait(false);
             if (!IsThere())
             {
                 throw Silent(node, loop.Transport);
