@@ -114,11 +114,14 @@ internal static class RecoverCommand
         context.Print(
             done.Unchanged
                 ? "No recovery is unfinished, so there is nothing to cancel."
+                    + (done.LostNodes.Count == 0 ? "" : " A finished recovery cannot be cancelled. Nodes that are "
+                        + $"given up: {string.Join(", ", done.LostNodes)}. See 'Nodes that return' in the manual.")
                 : $"The recovery is cancelled. Nodes that are admitted again: {string.Join(", ", done.AdmittedNodes)}.",
             new()
             {
                 ["state"] = done.Unchanged ? "unchanged" : "cancelled",
                 ["admittedNodes"] = new JsonArray([.. done.AdmittedNodes.Select(id => (JsonNode)id)]),
+                ["lostNodes"] = new JsonArray([.. done.LostNodes.Select(id => (JsonNode)id)]),
                 ["survivors"] = new JsonArray([.. done.SurvivingNodes.Select(id => (JsonNode)id)]),
             });
     }
@@ -150,7 +153,9 @@ internal static class RecoverCommand
         {
             // This passes over endpoints that hang, which the long call would wait for.
             await patient.GetGroupsAsync();
-            return await Terminal.WithProgressAsync(work, call(patient));
+            Task<T> running = call(patient);
+            await Terminal.WithProgressAsync(work, WaitNotices.WatchAsync(running, () => FindSilentAsync(context)));
+            return await running;
         }
         catch (QuorumUnavailableException e)
         {
@@ -159,6 +164,23 @@ internal static class RecoverCommand
                 $"{work} did not finish. {e.Message} Run the command again, with a longer --change-timeout if needed.",
                 e);
         }
+    }
+
+    private static async Task<string[]> FindSilentAsync(ClientContext context)
+    {
+        int[] lost = context.Arguments.GetValue(LostNodes) ?? [];
+        Survey survey = await context.Client.CreateSurvey().RunAsync(SurveyTimeout, default);
+
+        // An endpoint without an id may be a lost node.
+        return survey.Nodes.All(node => node.Report is null)
+            ? ["No survivor responds. The command continues when one returns; interrupt it to prevent that."]
+            : [
+                .. from node in survey.Nodes
+                   where node is { Id: > 0, WasAsked: true, State: NodeState.Unreachable }
+                       && !lost.Contains(node.Id) && !survey.IsGivenUp(node.Id)
+                       && !Grpc.Doctor.RecordRules.IsNamedAsLost(survey, node.Id)
+                   select $"Still waiting, and node {node.Id} at {node.Address} is unavailable. {node.Error}",
+            ];
     }
 
     private static void Print(ClientContext context, RecoverResponse plan, bool isAccepted)

@@ -31,6 +31,7 @@ internal sealed class RecoveryService(MembershipApi membership, ApiErrors errors
                 AdmittedNodes = { run.Admitted.Select(node => node.Value) },
                 SurvivingNodes = { run.Nodes.Select(node => node.Value) },
                 Unchanged = run.IsNeedless,
+                LostNodes = { recovery.GivenUp.Select(node => node.Value) },
             };
         });
 

@@ -62,6 +62,9 @@ internal static class NodeRules
     private static string HowToBringBack(SurveyedNode node, Survey survey) =>
         RecordRules.IsNamedAsLost(survey, node.Id)
             ? "Do not start the node: an unfinished recovery names it as lost. Resolve that first."
+        : survey.Nodes.Any(other => other.Report?.Record?.OverriddenNodes.Contains(node.Id) == true)
+            ? "Do not start the node with its old directory: it continues a recovery that was overridden. Instead, "
+                + HowToReplace(node, survey)
         : RecordRules.IsRecovering(survey)
             ? "Unless the unfinished recovery names the node as lost, start it: the recovery needs every other node. "
                 + "If it is lost for good too, add it to --lost-nodes when you repeat the recovery."
@@ -123,20 +126,15 @@ internal static class NodeRules
 
     private static IEnumerable<Finding> Outsiders(Survey before, Survey after) =>
         from node in after.Nodes
-        where IsOutside(before, node.Id) && IsOutside(after, node.Id)
-        let isGivenUp = after.IsGivenUp(node.Id)
+        where IsOutside(before, node.Id) && IsOutside(after, node.Id) && !after.IsGivenUp(node.Id)
         select new Finding(
             FindingKind.NotAMember, Severity.Warning,
-            $"Node {node.Id} is running, but is not a member of any group. "
-                + (isGivenUp ? "A recovery gave it up." : "It was removed, replaced or never added."),
-            isGivenUp
-                ? "Stop it, and remove it from the clients' endpoints. Keep its data directory, which may have writes "
-                    + "that the recovery lost."
-            : node.Report!.Groups.Any(view => view.Members.Members.Count > 0)
+            $"Node {node.Id} is running, but is not a member of any group. It was removed, replaced or never added.",
+            node.Report!.Groups.Any(view => view.Members.Members.Count > 0)
                 ? "Stop it, and remove it from the clients' endpoints. To use it again, delete its data directory, "
                     + "start it empty, and run 'replication node add ADDRESS'."
                 : "Add it with 'replication node add ADDRESS', or stop it and remove it from the clients' endpoints.")
-        { Nodes = [node.Id], ChangesCluster = !isGivenUp };
+        { Nodes = [node.Id], ChangesCluster = true };
 
     private static bool IsOutside(Survey survey, int node) =>
         survey.Groups.Any(

@@ -32,10 +32,13 @@ internal static class RecoveryRules
         {
             IEnumerable<string> names = rivals.Select(
                 rival => $"node {rival.Id}{(rival.Address.Length > 0 ? $" at {rival.Address.TrimEnd('/')}" : "")}");
+            int[] others = [.. survey.Nodes.Where(node => node.Report is not null).Select(node => node.Id)
+                .Except(rivals.Select(rival => rival.Id))];
             yield return new(
                 FindingKind.TwoClusters, Severity.Critical,
                 "A recovery or restore has split this cluster, and both parts still run under its id. Clients cannot "
-                    + $"tell them apart. The other part refuses, or has given up: {string.Join(", ", names)}.",
+                    + $"tell them apart. Refused or given up by the other part: {string.Join(", ", names)}."
+                    + (others is [] ? "" : $" The other part includes {Amounts.Nodes(others)}."),
                 "Do this first: choose the part to keep, and give clients only its endpoints. Export what you need "
                     + "from the other part, and stop its nodes. They can join again with empty directories.")
             { Nodes = [.. rivals.Select(rival => rival.Id)] };

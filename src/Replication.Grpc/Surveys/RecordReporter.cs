@@ -44,6 +44,7 @@ internal static class RecordReporter
                 host.Recovery.Contacts.Rivals.Select(
                     rival => new MemberReport { NodeId = rival.Node.Value, PeerAddress = rival.Address }),
             },
+            OverriddenNodes = { host.Recovery.Overridden.Select(node => node.Value) },
             LostNodes = { state.LostNodes.Select(node => node.Value) },
             LostGroups = { FindLost(host, state).Where(isVisible) },
             Dormant = { host.Dormant.All.Select(group => group.Name).Where(isVisible) },

@@ -97,8 +97,17 @@ public sealed class CombinedFindingTests
         Node(1).Groups[0].Members.Members.RemoveAt(2);
         Node(3).HasOpenEtcdPort = true;
 
-        Assert.Contains("Keep its data directory", RemedyOf(NotAMember), StringComparison.Ordinal);
-        Assert.DoesNotContain("Restart", RemedyOf(OpenEtcdPort), StringComparison.Ordinal);
+        Assert.Contains("Export what you need", RemedyOf(TwoClusters), StringComparison.Ordinal);
+        Assert.Single(Examine().Findings);
+    }
+
+    [Fact]
+    public void The_survivor_of_an_overridden_recovery_is_not_to_be_started()
+    {
+        _reports[2] = null;
+        Node(1).Record.OverriddenNodes.Add(3);
+
+        Assert.Matches("^Do not start the node.*node replace 3 ADDRESS", RemedyOf(UnreachableNode));
     }
 
     [Fact]

@@ -69,7 +69,8 @@ public sealed class RecordRulesTests
     }
 
     private static string Check(params ClusterRecord?[] records) => string.Concat(
-        RecordRules.Check(SurveyOf(records), SurveyOf(records), []).Select(f => $"{f.Kind} {string.Concat(f.Nodes)}"));
+        RecordRules.Check(SurveyOf(records), SurveyOf(records), []).Concat(RecoveryRules.FindingsOf(SurveyOf(records)))
+            .Select(f => $"{f.Kind} {string.Concat(f.Nodes)}"));
 
     private static Survey SurveyOf(params ClusterRecord?[] records) => new([.. records.Select((record, at) =>
         new SurveyedNode(at + 1, "", Surveys.NodeState.Reported)

@@ -94,6 +94,8 @@ public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
         Assert.Equal([2, 3], (await FindAsync(FindingKind.TwoClusters, found => found.Nodes.Count == 2, 1)).Nodes);
         await UntilAsync(() => Task.FromResult(_cluster[2].Recovery.Contacts.Rivals is [{ Node.Value: 1 }]));
         await RestartAsync(2);
+        Assert.Equal([new(1)], _cluster[2].Recovery.Overridden);
+        Assert.Equal([2, 3], (await Connect(1).Recovery.CancelAsync(default)).LostNodes);
         Assert.Equal(("first", "beyond", "beyond"), (await GetAsync(1), await GetAsync(2), await GetAsync(3)));
     }
 

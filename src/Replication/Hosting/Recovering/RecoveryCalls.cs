@@ -49,6 +49,12 @@ internal sealed class RecoveryCalls(CatalogContext host, RecoveryLoop loop, Cata
     /// <inheritdoc cref="RecoveryAgent.Report"/>
     public ContactReport Contacts => loop.Contacts;
 
+    /// <summary>Gets the survivors whose recovery an operator has overridden on this node.</summary>
+    public IEnumerable<NodeId> Overridden => loop.Loss.Overridden;
+
+    /// <summary>Gets the nodes that finished recoveries have given up.</summary>
+    public IEnumerable<NodeId> GivenUp => loop.Known.Placement.LostNodes;
+
     /// <summary>Tells whether a node is in the cluster, as far as this one knows without a majority.</summary>
     public bool IsMember(NodeId node) =>
         loop.Known.Placement.Roster.Find(node) is { State: NodeState.Active } && !Progress.Refused.Contains(node);
