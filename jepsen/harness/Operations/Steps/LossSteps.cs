@@ -8,8 +8,8 @@ internal static class LossSteps
 {
     private static readonly string[] OfLostNodes =
     [
-        "unreachable-node", "no-leader", "no-catalog-quorum", "no-fault-tolerance", "under-replicated",
-        .. GrowthSteps.Unbalanced,
+        "unfinished-recovery", "unreachable-node", "no-leader", "no-catalog-quorum", "no-fault-tolerance",
+        "under-replicated", .. GrowthSteps.Unbalanced,
     ];
 
     public static async Task ReplaceNodeAsync(Deployment run, SplitMix64 random)
