@@ -35,7 +35,9 @@ internal sealed class Ledger(string group)
     public string? Check(IReadOnlySet<string> present, DateTimeOffset asOf, Losses losses)
     {
         List<string> missing = [];
-        foreach ((string name, Write write) in _writes.OrderBy(each => each.Value.Began))
+
+        // The dictionary's own ToArray is atomic. The copy that OrderBy makes fails if a write is added meanwhile.
+        foreach ((string name, Write write) in _writes.ToArray().OrderBy(each => each.Value.Began))
         {
             if (write.Outcome == WriteOutcome.Rejected && present.Contains(name))
             {
