@@ -110,7 +110,7 @@ public sealed class ShrinkerTests
 
     [Fact]
     public void A_run_that_has_not_failed_is_not_shrunk() => Assert.Throws<ArgumentException>(
-        () => Shrinker.Shrink(SimulationRun.Execute(Small(FaultPlan.None)), FewRuns));
+        () => Shrinker.Shrink(SimulationRun.Execute(Small(FaultPlan.None)), FewRuns, KillThenCompareAndSet));
 
     private static SimulationCase Small(FaultPlan plan) => new(
         new SimulationConfig { Seed = 5, Nodes = 3, Clients = 2, SafetyMilliseconds = 3_000 }, plan);

@@ -41,12 +41,13 @@ internal sealed class FailureReport(string plan, string page, int runsMax, TimeS
     {
         // Processor time: a busy machine shrinks no less.
         TimeSpan begin = Environment.CpuUsage.TotalTime;
-        ShrinkResult shrunk = Shrinker.Shrink(failed, new ShrinkOptions
+        ShrinkOptions options = new()
         {
             RunsMax = runsMax,
             IsOver = () => Environment.CpuUsage.TotalTime - begin > time,
             Progress = progress,
-        });
+        };
+        ShrinkResult shrunk = Shrinker.Shrink(failed, options, smaller => SimulationRun.Execute(smaller));
         SimulationCase small = shrunk.Case;
         string replay = $"{Profile.Tool} replay --plan {plan}";
         ShrunkSize size = ShrunkSize.Of(shrunk, Environment.CpuUsage.TotalTime - begin);

@@ -2,6 +2,8 @@ using System.Numerics;
 using Replication.Kv.Machine;
 using Replication.Testing.Simulation.Networks;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Repair;
+using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Testing.Simulation;
@@ -65,7 +67,7 @@ internal static class FeatureProfiles
     {
         RandomStream random = new(seed, RandomPurpose.Knobs, 6);
         SimulationConfig config = OneGroup(seed, random);
-        return ResourceDrill.WithPreconditions(config with
+        return DrillSettings.WithPreconditions(config with
         {
             HasResourceDrill = true,
             IndexBytesMax = random.Between(2 << 10, 7 << 9),
@@ -125,6 +127,45 @@ internal static class FeatureProfiles
             ReadTimeoutMilliseconds = config.ElectionTimeoutMaxMilliseconds * random.Between(1, 8),
             PendingBytesMax = random.LogBetween(1 << 10, 4 << 20),
             MaxSharedBytes = random.LogBetween(1 << 10, 1 << 20),
+        };
+    }
+
+    /// <summary>Draws clusters with crashes, and with snapshots, recycled segments or damaged tables.</summary>
+    public static SimulationConfig Encryption(ulong seed)
+    {
+        RandomStream random = new(seed, RandomPurpose.Encryption, 1);
+        SimulationConfig config = random.Below(4) switch
+        {
+            0 => SimulationProfiles.Members(seed),
+            1 => SimulationProfiles.Restless(seed),
+            2 => FeatureProfiles.Machines(seed),
+            _ => TableFaults.Draw(seed),
+        };
+        config = config with
+        {
+            HasEncryption = true,
+            HasCustomEngine = false,
+            Faults = (config.Faults & ~FaultClasses.DiskDamage) | FaultClasses.Kills | FaultClasses.PowerLosses,
+        };
+        return config.Subject == SubjectKind.Store && random.Chance(0.7)
+            ? RevisionProfiles.WithRevisions(config)
+            : config;
+    }
+
+    /// <summary>Draws nodes that keep a long log, and read it back for lagging members.</summary>
+    public static SimulationConfig LogRot(ulong seed)
+    {
+        RandomStream random = new(seed, RandomPurpose.TableDamage, 2);
+        SimulationConfig config = TableFaults.Draw(seed);
+        return config with
+        {
+            Subject = random.Chance(0.3) ? SubjectKind.Machine : config.Subject,
+            CheckpointLogBytes = random.LogBetween(8 << 10, 256 << 10),
+            EntryCacheBytesMax = 1 << 10,
+            LogFlushesMax = random.Chance(0.3) ? 3 : 1,
+            Faults = FaultClasses.Kills | FaultClasses.Partitions,
+            TableDamageMilliseconds = 0,
+            LogDamageMilliseconds = random.LogBetween(500, 4_000),
         };
     }
 }

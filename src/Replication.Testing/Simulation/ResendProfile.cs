@@ -33,16 +33,4 @@ internal static class ResendProfile
             IsDeep = false,
         };
     }
-
-    /// <summary>Draws limits that are small enough for evictions, in the runs of every profile.</summary>
-    public static SessionLimits LimitsOf(SimulationConfig config)
-    {
-        RandomStream random = new(config.Seed, RandomPurpose.Stamps);
-        return new()
-        {
-            MaxRecentBytes = (int)random.LogBetween(256, config.HasStampingClients ? 32 << 10 : 1 << 10),
-            MinRecentBytes = config.HasStampingClients ? 128 : 4 << 10,
-            MaxResenders = (int)random.Between(1, 8),
-        };
-    }
 }

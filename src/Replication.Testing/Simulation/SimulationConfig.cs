@@ -161,7 +161,7 @@ internal sealed record SimulationConfig
     /// <summary>Gets whether the engine is treated as the application's, so that all calls are offloaded.</summary>
     public bool HasCustomEngine { get; init; }
 
-    /// <summary>Gets whether the run ends with a <see cref="ResourceDrill"/>.</summary>
+    /// <summary>Gets whether the run ends with the resource drill.</summary>
     public bool HasResourceDrill { get; init; }
 
     /// <summary>Gets after how much log time without a write a client session expires, 1,000 ms at least.</summary>

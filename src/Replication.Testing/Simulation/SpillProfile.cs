@@ -21,7 +21,7 @@ internal static class SpillProfile
         {
             0 or 1 => RevisionProfiles.History(seed),
             2 => RevisionProfiles.WithRevisions(TableFaults.Draw(seed)),
-            3 => SimulatedEncryption.Draw(seed),
+            3 => FeatureProfiles.Encryption(seed),
             4 => FeatureProfiles.Logs(seed),
             5 => SimulationProfiles.Sparse(seed),
             _ => RevisionProfiles.WithRevisions(SimulationProfiles.Sparse(seed)),

@@ -37,8 +37,8 @@ public static class StateMachineSimulation
         ArgumentNullException.ThrowIfNull(workload);
         options ??= new StateMachineSimulationOptions();
         RepeatableRun repeatable = new(
-            (run, trace, recording) => SimulationRun.Execute(
-                run, trace, recording, new StateMachineSubject<TMachine>(workload())),
+            (run, trace, recording) => new ClusterRun().Execute(
+                run, new StateMachineSubject<TMachine>(workload()), trace, recording),
             workloadCode);
         return repeatable.Report(options.CaseOf(seed), options);
     }

@@ -25,28 +25,6 @@ internal sealed class SimulatedEncryption(SimulatedCluster cluster) : Entropy
     private readonly Dictionary<int, EncryptedFileSystem> _views = [];
     private readonly HashSet<(Guid, Guid, long, int)> _pairs = [];
 
-    /// <summary>Draws clusters with crashes, and with snapshots, recycled segments or damaged tables.</summary>
-    public static SimulationConfig Draw(ulong seed)
-    {
-        RandomStream random = new(seed, RandomPurpose.Encryption, 1);
-        SimulationConfig config = random.Below(4) switch
-        {
-            0 => SimulationProfiles.Members(seed),
-            1 => SimulationProfiles.Restless(seed),
-            2 => FeatureProfiles.Machines(seed),
-            _ => TableFaults.Draw(seed),
-        };
-        config = config with
-        {
-            HasEncryption = true,
-            HasCustomEngine = false,
-            Faults = (config.Faults & ~FaultClasses.DiskDamage) | FaultClasses.Kills | FaultClasses.PowerLosses,
-        };
-        return config.Subject == SubjectKind.Store && random.Chance(0.7)
-            ? RevisionProfiles.WithRevisions(config)
-            : config;
-    }
-
     public override byte[] Next(int bytes) => [.. Enumerable.Range(0, bytes).Select(_ => (byte)_random.Below(256))];
 
     public override void Used(ReadOnlySpan<byte> key, ReadOnlySpan<byte> nonce)

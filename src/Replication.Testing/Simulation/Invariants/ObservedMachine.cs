@@ -110,8 +110,7 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
         }
 
         oracle.Applied(node.Number, context.Id, context.Timestamp, command.Span, _result.WrittenSpan);
-        (node.Cluster.Workload as StoreClients)?.ReferenceOf(replica.Of)
-            ?.Apply(context, command.Span, _result.WrittenSpan);
+        node.Cluster.Workload.Applied(replica.Of, context, command.Span, _result.WrittenSpan);
         result.Write(_result.WrittenSpan);
     }
 

@@ -40,7 +40,7 @@ internal sealed class GroupReplica
         Subject = of.IsCatalog
             ? new SimulatedCatalog(this, files)
             : node.Cluster.Subject.Open(this, config, files, records);
-        SessionedStateMachine sessioned = new(Subject.Machine, ResendProfile.LimitsOf(config));
+        SessionedStateMachine sessioned = new(Subject.Machine, EngineSizes.SessionLimitsOf(config));
         _sessioned = sessioned;
         _tables = (sessioned.Compaction as EngineCompaction)?.Engine;
         Worker = new SimulatedWorker(process, of.Index, config.HasSlowMachine);

@@ -25,23 +25,6 @@ internal sealed class RottingLog(NodeProcess process, IFileSystem disk) : IFileS
 
     private SimulationConfig Config => process.Node.Cluster.Config;
 
-    /// <summary>Draws nodes that keep a long log, and read it back for lagging members.</summary>
-    public static SimulationConfig Draw(ulong seed)
-    {
-        RandomStream random = new(seed, RandomPurpose.TableDamage, 2);
-        SimulationConfig config = TableFaults.Draw(seed);
-        return config with
-        {
-            Subject = random.Chance(0.3) ? SubjectKind.Machine : config.Subject,
-            CheckpointLogBytes = random.LogBetween(8 << 10, 256 << 10),
-            EntryCacheBytesMax = 1 << 10,
-            LogFlushesMax = random.Chance(0.3) ? 3 : 1,
-            Faults = FaultClasses.Kills | FaultClasses.Partitions,
-            TableDamageMilliseconds = 0,
-            LogDamageMilliseconds = random.LogBetween(500, 4_000),
-        };
-    }
-
     public void Start()
     {
         ScheduleFlip();

@@ -37,7 +37,7 @@ internal sealed class ReferenceStore
         _cluster = cluster;
         _engine = new LsmEngineFactory()
             .Open(disk, new SegmentRecordLogFactory(), "reference", new KeyValueEngineOptions());
-        _machine = new SessionedStateMachine(new KvStateMachine(_engine, disk), ResendProfile.LimitsOf(cluster.Config));
+        _machine = new SessionedStateMachine(new KvStateMachine(_engine, disk), EngineSizes.SessionLimitsOf(cluster.Config));
     }
 
     public bool HasRevisions => _head is not null;

@@ -63,6 +63,6 @@ internal static class RevisionProfiles
             MaxHeldHistoryBytes = random.LogBetween(1 << 10, 128 << 10),
             ValueCacheBytesMax = random.Chance(0.4) ? random.LogBetween(1, 64 << 10) : config.ValueCacheBytesMax,
         };
-        return config.HasResourceDrill ? ResourceDrill.WithPreconditions(config) : config;
+        return config.HasResourceDrill ? DrillSettings.WithPreconditions(config) : config;
     }
 }

@@ -1,4 +1,5 @@
 using Replication.Kv;
+using Replication.StateMachines;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Histories;
@@ -50,8 +51,9 @@ internal sealed class StoreClients : ClientWorkload
         SimulatedNode node, KeyValueStore store, ClientCall call, int attempt) =>
         (await SendAsync(node.Cluster, store, call).ConfigureAwait(false)).With(attempt, node.Number);
 
-    /// <summary>Gets a group's reference replica; null for the catalog.</summary>
-    public ReferenceStore? ReferenceOf(SimulatedGroup group) => group.IsCatalog ? null : _groups[group.Index].Reference;
+    public override void Applied(
+        SimulatedGroup group, in ApplyContext context, ReadOnlySpan<byte> command, ReadOnlySpan<byte> result) =>
+        (group.IsCatalog ? null : _groups[group.Index].Reference)?.Apply(context, command, result);
 
     public override IEnumerable<(string Rule, Verdict Verdict)> Verdicts() => _groups.SelectMany((requests, group) =>
         requests.Verdicts(History.FromEvents(StateMachineHistory.EventsOf(

@@ -87,7 +87,7 @@ internal sealed class ShrinkSearch
         SimulationConfig config = smaller.Config;
         bool fits = config.CommandBytesMax < 1 << config.PageSizeBits
             && (HasLogSpace(config) || !HasLogSpace(Best.Config))
-            && (!config.HasResourceDrill || config == ResourceDrill.WithPreconditions(config));
+            && (!config.HasResourceDrill || config == DrillSettings.WithPreconditions(config));
         ulong hash = HashOf(smaller);
         if (IsOver || !fits || !_tried.Add(hash))
         {

@@ -12,14 +12,12 @@ internal static class Shrinker
 
     /// <summary>Shrinks a run that failed. The result depends on the arguments alone, unless time is limited.</summary>
     /// <param name="failed">What came of the run.</param>
-    /// <param name="options">How far; null for the defaults.</param>
-    /// <param name="run">Runs a case; null for <see cref="SimulationRun"/>.</param>
+    /// <param name="options">How far.</param>
+    /// <param name="run">Runs a case.</param>
     /// <exception cref="ArgumentException">The run has not failed.</exception>
     public static ShrinkResult Shrink(
-        SimulationResult failed, ShrinkOptions? options = null, Func<SimulationCase, SimulationResult>? run = null)
+        SimulationResult failed, ShrinkOptions options, Func<SimulationCase, SimulationResult> run)
     {
-        options ??= new ShrinkOptions();
-        run ??= static smaller => SimulationRun.Execute(smaller);
         ShrinkSearch search = new(run, options, failed);
         if (failed.Config.Subject is Subjects.SubjectKind.Geo or Subjects.SubjectKind.Mesh
             or Subjects.SubjectKind.Streams or Subjects.SubjectKind.Recovery)

@@ -1,3 +1,4 @@
+using Replication.Sessions;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Tables;
@@ -47,5 +48,17 @@ internal static class EngineSizes
         const long MaxBytes = 512 << 10;
         RandomStream random = new(config.Seed, RandomPurpose.OpenFiles, node);
         return new BlockCache(Math.Min(config.ValueCacheBytesMax, MaxBytes), (int)random.LogBetween(1, 64));
+    }
+
+    /// <summary>Draws limits that are small enough for evictions, in the runs of every profile.</summary>
+    public static SessionLimits SessionLimitsOf(SimulationConfig config)
+    {
+        RandomStream random = new(config.Seed, RandomPurpose.Stamps);
+        return new()
+        {
+            MaxRecentBytes = (int)random.LogBetween(256, config.HasStampingClients ? 32 << 10 : 1 << 10),
+            MinRecentBytes = config.HasStampingClients ? 128 : 4 << 10,
+            MaxResenders = (int)random.Between(1, 8),
+        };
     }
 }

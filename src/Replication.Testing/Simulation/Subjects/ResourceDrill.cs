@@ -13,9 +13,8 @@ internal sealed class ResourceDrill(SimulatedCluster cluster)
 {
     private const long Second = 1_000_000_000;
     private const int AttemptsMax = 30;
-    private const long ReserveBytes = 1 << 20;
+    private const long ReserveBytes = DrillSettings.ReserveBytes;
     private const long RoomyBytes = 1L << 40;
-    private const int SegmentBits = 14;
     private const int KeyIndexBytesMax = 128;
     private readonly byte[] _value = new byte[6_000];
 
@@ -24,20 +23,6 @@ internal sealed class ResourceDrill(SimulatedCluster cluster)
     private IEnumerable<SimulatedNode> DataNodes => cluster.Nodes.Where(node => !cluster.Config.IsWitness(node.Number));
 
     private long IndexBytes => DataNodes.Max(node => node.Process!.Replicas[0].Subject.Machine.IndexBytes);
-
-    /// <summary>Adds the settings that the expected responses depend on.</summary>
-    public static SimulationConfig WithPreconditions(SimulationConfig config) => config with
-    {
-        Groups = 1,
-        IndexBytesMax = Math.Max(config.IndexBytesMax, 2 << 10),
-        DiskReserveBytes = ReserveBytes,
-        PageSizeBits = SegmentBits,
-        SegmentSizeBits = SegmentBits,
-        VersionWindowMilliseconds = 0,
-        MaxHistoryAgeMilliseconds = Math.Min(config.MaxHistoryAgeMilliseconds, 10_000),
-        DamagedNodesMax = 0,
-        HasSmallSnapshotRanges = false,
-    };
 
     /// <summary>Runs the steps, up to the first violation.</summary>
     public void Run()
@@ -101,7 +86,7 @@ internal sealed class ResourceDrill(SimulatedCluster cluster)
 
     private void AwaitReclaimedSpace()
     {
-        const long BytesMax = 8 << SegmentBits;
+        const long BytesMax = 8 << DrillSettings.SegmentBits;
         long Largest() => DataNodes.Max(node => node.Disk.EngineBytesIn(Group.Directory));
         for (int seconds = 0; seconds < 120 && Largest() > BytesMax; seconds++)
         {

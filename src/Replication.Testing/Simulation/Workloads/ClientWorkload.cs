@@ -1,3 +1,4 @@
+using Replication.StateMachines;
 using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Nodes;
@@ -52,6 +53,12 @@ internal abstract class ClientWorkload
     /// <summary>Checks with every checker that the operations are made for.</summary>
     /// <returns>The verdicts, each with the name of what was checked.</returns>
     public abstract IEnumerable<(string Rule, Verdict Verdict)> Verdicts();
+
+    /// <summary>Is told of each command that a replica applies.</summary>
+    public virtual void Applied(
+        SimulatedGroup group, in ApplyContext context, ReadOnlySpan<byte> command, ReadOnlySpan<byte> result)
+    {
+    }
 
     public void Begin()
     {

@@ -14,10 +14,9 @@ using Replication.Testing.Simulation.Workloads;
 
 namespace Replication.Testing.Simulation;
 
-/// <summary>Runs a cluster through a plan of faults: first faults, then healing, then it must make progress; at last
-/// it is
-/// checked what its clients saw.</summary>
-internal static class SimulationRun
+/// <summary>Runs a cluster through a plan of faults, heals it, requires progress, and checks what its clients saw.
+/// </summary>
+internal class ClusterRun
 {
     private const long Millisecond = 1_000_000;
     private const long Second = 1000 * Millisecond;
@@ -27,39 +26,58 @@ internal static class SimulationRun
     private const long SettleNanoseconds = 20 * Second;
     private const int SettleRoundsMax = 60;
 
-    /// <summary>Runs. The result depends on the arguments alone.</summary>
-    /// <param name="config">The settings.</param>
-    /// <param name="plan">The faults.</param>
-    /// <param name="trace">Takes lines about what happens; null for none.</param>
-    public static SimulationResult Execute(SimulationConfig config, FaultPlan plan, Action<string>? trace = null) =>
-        Execute(new SimulationCase(config, plan), trace);
-
-    /// <summary>Runs. The result depends on the case and the subject alone.</summary>
-    /// <param name="run">What the run follows from.</param>
-    /// <param name="trace">Takes lines about what happens; null for none.</param>
-    /// <param name="recording">Takes down what happens, for a picture; null for none.</param>
-    /// <param name="subject">What is simulated; null for what the settings name.</param>
-    public static SimulationResult Execute(
-        SimulationCase run, Action<string>? trace = null, RunRecording? recording = null,
-        SimulationSubject? subject = null)
+    /// <summary>Makes a run on this thread alone, and requires the probes of its case.</summary>
+    public static SimulationResult Isolate(Func<SimulationResult> run)
     {
         // What the stores await must complete on this thread: a context would take it elsewhere.
         SynchronizationContext? context = SynchronizationContext.Current;
         SynchronizationContext.SetSynchronizationContext(null);
         try
         {
-            return RequireProbes(run.Config.Subject switch
-            {
-                SubjectKind.Geo => GeoRun.Execute(run, trace, recording),
-                SubjectKind.Mesh => MeshRun.Execute(run, trace, recording),
-                SubjectKind.Recovery => Recovering.LostNodesRun.Execute(run, trace),
-                SubjectKind.Streams => StreamRun.Execute(run, trace, recording),
-                _ => ExecuteCluster(run, trace, recording, subject),
-            });
+            return RequireProbes(run());
         }
         finally
         {
             SynchronizationContext.SetSynchronizationContext(context);
+        }
+    }
+
+    /// <summary>Runs. The result depends on the case and the subject alone.</summary>
+    /// <param name="run">What the run follows from.</param>
+    /// <param name="subject">What is simulated.</param>
+    /// <param name="trace">Takes lines about what happens; null for none.</param>
+    /// <param name="recording">Takes down what happens, for a picture; null for none.</param>
+    public SimulationResult Execute(
+        SimulationCase run, SimulationSubject subject, Action<string>? trace, RunRecording? recording) => Isolate(() =>
+    {
+        SimulatedCluster cluster = new(run, subject, trace, recording);
+        Run(cluster, run.Plan);
+        SimulationResult result = ResultOf(cluster, run);
+        recording?.Finish(cluster);
+        return result;
+    });
+
+    /// <summary>Starts further actors, after the nodes, the clients and the faults.</summary>
+    protected virtual void Begin(SimulatedCluster cluster, FaultPlan plan)
+    {
+    }
+
+    /// <summary>Runs after the faults have ended, before the checks.</summary>
+    protected virtual void Healed(SimulatedCluster cluster)
+    {
+    }
+
+    /// <summary>Checks a cluster whose replicas have all applied the same entries.</summary>
+    protected virtual void CheckConverged(SimulatedCluster cluster)
+    {
+        Array.ForEach(cluster.Groups, group => CheckDigests(cluster, group));
+        if (cluster.Config.HasFinalReads)
+        {
+            cluster.Workload.BeginFinalReads();
+            if (!ReadAll(cluster))
+            {
+                cluster.Violate("liveness", "the final reads did not end");
+            }
         }
     }
 
@@ -70,23 +88,7 @@ internal static class SimulationRun
             : result with { Verdict = Verdict.Unknown($"The plan did not reach {string.Join(", ", missing)}.") };
     }
 
-    private static SimulationResult ExecuteCluster(
-        SimulationCase run, Action<string>? trace, RunRecording? recording, SimulationSubject? subject)
-    {
-        subject ??= run.Config.Subject switch
-        {
-            SubjectKind.Machine => new StateMachineSubject<CounterMachine>(new CounterMachineWorkload()),
-            SubjectKind.Log => new LogSubject(),
-            _ => new KeyValueSubject(),
-        };
-        SimulatedCluster cluster = new(run, subject, trace, recording);
-        Run(cluster, run.Plan);
-        SimulationResult result = ResultOf(cluster, run);
-        recording?.Finish(cluster);
-        return result;
-    }
-
-    private static void Run(SimulatedCluster cluster, FaultPlan plan)
+    private void Run(SimulatedCluster cluster, FaultPlan plan)
     {
         foreach (SimulatedNode node in cluster.Nodes)
         {
@@ -98,34 +100,17 @@ internal static class SimulationRun
         cluster.Injector.Begin();
         cluster.Upgrade.Begin();
         cluster.Healing.Begin();
-        new TableFaults(cluster).ScheduleNext();
-        new TightDisks(cluster).Step();
-        if (cluster.Config.IsPlaced)
-        {
-            new PlacementOperator(cluster, plan).Step();
-            new CountOperator(cluster, plan).Step();
-        }
-
-        if (cluster.Config.ChangesNodes)
-        {
-            new NodeOperator(cluster, plan).Step();
-            cluster.Deployments?.Step();
-        }
-
+        Begin(cluster, plan);
         cluster.RunUntil(cluster.Config.SafetyMilliseconds * Millisecond);
         cluster.Write("heal");
         cluster.Recording?.Healed(cluster.Now);
         cluster.Injector.HealAll();
         cluster.Workload.Stop();
-        if (cluster.Config.IsPlaced)
-        {
-            new PlacementDrill(cluster).Run();
-        }
-
+        Healed(cluster);
         CheckRecovery(cluster);
     }
 
-    private static void CheckRecovery(SimulatedCluster cluster)
+    private void CheckRecovery(SimulatedCluster cluster)
     {
         cluster.Healing.AwaitRest();
         cluster.Repairs.AwaitRepairs();
@@ -168,33 +153,7 @@ internal static class SimulationRun
             return;
         }
 
-        try
-        {
-            CheckConverged(cluster);
-        }
-        catch (Exception error) when (cluster.Subject is KeyValueSubject or LogSubject)
-        {
-            // These checks call the engine directly. As a violation, what it throws can be shrunk.
-            cluster.Violate("unexpected-error", $"after healing: {error}", error);
-        }
-    }
-
-    private static void CheckConverged(SimulatedCluster cluster)
-    {
-        Array.ForEach(cluster.Groups, group => CheckDigests(cluster, group));
-        if (cluster.Config.HasFinalReads)
-        {
-            cluster.Workload.BeginFinalReads();
-            if (!ReadAll(cluster))
-            {
-                cluster.Violate("liveness", "the final reads did not end");
-            }
-        }
-
-        if (cluster.Config.HasResourceDrill)
-        {
-            new ResourceDrill(cluster).Run();
-        }
+        CheckConverged(cluster);
     }
 
     private static void NoteShape(SimulatedCluster cluster)
