@@ -4,11 +4,11 @@ using Replication.Access;
 using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
+using Replication.Cluster.Record.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Remote;
-using Replication.Hosting.Cataloging;
 
 namespace Replication.Grpc;
 

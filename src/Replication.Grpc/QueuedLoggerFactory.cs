@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
-using Replication.Hosting;
+using Replication.Runtime;
 
 namespace Replication.Grpc;
 

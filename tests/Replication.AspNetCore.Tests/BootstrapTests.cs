@@ -2,12 +2,12 @@ using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Microsoft.Extensions.Hosting;
+using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Grpc;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Founding;
 using Replication.Grpc.Tests.Security;
-using Replication.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.AspNetCore.Tests;

@@ -1,5 +1,5 @@
-using Replication.JsonCollections;
 using Replication.Kv;
+using Replication.Patterns.Collections;
 
 namespace Replication.AspNetCore.Tests;
 

@@ -1,10 +1,10 @@
 using System.Net;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Nodes.Shell;
+using Replication.Cluster.Placement;
 using Replication.Grpc.Founding;
-using Replication.Hosting;
-using Replication.Hosting.Enrolling;
 using Replication.Parsing;
-using Replication.Placement;
-using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;

@@ -4,10 +4,10 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.JsonCollections;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Partitioning;
+using Replication.Patterns.Collections;
 using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests;

@@ -2,13 +2,13 @@ using System.Reflection;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.Machine;
+using Replication.Simulation.Revisions;
 using Replication.Storage.Engine;
 using Replication.Testing.Checkers;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Probes;
-using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Subjects;
 using Xunit.Abstractions;
 

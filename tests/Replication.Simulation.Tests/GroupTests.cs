@@ -1,5 +1,6 @@
 using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
+using Replication.Simulation.Subjects;
 using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation;
@@ -8,7 +9,6 @@ using Replication.Testing.Simulation.Invariants;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Shrinking;
-using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
 using Replication.Transport;
 

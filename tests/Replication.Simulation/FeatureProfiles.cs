@@ -1,12 +1,13 @@
 using System.Numerics;
 using Replication.Kv.Machine;
+using Replication.Simulation.Repair;
+using Replication.Simulation.Revisions;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Networks;
 using Replication.Testing.Simulation.Randomness;
-using Replication.Testing.Simulation.Repair;
-using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Subjects;
 
-namespace Replication.Testing.Simulation;
+namespace Replication.Simulation;
 
 /// <summary>Profiles that add one feature to the clusters of <see cref="SimulationProfiles"/>.</summary>
 internal static class FeatureProfiles

@@ -1,15 +1,15 @@
+using Replication.Simulation.Links;
+using Replication.Simulation.Recovering;
+using Replication.Simulation.Repair;
+using Replication.Simulation.Revisions;
+using Replication.Simulation.Streams;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Encrypting;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Healing;
-using Replication.Testing.Simulation.Links;
 using Replication.Testing.Simulation.Networks;
 using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Randomness;
-using Replication.Testing.Simulation.Recovering;
-using Replication.Testing.Simulation.Repair;
-using Replication.Testing.Simulation.Revisions;
-using Replication.Testing.Simulation.Streams;
 using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Simulation;

@@ -1,8 +1,10 @@
 using Replication.Sessions;
+using Replication.Simulation.Revisions;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Revisions;
 
-namespace Replication.Testing.Simulation;
+namespace Replication.Simulation;
 
 /// <summary>Draws stores whose clients stamp and resend their writes, while the history changes now and then.</summary>
 internal static class ResendProfile

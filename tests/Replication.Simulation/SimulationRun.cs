@@ -1,11 +1,12 @@
+using Replication.Simulation.Links;
+using Replication.Simulation.Placing;
+using Replication.Simulation.Recovering;
+using Replication.Simulation.Repair;
+using Replication.Simulation.Streams;
+using Replication.Simulation.Subjects;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
-using Replication.Testing.Simulation.Links;
 using Replication.Testing.Simulation.Pages;
-using Replication.Testing.Simulation.Placing;
-using Replication.Testing.Simulation.Recovering;
-using Replication.Testing.Simulation.Repair;
-using Replication.Testing.Simulation.Streams;
 using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Simulation;

@@ -1,10 +1,11 @@
+using Replication.Simulation.Links;
+using Replication.Simulation.Repair;
+using Replication.Simulation.Revisions;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Encrypting;
-using Replication.Testing.Simulation.Links;
 using Replication.Testing.Simulation.Randomness;
-using Replication.Testing.Simulation.Repair;
-using Replication.Testing.Simulation.Revisions;
 
-namespace Replication.Testing.Simulation;
+namespace Replication.Simulation;
 
 /// <summary>Draws clusters whose entries spill to files, at another size on each node and after each start.</summary>
 internal static class SpillProfile

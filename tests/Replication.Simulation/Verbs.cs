@@ -2,12 +2,12 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
 using Replication.Simulation.Bugs;
+using Replication.Simulation.Workloads;
 using Replication.Testing.Checkers;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Pages;
 using Replication.Testing.Simulation.Subjects;
-using Replication.Testing.Simulation.Workloads;
 using Replication.Tooling;
 
 namespace Replication.Simulation;

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Http;
+using Replication.Invoking;
 
 namespace Replication.Middleware;
 

@@ -1,9 +1,9 @@
 using Microsoft.Extensions.Configuration;
 using Replication.Grpc;
-using Replication.Hosting;
 using Replication.Kv;
 using Replication.Parsing;
 using Replication.Raft.Quorums;
+using Replication.Runtime;
 
 namespace Replication.Cli.Settings;
 

@@ -1,6 +1,6 @@
+using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
-using Replication.Primitives;
 
 namespace Replication.Grpc.Founding;
 

@@ -1,12 +1,12 @@
 using System.Security.Authentication;
 using Grpc.Core;
+using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
 using Replication.Grpc.Wire;
-using Replication.Primitives;
 
 namespace Replication.Grpc.Founding;
 

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Replication.JsonCollections;
 using Replication.Partitioning;
+using Replication.Patterns.Collections;
 
 namespace Replication;
 

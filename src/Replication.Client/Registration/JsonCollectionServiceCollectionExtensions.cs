@@ -4,7 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Replication.JsonCollections;
+using Replication.Patterns.Collections;
 using Replication.Stores;
 
 namespace Replication;

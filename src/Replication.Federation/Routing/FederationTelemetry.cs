@@ -5,7 +5,6 @@ using Polly.RateLimiting;
 using Replication.Access;
 using Replication.Diagnostics;
 using Replication.Kv;
-using Replication.Kv.Shell;
 using Replication.Raft.Primitives;
 
 namespace Replication.Federation.Routing;

@@ -1,8 +1,10 @@
 using Replication.Backup.Creating;
+using Replication.Cluster.Nodes.Shell;
+using Replication.Cluster.Record.Shell;
+using Replication.Cluster.Recovery.Shell;
 using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Hosting;
-using Replication.Hosting.Cataloging;
 using Replication.Kv;
 using Replication.Kv.Shell;
 using Replication.Log;
@@ -28,12 +30,12 @@ internal interface IServedHost
 
     CatalogCalls? Catalog => null;
 
-    Hosting.Scaling.ClusterCalls? Cluster => null;
+    ClusterCalls? Cluster => null;
 
     /// <summary>Gets what adds empty nodes; null if the host cannot.</summary>
-    Hosting.Enrolling.NodeEnrollment? Enrollment => null;
+    NodeEnrollment? Enrollment => null;
 
-    Hosting.Recovering.RecoveryCalls? Recovery => null;
+    RecoveryCalls? Recovery => null;
 
     bool AcceptsStamps => false;
 

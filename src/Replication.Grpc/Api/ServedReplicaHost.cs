@@ -1,11 +1,13 @@
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Replication.Backup.Creating;
+using Replication.Cluster.Nodes.Shell;
+using Replication.Cluster.Record.Shell;
+using Replication.Cluster.Recovery.Shell;
 using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Grpc.Health;
 using Replication.Hosting;
-using Replication.Hosting.Cataloging;
 using Replication.Kv;
 using Replication.Kv.Shell;
 using Replication.Log;
@@ -47,11 +49,11 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
 
     public CatalogCalls Catalog => host.Catalog;
 
-    public Hosting.Scaling.ClusterCalls Cluster => host.ClusterCalls;
+    public ClusterCalls Cluster => host.ClusterCalls;
 
-    public Hosting.Enrolling.NodeEnrollment Enrollment => host.Enrollment;
+    public NodeEnrollment Enrollment => host.Enrollment;
 
-    public Hosting.Recovering.RecoveryCalls Recovery => host.Recovery;
+    public RecoveryCalls Recovery => host.Recovery;
 
     public IEnumerable<GroupStatus> Statuses => StatusesOf(host);
 

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging;
 using Replication.Groups.Resources;
 using Replication.Grpc.Buffering;
 using Replication.Grpc.Wire;
-using Replication.Hosting;
+using Replication.Runtime;
 
 namespace Replication.Grpc.Budgeting;
 

@@ -1,6 +1,6 @@
+using Replication.Cluster.Placement.Planning;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Surveys;
-using Replication.Placement.Planning;
 using MemberRole = Replication.Raft.Members.MemberRole;
 
 namespace Replication.Grpc.Doctor;

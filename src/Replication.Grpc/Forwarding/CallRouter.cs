@@ -5,7 +5,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
-using Replication.Hosting.Routing;
+using Replication.Invoking.Routing;
 using Replication.Kv;
 using PartitionName = Replication.Primitives.PartitionName;
 

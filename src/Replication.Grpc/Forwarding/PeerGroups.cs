@@ -7,7 +7,7 @@ using Replication.Grpc.Remote;
 using Replication.Grpc.Security;
 using Replication.Grpc.Surveys;
 using Replication.Grpc.Wire;
-using Replication.Hosting.Routing;
+using Replication.Invoking.Routing;
 using Replication.Raft.Primitives;
 
 namespace Replication.Grpc.Forwarding;

@@ -2,6 +2,7 @@ using Grpc.Core;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
+using Replication.Runtime;
 using PartitionName = Replication.Primitives.PartitionName;
 
 namespace Replication.Grpc.Forwarding;
@@ -12,7 +13,7 @@ internal sealed class RoutingService(PeerGroups peers, GroupCalls calls, ApiErro
     public override Task<LocateResponse> Locate(LocateRequest request, ServerCallContext context) =>
         calls.RunCheckedAsync("", WriteOutcome.Unspecified, async () =>
         {
-            Hosting.HostedGroups.CheckName(request.Group, nameof(request));
+            HostedGroups.CheckName(request.Group, nameof(request));
             int? count = await (peers.Router ?? throw errors.Starting(request.Group, WriteOutcome.Unspecified))
                 .GetPartitionCountAsync(request.Group, kind: null, context.WorkToken())
                 .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);

@@ -1,8 +1,8 @@
 using Grpc.Core;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes.Shell;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
-using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Grpc.Founding;

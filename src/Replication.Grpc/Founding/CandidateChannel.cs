@@ -1,13 +1,13 @@
 using System.Net;
 using System.Security.Authentication;
 using Grpc.Core;
+using Replication.Cluster.Nodes.Shell;
 using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Security;
 using Replication.Grpc.Wire;
-using Replication.Hosting.Enrolling;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

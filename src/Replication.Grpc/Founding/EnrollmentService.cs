@@ -1,8 +1,8 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
+using Replication.Cluster.Nodes.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
-using Replication.Hosting.Enrolling;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

@@ -1,8 +1,8 @@
 using Replication.Groups;
-using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 
 namespace Replication.Grpc.Health;
 

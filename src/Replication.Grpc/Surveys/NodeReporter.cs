@@ -1,12 +1,13 @@
 using System.Collections.Concurrent;
 using System.Reflection;
+using Replication.Cluster.Levels;
 using Replication.Geo;
-using Replication.Groups.Formats;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Security;
 using Replication.Hosting;
 using Replication.Raft;
+using Replication.Runtime;
 using Replication.Storage.Engine;
 using Replication.Storage.Identity;
 using Replication.Transport;

@@ -1,14 +1,15 @@
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
+using Replication.Cluster.Record.Shell;
 using Replication.Groups;
-using Replication.Groups.Formats;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
-using Replication.Placement;
-using Replication.Placement.Planning;
-using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
-using CatalogState = Replication.Catalog.CatalogState;
+using CatalogState = Replication.Cluster.Record.CatalogState;
 using CopyRule = Replication.Raft.Quorums.CopyRule;
 
 namespace Replication.Grpc.Surveys;
@@ -33,7 +34,8 @@ internal static class RecordReporter
             Voters = state.HasRecord ? state.Roster.ActiveMembers().Members.Count(node => node.Votes) : 0,
             CrowdedRegions = { state.HasRecord ? FindCrowded(state, definition.Options.CommitRule) : [] },
             Pinned = { pinned.Select(group => group.Name).Where(isVisible) },
-            JoiningNodes = { state.Roster.NodesIn(Placement.NodeState.Joining).Select(node => node.Id.Value) },
+            JoiningNodes =
+                { state.Roster.NodesIn(Cluster.Nodes.NodeState.Joining).Select(node => node.Id.Value) },
             RefusedNodes = { host.Recovery.Progress.Refused.Select(node => node.Value) },
             Conflicts = { host.Record.Conflicts.Where(isVisible) },
             IsRecovering = host.Recovery.Progress.IsUnfinished,

@@ -3,12 +3,8 @@ using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Invariants;
-using Replication.Testing.Simulation.Links;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
-using Replication.Testing.Simulation.Placing;
-using Replication.Testing.Simulation.Repair;
-using Replication.Testing.Simulation.Streams;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
 

@@ -4,7 +4,7 @@ using System.Runtime.CompilerServices;
 using Replication.Diagnostics;
 using Replication.Raft.Primitives;
 
-namespace Replication.Kv.Shell;
+namespace Replication;
 
 /// <summary>Gives each call on a group one measurement and one span. Thread-safe.</summary>
 /// <param name="duration">The histogram; null turns both off.</param>

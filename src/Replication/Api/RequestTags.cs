@@ -1,8 +1,9 @@
 using Replication.Errors;
+using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Quorums;
 
-namespace Replication.Kv.Shell;
+namespace Replication;
 
 /// <summary>The fixed values of the level and outcome tags. Dashboards and alert rules depend on them.</summary>
 internal static class RequestTags

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
-using Replication.Hosting.Scrubbing;
+using Replication.Runtime;
+using Replication.Runtime.Scrubbing;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;

@@ -1,6 +1,12 @@
 using Replication.Backup;
 using Replication.Backup.Creating;
-using Replication.Catalog;
+using Replication.Backup.Shell;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes.Shell;
+using Replication.Cluster.Placement.Shell;
+using Replication.Cluster.Record;
+using Replication.Cluster.Record.Shell;
+using Replication.Cluster.Recovery.Shell;
 using Replication.Diagnostics;
 using Replication.Encryption;
 using Replication.Errors;
@@ -9,14 +15,15 @@ using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Groups.Resources;
 using Replication.Groups.Shell;
-using Replication.Hosting.Cataloging;
-using Replication.Hosting.Scrubbing;
+using Replication.Invoking.Routing;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
+using Replication.Runtime.Scrubbing;
 using Replication.StateMachines;
 using Replication.Storage.Identity;
 
@@ -190,7 +197,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <summary>Gets a log or partition, as <see cref="OpenStore"/> gets a store.</summary>
     public IReplicatedLog OpenLog(string group) => Router.OpenLog(group);
 
-    internal Routing.GroupRouter Router { get; }
+    internal GroupRouter Router { get; }
 
     /// <summary>Opens a store that was created with partitions. It follows their moves.</summary>
     /// <exception cref="ArgumentException">Nothing of this name is partitioned.</exception>
@@ -341,17 +348,17 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <summary>Gets the calls that add, drain and remove nodes, and balance the placed replicas.</summary>
     public ClusterAdmin Cluster => field ??= new(ClusterCalls, Enrollment, _definition.TimeProvider);
 
-    internal Enrolling.NodeEnrollment Enrollment => field ??= new(_definition, _catalog.Placement, ClusterCalls);
+    internal NodeEnrollment Enrollment => field ??= new(_definition, _catalog.Placement, ClusterCalls);
 
-    internal Scaling.ClusterCalls ClusterCalls => _catalog.Cluster;
+    internal ClusterCalls ClusterCalls => _catalog.Cluster;
 
-    internal Recovering.RecoveryCalls Recovery => _catalog.Recovery;
+    internal RecoveryCalls Recovery => _catalog.Recovery;
 
     internal CatalogCalls Catalog => _catalog.Calls;
 
     internal RecordStatus Record => _catalog.Record;
 
-    internal Placing.HostPlacement Placement => _catalog.Placement;
+    internal HostPlacement Placement => _catalog.Placement;
 
     /// <summary>Gets the replicated catalog's own group; null if this node has none.</summary>
     internal HostedGroup? CatalogGroup => _groups.Catalog;

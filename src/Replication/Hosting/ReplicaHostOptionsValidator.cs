@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Options;
-using Replication.Placement;
+using Replication.Cluster.Placement;
 using Replication.Sessions;
 
 namespace Replication.Hosting;

@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
+using Replication.Runtime;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;

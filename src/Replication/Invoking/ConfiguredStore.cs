@@ -3,7 +3,7 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Sessions;
 
-namespace Replication;
+namespace Replication.Invoking;
 
 /// <summary>Applies a default read level, a durability level or a session to the calls on a store.</summary>
 internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValueStore(store)

@@ -1,3 +1,4 @@
+using Replication.Invoking;
 using Replication.Kv;
 
 namespace Replication;

@@ -1,10 +1,9 @@
+using Replication.Cluster.Levels.Gates;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Geo.Shell;
-using Replication.Groups.Formats;
 using Replication.Groups.Shell;
 using Replication.Kv;
-using Replication.Kv.Shell;
 using Replication.Log.Machine;
 using Replication.Log.Producing.Shell;
 using Replication.Log.Shell;

@@ -1,6 +1,6 @@
 using System.Runtime.ExceptionServices;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Does things side by side that mostly wait for the disk: a node with thousands of groups would else wait for
 /// one sync after the other.</summary>

@@ -3,12 +3,13 @@ using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups.Clocks;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Connects a host's <see cref="ClockGuard"/> to its disk, its peers and its operator. Thread-safe.</summary>
 internal sealed class HostClock(

@@ -4,7 +4,7 @@ using Replication.Groups.Shell;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>The first part of a graceful stop: transfers leadership and lets pending writes finish.</summary>
 internal sealed class HostDrain(

@@ -3,11 +3,12 @@ using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 using Replication.Encryption;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Unlocks a host's directory, rewrites its plain files and follows its master key.</summary>
 internal sealed class HostEncryption(ReplicaHostDefinition definition, EncryptedFileSystem files, IKeyWrapper keys)

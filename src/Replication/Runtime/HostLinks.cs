@@ -1,12 +1,12 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
+using Replication.Cluster.Nodes;
 using Replication.Diagnostics;
 using Replication.Geo;
 using Replication.Geo.Shell;
-using Replication.Placement;
 using Replication.Raft.Primitives;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Starts, measures and stops the links of a host's groups.</summary>
 internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerable<HostedGroup>> groups)
@@ -16,7 +16,7 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
 
     public CancellationToken Stopping => _stop.Token;
 
-    public Func<Roster> Roster { get; set; } = () => Placement.Roster.Empty;
+    public Func<Roster> Roster { get; set; } = () => Cluster.Nodes.Roster.Empty;
 
     public LinkEnvironment NewEnvironment() =>
         new(parts.Options.ClusterId, parts.LinkTransport, Random.Shared.NextInt64(), logger)

@@ -3,6 +3,7 @@ using Replication.Diagnostics;
 using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Groups.Snapshots;
+using Replication.Hosting;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -12,7 +13,7 @@ using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Transport;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>What the running parts of a host are made from.</summary>
 internal sealed class HostParts

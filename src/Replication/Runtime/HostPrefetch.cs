@@ -3,7 +3,7 @@ using Replication.Groups.Shell;
 using Replication.Kv.Prefetching;
 using Replication.Storage.Engine;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Connects a node's stores to one <see cref="PrefetchPool"/>, which runs on the worker pool.</summary>
 internal sealed class HostPrefetch(WorkerPool workers, HostParts parts)

@@ -9,14 +9,15 @@ using Replication.Groups.Repair;
 using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
-using Replication.Hosting.Scrubbing;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Runtime.Scrubbing;
 using Replication.Storage.Identity;
 using Replication.Storage.Wal;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>The running parts of a host: the log's writer, the executors with their groups, the background worker,
 /// the transport.</summary>

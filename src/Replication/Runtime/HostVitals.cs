@@ -1,6 +1,6 @@
 using Replication.Diagnostics;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>A node's clock, disk and memory at one moment.</summary>
 /// <param name="UtcNow">The wall clock that stamps its log entries.</param>

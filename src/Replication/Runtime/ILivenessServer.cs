@@ -1,4 +1,4 @@
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>A transport that can answer liveness probes before it is started.</summary>
 internal interface ILivenessServer

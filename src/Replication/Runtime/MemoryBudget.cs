@@ -1,12 +1,13 @@
 using Replication.Geo.Shell;
 using Replication.Groups.Resources;
+using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Engine.Spilling.Shell;
 using Replication.Storage.Files;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Divides a node's memory limit.</summary>
 /// <remarks>Calls get a third of the heap. Caches and buffers get about half of the limit, and less of a small one:

@@ -4,11 +4,12 @@ using Replication.Diagnostics;
 using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Passes what the transport receives to the groups' executors, the catalog and the controller.</summary>
 internal sealed class PeerMessageRouter(

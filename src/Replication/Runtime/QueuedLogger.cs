@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Calls the application's logger on a separate thread, so that one that blocks or throws cannot stall
 /// heartbeats. Messages beyond the queue's capacity are dropped and counted. Thread-safe.</summary>

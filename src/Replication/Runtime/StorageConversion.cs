@@ -2,13 +2,14 @@ using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Migration;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Converts a data directory of release 0.1 or 0.2 before a host opens it.</summary>
 internal sealed class StorageConversion(ReplicaHostDefinition definition, CancellationToken cancellationToken)

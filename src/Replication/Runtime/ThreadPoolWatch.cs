@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Warns when the .NET thread pool does not run queued work.</summary>
 /// <param name="logger">Receives the warning.</param>

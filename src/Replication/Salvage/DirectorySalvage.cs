@@ -1,5 +1,5 @@
 using Replication.Backup.Format;
-using Replication.Catalog;
+using Replication.Cluster.Record;
 using Replication.Encryption;
 using Replication.Errors;
 using Replication.Primitives;

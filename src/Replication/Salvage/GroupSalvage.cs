@@ -1,5 +1,5 @@
 using Replication.Backup.Restoring;
-using Replication.Catalog;
+using Replication.Cluster.Record;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Members;

@@ -1,4 +1,6 @@
-namespace Replication.Testing.Disks;
+using Replication.Testing.Disks;
+
+namespace Replication.CrashImages.Exploring;
 
 /// <summary>Answers the questions of a power loss in every possible way, one run after the other.</summary>
 /// <remarks>

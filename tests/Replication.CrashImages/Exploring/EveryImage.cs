@@ -1,6 +1,7 @@
 using Replication.Raft.Determinism;
+using Replication.Testing.Disks;
 
-namespace Replication.Testing.Disks;
+namespace Replication.CrashImages.Exploring;
 
 /// <summary>What a power loss at one moment can leave: all of it if there is little, a spread of it if there is
 /// much.</summary>

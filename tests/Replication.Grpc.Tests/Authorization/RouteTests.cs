@@ -3,13 +3,13 @@ using Google.Protobuf.Reflection;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Cluster.Nodes.Shell;
 using Replication.Geo.State;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Tests.Peers;
-using Replication.Hosting;
 using Replication.Storage.Files;
 
 namespace Replication.Grpc.Tests.Authorization;

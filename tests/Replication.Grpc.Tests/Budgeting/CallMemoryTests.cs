@@ -8,6 +8,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Tests.Calls;
 using Replication.Grpc.Tests.Peers;
 using Replication.Kv;
+using Replication.Runtime;
 using LogClient = Replication.Grpc.Api.V1.Log.LogClient;
 
 namespace Replication.Grpc.Tests.Budgeting;
@@ -73,7 +74,7 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
     {
         foreach ((long heap, int window) in new[] { (1L, Grpc.Wire.StreamWindow.Bytes), (3, 4 << 20), (64, 8 << 20) })
         {
-            _cluster.Transports[1].Resources.Memory.Requests = Hosting.MemoryBudget.RequestsFor(heap << 30);
+            _cluster.Transports[1].Resources.Memory.Requests = MemoryBudget.RequestsFor(heap << 30);
             using RawHttp2Client client = new();
             await client.ConnectAsync(_cluster.Transports[1].Address!.Port);
 

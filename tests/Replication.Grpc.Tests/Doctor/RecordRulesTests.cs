@@ -1,7 +1,8 @@
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Surveys;
-using Replication.Placement;
 using Replication.Raft.Members;
 
 namespace Replication.Grpc.Tests.Doctor;

@@ -1,4 +1,4 @@
-using Replication.Groups.Formats;
+using Replication.Cluster.Levels;
 using Replication.Grpc.Tests.Peers;
 using static Replication.Grpc.Tests.LoopbackCluster;
 

@@ -6,6 +6,7 @@ using Replication.Etcd.Protocol;
 using Replication.Grpc.Tests.Authorization;
 using Replication.Kv;
 using static Replication.Grpc.Tests.Etcd.EtcdCluster;
+using ClusterClient = Replication.Etcd.Protocol.Cluster.ClusterClient;
 
 namespace Replication.Grpc.Tests.Etcd;
 
@@ -26,7 +27,7 @@ public sealed class EtcdLoginTests
         await FailsAsync(StatusCode.PermissionDenied, "permission denied", () => cluster.PutAsync("a", headers: bob));
         await FailsAsync(StatusCode.InvalidArgument, Failed, () => cluster.LoginAsync("alice", "wrong"));
         await FailsAsync(StatusCode.InvalidArgument, Failed, () => cluster.LoginAsync("nobody"));
-        Assert.Single((await new Cluster.ClusterClient(cluster.Channel()).MemberListAsync(new())).Members);
+        Assert.Single((await new ClusterClient(cluster.Channel()).MemberListAsync(new())).Members);
 
         // Another node has only the file.
         PasswordFile other = new(cluster.Passwords, NullLogger.Instance);

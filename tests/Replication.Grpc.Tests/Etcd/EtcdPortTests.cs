@@ -11,6 +11,7 @@ using Replication.Hosting;
 using static Grpc.Health.V1.Health;
 using static Grpc.Health.V1.HealthCheckResponse.Types;
 using static Replication.Grpc.Tests.Etcd.EtcdCluster;
+using ClusterClient = Replication.Etcd.Protocol.Cluster.ClusterClient;
 
 namespace Replication.Grpc.Tests.Etcd;
 
@@ -38,7 +39,7 @@ public sealed class EtcdPortTests
 
         async Task<Uri[]> UrlsAsync() =>
         [
-            .. (await new Cluster.ClusterClient(cluster.Channel()).MemberListAsync(new())).Members
+            .. (await new ClusterClient(cluster.Channel()).MemberListAsync(new())).Members
                 .SelectMany(member => member.ClientURLs).Select(url => new Uri(url)),
         ];
     }

@@ -4,10 +4,10 @@ using Replication.Errors;
 using Replication.Groups;
 using Replication.Grpc.Health;
 using Replication.Grpc.Tests.Api;
-using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 
 namespace Replication.Grpc.Tests.Health;
 

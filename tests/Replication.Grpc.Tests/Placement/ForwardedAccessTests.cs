@@ -3,6 +3,7 @@ using Replication.Access;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Tests.Authorization;
+using Replication.Invoking.Routing;
 using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Placement;
@@ -107,7 +108,7 @@ public sealed class ForwardedAccessTests() : GuardedNodeTest("ch", "us")
     {
         await CreateAsync();
         await Cluster[2].OpenStore(Partition).PutStringAsync("secret", "1");
-        var peers = (Forwarding.PeerGroups)((Hosting.Routing.IRoutingTransport)Cluster.Transports[2]).Peers!;
+        var peers = (Forwarding.PeerGroups)((IRoutingTransport)Cluster.Transports[2]).Peers!;
         var stream = peers.Routes.Of(Partition)!.Replicas.Single().NextConnection(isPipelined: true);
 
         await PlacedCluster.RetryAsync(() => Cluster[1].Cluster.RemoveNodeAsync(new(2)));

@@ -9,7 +9,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Forwarding;
 using Replication.Grpc.Remote;
-using Replication.Hosting.Routing;
+using Replication.Invoking.Routing;
 using Replication.Kv;
 using Replication.Storage.Inspection;
 

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Forwarding;
-using Replication.Hosting.Routing;
+using Replication.Invoking.Routing;
 using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Placement;

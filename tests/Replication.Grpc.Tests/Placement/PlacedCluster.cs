@@ -1,7 +1,8 @@
+using Replication.Cluster.Levels;
+using Replication.Cluster.Placement;
 using Replication.Errors;
 using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Storage.Identity;
 
@@ -86,7 +87,7 @@ internal sealed class PlacedCluster(LoopbackCluster nodes) : IAsyncDisposable
             await LoopbackCluster.UntilAsync(() => Task.FromResult(
                 Running.All(node => nodes[node].Router.View.FindGroup(group) is not null)
                 && NodesOf(group).All(node =>
-                    nodes[node].FindGroup(group)?.Gate?.Format >= Groups.Formats.GroupFormat.Upgraded)));
+                    nodes[node].FindGroup(group)?.Gate?.Format >= GroupFormat.Upgraded)));
         }
     }
 

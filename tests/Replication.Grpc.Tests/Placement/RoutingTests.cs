@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using Replication.Hosting.Routing;
+using Replication.Invoking.Routing;
 using Replication.Kv;
 using Replication.Partitioning;
 using Replication.Primitives;

@@ -4,8 +4,8 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
 using Replication.Grpc.Tests.Placement;
-using Replication.Hosting.Routing;
 using Replication.Invoking;
+using Replication.Invoking.Routing;
 
 namespace Replication.Grpc.Tests.Remote;
 

@@ -1,10 +1,10 @@
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Simulation.Subjects;
 using Replication.Storage.Wal;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Nodes;
-using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Simulation.Tests.Parts;
 

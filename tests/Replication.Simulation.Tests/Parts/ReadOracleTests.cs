@@ -1,7 +1,7 @@
 using Replication.Raft.Primitives;
+using Replication.Simulation.Subjects;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
-using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Simulation.Tests.Parts;
 

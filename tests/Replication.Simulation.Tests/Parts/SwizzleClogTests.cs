@@ -1,6 +1,6 @@
+using Replication.Simulation.Subjects;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
-using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Simulation.Tests.Parts;
 

@@ -1,3 +1,4 @@
+using Replication.Simulation.Workloads;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Workloads;
 

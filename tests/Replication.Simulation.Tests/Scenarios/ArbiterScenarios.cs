@@ -1,7 +1,7 @@
 using Replication.Geo;
+using Replication.Simulation.Links;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
-using Replication.Testing.Simulation.Links;
 
 namespace Replication.Simulation.Tests.Scenarios;
 

@@ -1,9 +1,9 @@
 using Replication.Errors;
 using Replication.Geo;
+using Replication.Simulation.Links;
 using Replication.Testing.Checkers;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
-using Replication.Testing.Simulation.Links;
 
 namespace Replication.Simulation.Tests.Scenarios;
 

@@ -3,9 +3,10 @@ using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Testing.Checkers;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>Uses both ends of a link as etcd's clients would, knowing revisions but no history ids.</summary>
 internal sealed class EtcdClients(GeoWorld world)

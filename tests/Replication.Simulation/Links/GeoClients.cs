@@ -4,11 +4,12 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Testing.Checkers.Geo;
 using Replication.Testing.Histories;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>Writes and reads at both ends of a link, and records a history for <see cref="GeoCheck"/>.</summary>
 internal sealed class GeoClients(GeoWorld world)

@@ -2,7 +2,7 @@ using Replication.Geo;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>Injects the faults that concern a link. Each site also has its own plan of node faults.</summary>
 internal sealed class GeoFaults(GeoWorld world, GeoOperator commands)

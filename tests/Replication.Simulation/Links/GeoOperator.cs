@@ -2,7 +2,7 @@ using Replication.Geo;
 using Replication.Kv;
 using Replication.Testing.Checkers.Geo;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>Sends the commands of an operator. It does not wait for them, so they overlap and repeat.</summary>
 internal sealed class GeoOperator(GeoWorld world, GeoClients clients)

@@ -1,8 +1,9 @@
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Subjects;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>How the primary may change in a run. Every mode has switchovers.</summary>
 internal enum FailoverMode

@@ -3,10 +3,11 @@ using Replication.Kv;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Geo;
 using Replication.Testing.Histories;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Pages;
 using Replication.Testing.Simulation.Subjects;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>Runs linked clusters through faults, heals them, waits until they converge, and checks the history.
 /// </summary>

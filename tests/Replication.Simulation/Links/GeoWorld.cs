@@ -1,6 +1,7 @@
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Testing.Checkers;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
@@ -9,7 +10,7 @@ using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>Linked clusters, and optionally an arbiter, on one timeline with a network between them.</summary>
 internal sealed class GeoWorld

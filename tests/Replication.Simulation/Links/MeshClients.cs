@@ -8,7 +8,7 @@ using Replication.Storage.Engine.Snapshots;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>Writes to every cluster of an active-active link, and checks the final states.</summary>
 /// <remarks>Each write adds a set member and increments its own base-4 digit of a counter, so the final state shows how

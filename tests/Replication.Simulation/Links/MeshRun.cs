@@ -1,8 +1,9 @@
 using Replication.Geo;
 using Replication.Testing.Checkers;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Pages;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>Runs an active-active link through faults, heals it, and checks that its clusters agree.</summary>
 internal sealed class MeshRun(GeoWorld world)

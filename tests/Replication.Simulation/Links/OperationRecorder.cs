@@ -1,8 +1,9 @@
 using Replication.Testing.Histories;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>Records the history of a run with several clusters. An operation that never ends is indeterminate.
 /// </summary>

@@ -1,9 +1,10 @@
 using Replication.Geo.State;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>Checks that every node of every site publishes the same state for a position. It covers the keys that
 /// are overwritten, deleted and expired, which the history checker does not see.</summary>

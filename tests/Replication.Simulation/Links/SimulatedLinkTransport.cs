@@ -2,10 +2,11 @@ using System.Runtime.CompilerServices;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>The link transport of one process. A request may arrive late, twice or never, and at any node. A stream
 /// keeps its order and stalls at its first lost message.</summary>

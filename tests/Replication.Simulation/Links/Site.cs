@@ -6,12 +6,14 @@ using Replication.Kv;
 using Replication.Kv.Machine;
 using Replication.Log;
 using Replication.Log.Machine;
+using Replication.Simulation.Subjects;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>A simulated cluster whose nodes run the production link code.</summary>
 internal sealed class Site

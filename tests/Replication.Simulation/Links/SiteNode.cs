@@ -7,7 +7,7 @@ using Replication.Log.Machine;
 using Replication.StateMachines;
 using Replication.Testing.Simulation.Nodes;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>One process of a site, with its linked store or log.</summary>
 internal sealed class SiteNode(NodeProcess process, ICheckpointedStateMachine machine, LinkedGroup links)

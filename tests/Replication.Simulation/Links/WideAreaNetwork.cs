@@ -1,7 +1,7 @@
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
 
-namespace Replication.Testing.Simulation.Links;
+namespace Replication.Simulation.Links;
 
 /// <summary>A fault in one direction between two sites.</summary>
 /// <param name="From">The sender.</param>

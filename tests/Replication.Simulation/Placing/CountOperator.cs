@@ -1,12 +1,14 @@
-using Replication.Catalog;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Record;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Storage.Identity;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Randomness;
 
-namespace Replication.Testing.Simulation.Placing;
+namespace Replication.Simulation.Placing;
 
 /// <summary>Changes the store's replica count through random nodes until the faults end.</summary>
 internal sealed class CountOperator(SimulatedCluster cluster, FaultPlan plan)

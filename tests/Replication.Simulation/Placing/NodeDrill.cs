@@ -1,10 +1,13 @@
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
 using Replication.Hosting;
-using Replication.Placement;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
+using Replication.Testing.Simulation.Placing;
 
-namespace Replication.Testing.Simulation.Placing;
+namespace Replication.Simulation.Placing;
 
 /// <summary>After the faults, requires that the recorded node changes finish, that every unplaced group reaches its
 /// intended members, and that leaders spread after a restart.</summary>

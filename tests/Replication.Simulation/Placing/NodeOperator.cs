@@ -1,15 +1,19 @@
-using Replication.Catalog;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Record;
 using Replication.Groups.Proposals;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Nodes;
+using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Randomness;
 
-namespace Replication.Testing.Simulation.Placing;
+namespace Replication.Simulation.Placing;
 
 /// <summary>Gives the cluster its record. Until the faults end, it adds, replaces and removes nodes, changes groups by
 /// hand and unpins them, each time through a random node and without waiting for the result.</summary>

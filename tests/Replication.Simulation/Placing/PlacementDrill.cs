@@ -1,12 +1,14 @@
+using Replication.Cluster.Placement;
 using Replication.Hosting;
-using Replication.Placement;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
+using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Probes;
 
-namespace Replication.Testing.Simulation.Placing;
+namespace Replication.Simulation.Placing;
 
 /// <summary>After the faults, requires that requests finish, that groups and disks match the catalog, and that a
 /// balanced cluster stays still.</summary>

@@ -1,15 +1,17 @@
-using Replication.Catalog;
-using Replication.Placement;
-using Replication.Placement.Planning;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
+using Replication.Cluster.Record;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Nodes;
+using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Randomness;
 
-namespace Replication.Testing.Simulation.Placing;
+namespace Replication.Simulation.Placing;
 
 /// <summary>Creates the partitioned store. Until the faults end, it drains nodes, takes them back, rebalances and
 /// cancels, each time through a random node.</summary>

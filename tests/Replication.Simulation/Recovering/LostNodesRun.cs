@@ -1,18 +1,21 @@
-using Replication.Catalog;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
+using Replication.Cluster.Record;
+using Replication.Cluster.Recovery;
 using Replication.Hosting;
-using Replication.Placement;
-using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Recovery;
 using Replication.Storage.Identity;
 using Replication.Testing.Checkers;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Subjects;
 
-namespace Replication.Testing.Simulation.Recovering;
+namespace Replication.Simulation.Recovering;
 
 /// <summary>Loses nodes while replicas move and lag, and recovers while survivors crash or are lost too.</summary>
 internal sealed class LostNodesRun(RecoveryWorld world)

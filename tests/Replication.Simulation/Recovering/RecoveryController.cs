@@ -1,16 +1,17 @@
-using Replication.Catalog;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Record;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
-namespace Replication.Testing.Simulation.Recovering;
+namespace Replication.Simulation.Recovering;
 
 /// <summary>Connects the production <see cref="PlacementAgent"/> to a <see cref="RecoveryProcess"/>.</summary>
 internal sealed class RecoveryController(RecoveryProcess process, PlacementState saved, TimeSpan interval)

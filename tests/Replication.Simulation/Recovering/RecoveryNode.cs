@@ -3,7 +3,7 @@ using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Testing.Disks;
 
-namespace Replication.Testing.Simulation.Recovering;
+namespace Replication.Simulation.Recovering;
 
 /// <summary>A node of a <see cref="RecoveryWorld"/> through all its processes.</summary>
 internal sealed class RecoveryNode(RecoveryWorld world, RaftMember member)

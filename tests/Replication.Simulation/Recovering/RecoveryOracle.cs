@@ -1,12 +1,14 @@
-using Replication.Placement;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Recovery;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Recovery;
 using Replication.Storage.Identity;
+using Replication.Testing.Simulation.Placing;
 
-namespace Replication.Testing.Simulation.Recovering;
+namespace Replication.Simulation.Recovering;
 
 /// <summary>Checks a recovery against the replicas and disks, independently of its planner.</summary>
 internal sealed class RecoveryOracle(RecoveryWorld world)
@@ -194,7 +196,7 @@ internal sealed class RecoveryOracle(RecoveryWorld world)
                 ? group.Name == LostNodesRun.Pinned
                 : live.Length == data.Length && Counted(members).SequenceEqual(Counted(state.Roster.ActiveMembers())));
         return !isIntended ? $"has members {members}, the nodes are {state.Roster.ActiveMembers()}, and the record has "
-                + (placed is null ? $"{unplaced}" : Placing.PlacementOracle.Describe(placed))
+                + (placed is null ? $"{unplaced}" : PlacementOracle.Describe(placed))
             : ReplicasOf(group.Id).Count(each => live.Contains(NodeOf(each)) && each.Group.AppliedId == raft.LastLogId
                 && each.Group.Presence is not { IsServingVoter: false }) < live.Length ? "has a replica that lags"
             : null;

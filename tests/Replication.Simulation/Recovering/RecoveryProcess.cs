@@ -1,17 +1,17 @@
 using Microsoft.Extensions.Logging;
-using Replication.Catalog;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Record;
+using Replication.Cluster.Recovery;
 using Replication.Groups.Proposals;
 using Replication.Groups.Recovering;
 using Replication.Groups.Scheduling;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Recovery;
 using Replication.StateMachines;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
-namespace Replication.Testing.Simulation.Recovering;
+namespace Replication.Simulation.Recovering;
 
 /// <summary>One life of a node: the production recovery agent, controller and groups, wired as in a host.</summary>
 internal sealed class RecoveryProcess : IRecoveryNode, ITransport, ILogger

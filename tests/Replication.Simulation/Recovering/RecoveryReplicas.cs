@@ -1,4 +1,4 @@
-using Replication.Catalog;
+using Replication.Cluster.Record;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Moving;
@@ -13,9 +13,10 @@ using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Storage.Snapshots;
 using Replication.Storage.Wal;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
 
-namespace Replication.Testing.Simulation.Recovering;
+namespace Replication.Simulation.Recovering;
 
 /// <summary>A running replica. That of the catalog has no values.</summary>
 internal sealed record RecoveryReplica(ReplicaGroup Group, GroupRecord Record, List<long> Values);

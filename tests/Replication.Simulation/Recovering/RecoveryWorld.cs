@@ -1,11 +1,12 @@
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Invariants;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Transport;
 
-namespace Replication.Testing.Simulation.Recovering;
+namespace Replication.Simulation.Recovering;
 
 /// <summary>The nodes, network and clock of a <see cref="LostNodesRun"/>. All nodes take a step in each tick.</summary>
 /// <remarks>A <see cref="SimulatedCluster"/> cannot run a recovery: its oracles hold that nothing committed is lost.

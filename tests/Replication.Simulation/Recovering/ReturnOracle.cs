@@ -2,7 +2,7 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Testing.Simulation.Recovering;
+namespace Replication.Simulation.Recovering;
 
 /// <summary>Checks cancels, and what the nodes that return say about their data.</summary>
 internal sealed class ReturnOracle(RecoveryWorld world)

@@ -1,7 +1,7 @@
-using Replication.Recovery;
+using Replication.Cluster.Recovery;
 using Replication.Storage.Identity;
 
-namespace Replication.Testing.Simulation.Recovering;
+namespace Replication.Simulation.Recovering;
 
 /// <summary>The parts of a <see cref="LostNodesRun"/> in which the lost nodes turn out to be intact.</summary>
 internal sealed class ReturningNodes(RecoveryWorld world)

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using Replication.StateMachines;
 
-namespace Replication.Testing.Simulation.Recovering;
+namespace Replication.Simulation.Recovering;
 
 /// <summary>Keeps the numbers of its commands in order, so that its state is its history.</summary>
 /// <param name="applied">Is told the position and the number of each command.</param>

@@ -2,11 +2,12 @@ using Replication.Errors;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Subjects;
 
-namespace Replication.Testing.Simulation.Repair;
+namespace Replication.Simulation.Repair;
 
 /// <summary>Damages the tables and manifests of running nodes, beside the planned faults. Enough nodes are spared
 /// that a repair is always possible in the end.</summary>

@@ -3,13 +3,14 @@ using Replication.Groups.Proposals;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Networks;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Subjects;
 
-namespace Replication.Testing.Simulation.Repair;
+namespace Replication.Simulation.Repair;
 
 /// <summary>Takes nodes away until they need the group's state, and leaves them no room for a second copy.</summary>
 internal sealed class TightDisks(SimulatedCluster cluster)

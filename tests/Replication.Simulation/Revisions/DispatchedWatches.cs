@@ -2,9 +2,10 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Watching;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Randomness;
 
-namespace Replication.Testing.Simulation.Revisions;
+namespace Replication.Simulation.Revisions;
 
 /// <summary>A stream of watches on one replica's <see cref="WatchDispatcher"/>. It runs the dispatcher's passes and its
 /// own rounds in a random order, and compares each batch and progress mark with the reference replica.</summary>

@@ -2,9 +2,11 @@ using Replication.Kv;
 using Replication.Sessions;
 using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Histories;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Revisions;
 
-namespace Replication.Testing.Simulation.Revisions;
+namespace Replication.Simulation.Revisions;
 
 /// <summary>Draws requests on leases, which all clients share.</summary>
 internal sealed class LeaseRequests(SimulationConfig config)

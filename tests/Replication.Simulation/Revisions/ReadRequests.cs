@@ -2,12 +2,14 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Sessions;
 using Replication.Testing.Checkers.Stores;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Clocks;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Revisions;
+namespace Replication.Simulation.Revisions;
 
 /// <summary>Draws reads at every level, paged scans and watches. Each page or batch goes to a random node.</summary>
 internal sealed class ReadRequests(SimulatedCluster cluster, StoreKeys keys, ReferenceStore reference)

@@ -10,8 +10,10 @@ using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Records;
 using Replication.Testing.Disks;
+using Replication.Testing.Simulation;
+using Replication.Testing.Simulation.Subjects;
 
-namespace Replication.Testing.Simulation.Revisions;
+namespace Replication.Simulation.Revisions;
 
 /// <summary>A replica without faults that applies each command as soon as any node does. It copies every change
 /// before a compaction can discard it.</summary>
@@ -37,7 +39,8 @@ internal sealed class ReferenceStore
         _cluster = cluster;
         _engine = new LsmEngineFactory()
             .Open(disk, new SegmentRecordLogFactory(), "reference", new KeyValueEngineOptions());
-        _machine = new SessionedStateMachine(new KvStateMachine(_engine, disk), EngineSizes.SessionLimitsOf(cluster.Config));
+        _machine = new SessionedStateMachine(
+            new KvStateMachine(_engine, disk), EngineSizes.SessionLimitsOf(cluster.Config));
     }
 
     public bool HasRevisions => _head is not null;

@@ -1,7 +1,9 @@
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Subjects;
 
-namespace Replication.Testing.Simulation.Revisions;
+namespace Replication.Simulation.Revisions;
 
 /// <summary>Draws the settings of stores with revisions.</summary>
 internal static class RevisionProfiles

@@ -3,13 +3,15 @@ using Replication.StateMachines;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Histories;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Revisions;
+namespace Replication.Simulation.Revisions;
 
 /// <summary>Clients that use everything a revisioned store offers.</summary>
 /// <remarks>In a plan, a call's key is its <see cref="StoreAction"/> times the number of groups, plus its group. Its

@@ -3,7 +3,7 @@ using System.Text;
 using Replication.Kv;
 using Replication.Testing.Simulation.Randomness;
 
-namespace Replication.Testing.Simulation.Revisions;
+namespace Replication.Simulation.Revisions;
 
 /// <summary>The keys that the store checkers see.</summary>
 internal sealed class StoreKeys(int count)

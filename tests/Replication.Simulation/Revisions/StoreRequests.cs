@@ -2,10 +2,12 @@ using Replication.Kv;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Histories;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Revisions;
+namespace Replication.Simulation.Revisions;
 
 /// <summary>Makes the requests of <see cref="StoreClients"/> to one group, and checks their history.</summary>
 internal sealed class StoreRequests

@@ -1,7 +1,7 @@
 using Replication.Kv;
 using Replication.Testing.Simulation.Randomness;
 
-namespace Replication.Testing.Simulation.Revisions;
+namespace Replication.Simulation.Revisions;
 
 /// <summary>What one client remembers between its requests.</summary>
 internal sealed class StoreUser(int id)

@@ -2,10 +2,12 @@ using Replication.Kv;
 using Replication.Sessions;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Stores;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
+using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Revisions;
+namespace Replication.Simulation.Revisions;
 
 /// <summary>Makes tentative writes, queries their outcomes, and compares those with what was committed.</summary>
 internal sealed class TentativeRequests(SimulatedCluster cluster, ReferenceStore reference)

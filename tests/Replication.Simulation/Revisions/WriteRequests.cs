@@ -4,11 +4,13 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Sessions;
 using Replication.Testing.Checkers.Stores;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Revisions;
+namespace Replication.Simulation.Revisions;
 
 /// <summary>Draws puts, transactions, compactions and holds.</summary>
 internal sealed class WriteRequests(

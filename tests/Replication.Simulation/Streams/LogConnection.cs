@@ -1,9 +1,9 @@
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Log;
-using Replication.Testing.Simulation.Links;
+using Replication.Simulation.Links;
 
-namespace Replication.Testing.Simulation.Streams;
+namespace Replication.Simulation.Streams;
 
 /// <summary>A client's connection to a linked log. It learns of a new primary late, and never returns to an older one.
 /// During the faults, requests can arrive long after they timed out, and responses can be lost.</summary>

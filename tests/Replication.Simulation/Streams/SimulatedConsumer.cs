@@ -1,13 +1,14 @@
 using Replication.Kv;
 using Replication.Log;
 using Replication.Log.Consuming;
+using Replication.Simulation.Links;
 using Replication.Testing.Checkers.Streams;
 using Replication.Testing.Histories;
-using Replication.Testing.Simulation.Links;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
 
-namespace Replication.Testing.Simulation.Streams;
+namespace Replication.Simulation.Streams;
 
 /// <summary>An instance of a named consumer. It follows a <see cref="ConsumerState"/>, and crashes or pauses between
 /// its steps.</summary>

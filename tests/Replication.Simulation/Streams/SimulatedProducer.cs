@@ -4,12 +4,13 @@ using Replication.Log;
 using Replication.Log.Producing;
 using Replication.Primitives;
 using Replication.Sessions;
+using Replication.Simulation.Links;
 using Replication.Testing.Checkers.Streams;
-using Replication.Testing.Simulation.Links;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
 
-namespace Replication.Testing.Simulation.Streams;
+namespace Replication.Simulation.Streams;
 
 /// <summary>Makes the calls that a <see cref="ProducerState"/> asks for, with several batches in flight, and gives up
 /// on some batches.</summary>

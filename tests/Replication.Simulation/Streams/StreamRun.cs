@@ -1,15 +1,16 @@
 using Replication.Geo;
 using Replication.Kv;
 using Replication.Log;
+using Replication.Simulation.Links;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Streams;
 using Replication.Testing.Histories;
-using Replication.Testing.Simulation.Links;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Pages;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
 
-namespace Replication.Testing.Simulation.Streams;
+namespace Replication.Simulation.Streams;
 
 /// <summary>Runs producers and named consumers on a linked log with retention, under the faults of a
 /// <see cref="GeoRun"/>.</summary>

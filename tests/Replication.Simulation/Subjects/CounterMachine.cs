@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Runtime.InteropServices;
 using Replication.StateMachines;
 
-namespace Replication.Testing.Simulation.Subjects;
+namespace Replication.Simulation.Subjects;
 
 /// <summary>Stands in for an application's state machine: a command is the number of a counter to increment.</summary>
 internal sealed class CounterMachine : IStateMachine

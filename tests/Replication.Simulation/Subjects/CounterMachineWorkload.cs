@@ -1,8 +1,9 @@
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Counters;
 using Replication.Testing.Histories;
+using Replication.Testing.Simulation;
 
-namespace Replication.Testing.Simulation.Subjects;
+namespace Replication.Simulation.Subjects;
 
 /// <summary>Increments and reads the counters of a <see cref="CounterMachine"/>.</summary>
 internal sealed class CounterMachineWorkload : StateMachineWorkload<CounterMachine>

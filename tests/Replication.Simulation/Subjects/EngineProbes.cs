@@ -1,6 +1,7 @@
 using Replication.Storage.Manifests;
+using Replication.Testing.Simulation.Probes;
 
-namespace Replication.Testing.Simulation.Probes;
+namespace Replication.Simulation.Subjects;
 
 /// <summary>Counts the layouts that engines had when they were opened or compared.</summary>
 internal static class EngineProbes

@@ -4,18 +4,22 @@ using Replication.Kv.Duties;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
+using Replication.Simulation.Revisions;
+using Replication.Simulation.Workloads;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Revisions;
+using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Subjects;
+namespace Replication.Simulation.Subjects;
 
 /// <summary>The key-value store, with its engine on the node's disk.</summary>
 internal sealed class KeyValueSubject : SimulationSubject

@@ -1,10 +1,12 @@
 using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Subjects;
+namespace Replication.Simulation.Subjects;
 
 /// <summary>Clients of the replicated log. In a plan, a write is an append, a delete trims before its value, and a scan
 /// reads from its value on.</summary>

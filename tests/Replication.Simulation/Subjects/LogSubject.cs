@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
@@ -11,11 +12,13 @@ using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Subjects;
+namespace Replication.Simulation.Subjects;
 
 /// <summary>The replicated log, with its engine on the node's disk.</summary>
 internal sealed class LogSubject : SimulationSubject
@@ -38,7 +41,7 @@ internal sealed class LogSubject : SimulationSubject
         if (Links?.Invoke(replica.Process) is not { } environment)
         {
             LogDuties? gate = config.HasTightDisks ? new(machine, new(replica.Process.Node.Number), () => 1, 1) : null;
-            gate?.Level.Recorded = Primitives.ClusterLevel.Record;
+            gate?.Level.Recorded = ClusterLevel.Record;
             return new Replica(
                 replica, machine, new(client, machine, LogCommandCodec.RecordBytesMax, sessionTimeout), gate);
         }

@@ -1,10 +1,12 @@
 using Replication.Kv;
 using Replication.Primitives;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Subjects;
 
-namespace Replication.Testing.Simulation.Subjects;
+namespace Replication.Simulation.Subjects;
 
 /// <summary>Drives a healed store to its memory and disk limits and back, and checks each response.</summary>
 /// <remarks>During faults a leader may not know the limits of its members, so almost any response is legal. After

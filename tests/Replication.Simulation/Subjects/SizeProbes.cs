@@ -1,7 +1,9 @@
 using Replication.Kv.Machine;
+using Replication.Testing.Simulation;
+using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Probes;
+namespace Replication.Simulation.Subjects;
 
 /// <summary>Counts the extreme sizes that successful operations reached.</summary>
 internal static class SizeProbes

@@ -1,6 +1,8 @@
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Workloads;
+namespace Replication.Simulation.Workloads;
 
 /// <summary>Draws the operations of clients, each from the stream of its client.</summary>
 internal sealed class CallDraw(SimulationConfig config)

@@ -1,4 +1,7 @@
-namespace Replication.Testing.Simulation.Workloads;
+using Replication.Testing.Simulation;
+using Replication.Testing.Simulation.Workloads;
+
+namespace Replication.Simulation.Workloads;
 
 /// <summary>The reads at the end of a run, of everything that its operations touched.</summary>
 internal static class FinalReads

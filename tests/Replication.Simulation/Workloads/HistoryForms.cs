@@ -1,6 +1,7 @@
 using Replication.Testing.Histories;
+using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Workloads;
+namespace Replication.Simulation.Workloads;
 
 /// <summary>The operations of a run as histories of the common format, one for each kind of object.</summary>
 internal static class HistoryForms

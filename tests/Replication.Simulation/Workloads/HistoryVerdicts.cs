@@ -2,8 +2,9 @@ using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Counters;
 using Replication.Testing.Checkers.Linearizability;
 using Replication.Testing.Checkers.Transactions;
+using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Workloads;
+namespace Replication.Simulation.Workloads;
 
 /// <summary>What the checkers say about what the clients of a run saw.</summary>
 internal static class HistoryVerdicts

@@ -1,8 +1,11 @@
+using Replication.Simulation.Subjects;
 using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
+using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Workloads;
+namespace Replication.Simulation.Workloads;
 
 /// <summary>Clients of the key-value store: registers, a counter, and lists in transactions.</summary>
 internal sealed class KeyValueWorkload : ClientWorkload

@@ -1,4 +1,4 @@
-namespace Replication.Testing.Simulation.Workloads;
+namespace Replication.Simulation.Workloads;
 
 /// <summary>The writes and deletes of one register of which clients were told where in the log they are, in that
 /// order.</summary>

@@ -1,4 +1,6 @@
-namespace Replication.Testing.Simulation.Workloads;
+using Replication.Testing.Simulation.Workloads;
+
+namespace Replication.Simulation.Workloads;
 
 /// <summary>The beginnings and ends of operations, in the order of the history.</summary>
 /// <remarks>Places in a history are dense numbers: each moment is put at its place, nothing is sorted.</remarks>

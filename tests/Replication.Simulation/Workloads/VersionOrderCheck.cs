@@ -1,7 +1,8 @@
 using System.Runtime.InteropServices;
 using Replication.Testing.Histories;
+using Replication.Testing.Simulation.Workloads;
 
-namespace Replication.Testing.Simulation.Workloads;
+namespace Replication.Simulation.Workloads;
 
 /// <summary>Checks the registers with what the store itself tells: the index of the entry that wrote what was read, and
 /// that of the last entry in the state that was read from. Linearizable operations see what was known before they

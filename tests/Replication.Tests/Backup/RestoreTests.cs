@@ -1,4 +1,5 @@
 using Replication.Backup;
+using Replication.Cluster.Nodes.Shell;
 using Replication.Geo;
 using Replication.Hosting;
 using Replication.Kv;

@@ -1,9 +1,9 @@
 using System.Globalization;
-using Replication.Catalog;
-using Replication.Hosting;
+using Replication.Cluster.Record;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Hosting;

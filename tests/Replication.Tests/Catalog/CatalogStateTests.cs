@@ -1,7 +1,7 @@
 using MessagePack;
-using Replication.Catalog;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Record;
 using Replication.Errors;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Storage.Identity;

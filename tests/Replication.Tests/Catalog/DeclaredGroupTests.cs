@@ -1,6 +1,6 @@
-using Replication.Catalog;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Record;
 using Replication.Errors;
-using Replication.Groups.Formats;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Files;

@@ -1,5 +1,5 @@
+using Replication.Cluster.Placement.Shell;
 using Replication.Hosting;
-using Replication.Hosting.Placing;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;

@@ -1,8 +1,8 @@
-using Replication.Catalog;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes.Shell;
+using Replication.Cluster.Record;
 using Replication.Errors;
-using Replication.Groups.Formats;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Hosting;

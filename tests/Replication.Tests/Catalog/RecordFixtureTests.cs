@@ -1,9 +1,10 @@
 using System.IO.Compression;
-using Replication.Catalog;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes.Shell;
+using Replication.Cluster.Record;
+using Replication.Cluster.Recovery;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Recovery;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;

@@ -1,7 +1,7 @@
 using MessagePack;
-using Replication.Catalog;
+using Replication.Cluster.Record;
+using Replication.Cluster.Recovery;
 using Replication.Errors;
-using Replication.Recovery;
 using Replication.Storage.Files;
 
 namespace Replication.Tests.Catalog;

@@ -1,10 +1,12 @@
-using Replication.Catalog;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Record;
+using Replication.Cluster.Recovery;
 using Replication.Groups.Recovering;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Recovery;
 using Replication.Storage.Identity;
 
 namespace Replication.Tests.Catalog;

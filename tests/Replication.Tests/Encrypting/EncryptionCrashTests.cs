@@ -1,3 +1,4 @@
+using Replication.CrashImages.Exploring;
 using Replication.Errors;
 using Replication.Faster;
 using Replication.Primitives;

@@ -1,5 +1,5 @@
 using Replication.Backup;
-using Replication.Catalog;
+using Replication.Cluster.Record;
 using Replication.Coordination;
 using Replication.Errors;
 using Replication.Geo;

@@ -1,4 +1,4 @@
-using Replication.Catalog;
+using Replication.Cluster.Record;
 using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Tests.Backup;

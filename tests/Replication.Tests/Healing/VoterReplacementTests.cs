@@ -1,9 +1,10 @@
 using Microsoft.Extensions.Logging;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
-using Replication.Placement;
-using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;

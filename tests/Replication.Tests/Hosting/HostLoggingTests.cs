@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
-using Replication.Hosting;
+using Replication.Runtime;
 
 namespace Replication.Tests.Hosting;
 

@@ -2,6 +2,7 @@ using Replication.Groups.Resources;
 using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Log;
+using Replication.Runtime;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;

@@ -1,7 +1,8 @@
 using System.Collections.Concurrent;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes.Shell;
 using Replication.Errors;
 using Replication.Groups;
-using Replication.Groups.Formats;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;

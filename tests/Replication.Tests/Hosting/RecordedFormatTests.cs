@@ -1,6 +1,6 @@
+using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Geo.State;
-using Replication.Groups.Formats;
 using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Kv.Machine;

@@ -1,6 +1,7 @@
-using Replication.Catalog;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Levels.Gates;
+using Replication.Cluster.Record;
 using Replication.Geo.State;
-using Replication.Groups.Formats;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;

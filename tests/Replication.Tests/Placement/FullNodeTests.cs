@@ -1,6 +1,7 @@
 using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Runtime;
 using Replication.Storage.Files;
 using Replication.Tests.Hosting;
 using static Replication.Tests.Catalog.CatalogCluster;

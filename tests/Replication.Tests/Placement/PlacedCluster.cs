@@ -1,7 +1,7 @@
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
 using Replication.Errors;
 using Replication.Hosting;
-using Replication.Placement;
-using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Tests.Catalog;
 using Replication.Tests.Hosting;

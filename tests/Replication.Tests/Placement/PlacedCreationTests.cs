@@ -1,9 +1,10 @@
+using Replication.Cluster.Levels;
+using Replication.Cluster.Placement;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Kv.Importing;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Tests.Catalog;

@@ -1,5 +1,5 @@
+using Replication.Cluster.Placement;
 using Replication.Hosting;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Storage.Identity;
 using Replication.Tests.Hosting;

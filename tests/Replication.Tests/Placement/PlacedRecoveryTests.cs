@@ -1,9 +1,9 @@
 using System.IO.Compression;
+using Replication.Cluster.Placement;
 using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Kv;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;

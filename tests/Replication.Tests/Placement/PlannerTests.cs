@@ -1,4 +1,4 @@
-using Replication.Placement.Planning;
+using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Xunit.Abstractions;

@@ -1,5 +1,5 @@
 using Replication.Errors;
-using Replication.Hosting.Routing;
+using Replication.Invoking.Routing;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Tests.Hosting;

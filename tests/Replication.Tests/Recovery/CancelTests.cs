@@ -1,7 +1,7 @@
+using Replication.Cluster.Recovery;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Recovery;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Catalog;

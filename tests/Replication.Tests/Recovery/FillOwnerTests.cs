@@ -1,11 +1,11 @@
 using Replication.Backup.Format;
 using Replication.Backup.Restoring;
 using Replication.Backup.Scheduling;
+using Replication.Cluster.Recovery;
+using Replication.Cluster.Recovery.Shell;
 using Replication.Hosting;
-using Replication.Hosting.Recovering;
 using Replication.Kv.History;
 using Replication.Primitives;
-using Replication.Recovery;
 using Replication.Tests.Backup.Scheduling;
 using Replication.Tests.Hosting;
 using Replication.Tests.Placement;

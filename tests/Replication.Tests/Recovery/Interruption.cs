@@ -1,6 +1,6 @@
-using Replication.Hosting.Recovering;
+using Replication.Cluster.Recovery;
+using Replication.Cluster.Recovery.Shell;
 using Replication.Raft.Primitives;
-using Replication.Recovery;
 using Replication.Storage.Files;
 using Replication.Tests.Catalog;
 using Replication.Tests.Hosting;

@@ -1,12 +1,12 @@
 using Replication.Backup;
+using Replication.Cluster.Recovery;
+using Replication.Cluster.Recovery.Shell;
 using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Hosting.Recovering;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Recovery;
 using Replication.Storage.Files;
 using Replication.Storage.Inspection;
 using Replication.Tests.Backup.Scheduling;

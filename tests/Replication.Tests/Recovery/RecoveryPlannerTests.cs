@@ -1,12 +1,13 @@
 using System.Collections.Immutable;
 using MessagePack;
-using Replication.Catalog;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Record;
+using Replication.Cluster.Recovery;
 using Replication.Errors;
 using Replication.Groups.Recovering;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Recovery;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Transport;

@@ -1,3 +1,4 @@
+using Replication.CrashImages.Exploring;
 using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;

@@ -1,6 +1,6 @@
+using Replication.Cluster.Nodes.Shell;
 using Replication.Errors;
 using Replication.Hosting;
-using Replication.Hosting.Scaling;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;

@@ -1,6 +1,6 @@
+using Replication.Cluster.Nodes;
 using Replication.Errors;
 using Replication.Hosting;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Storage.Inspection;
 using Replication.Tests.Catalog;

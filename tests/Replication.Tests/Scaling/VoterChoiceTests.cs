@@ -1,5 +1,5 @@
+using Replication.Cluster.Placement.Planning;
 using Replication.Groups;
-using Replication.Placement.Planning;
 using Replication.Raft.Members;
 using Replication.Raft.Quorums;
 

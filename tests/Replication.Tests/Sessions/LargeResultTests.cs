@@ -1,6 +1,6 @@
 using Replication.Groups.Resources;
-using Replication.Hosting;
 using Replication.Kv;
+using Replication.Runtime;
 using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Files;

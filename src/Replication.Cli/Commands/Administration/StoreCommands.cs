@@ -2,9 +2,9 @@ using System.CommandLine;
 using System.Globalization;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
+using Replication.Cluster.Record.Shell;
 using Replication.Errors;
 using Replication.Hosting;
-using Replication.Hosting.Cataloging;
 using Replication.Primitives;
 
 namespace Replication.Cli.Commands;

@@ -2,9 +2,9 @@ using System.CommandLine;
 using Replication.Backup;
 using Replication.Backup.Copying;
 using Replication.Cli.Settings;
+using Replication.Cluster.Record.Shell;
 using Replication.Errors;
 using Replication.Hosting;
-using Replication.Hosting.Cataloging;
 using Replication.Primitives;
 
 namespace Replication.Cli.Commands;

@@ -1,8 +1,10 @@
 using Microsoft.Extensions.Logging;
 using Replication.Cli.Settings;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes.Shell;
+using Replication.Cluster.Record.Shell;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 

@@ -1,5 +1,6 @@
 using System.Net;
 using Replication.Cli.Settings;
+using Replication.Cluster.Nodes.Shell;
 using Replication.Grpc;
 using Replication.Grpc.Founding;
 using Replication.Hosting;

@@ -1,8 +1,9 @@
 using Grpc.Core;
+using Replication.Cluster.Placement.Shell;
+using Replication.Cluster.Record.Shell;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
-using Replication.Hosting.Cataloging;
 using static Replication.Grpc.Remote.ClusterMethods;
 using GroupId = Replication.Primitives.GroupId;
 using GroupKind = Replication.Primitives.GroupKind;

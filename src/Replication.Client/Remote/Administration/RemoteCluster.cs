@@ -1,10 +1,9 @@
 using Grpc.Core;
+using Replication.Cluster.Nodes.Shell;
 using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
-using Replication.Hosting.Enrolling;
-using Replication.Hosting.Scaling;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using static Replication.Grpc.Remote.ClusterMethods;

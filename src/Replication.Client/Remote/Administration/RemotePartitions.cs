@@ -1,6 +1,6 @@
 using Grpc.Core;
 using Replication.Grpc.Api.V1;
-using Replication.Hosting.Routing;
+using Replication.Invoking.Routing;
 using GroupKind = Replication.Primitives.GroupKind;
 
 namespace Replication.Grpc.Remote;

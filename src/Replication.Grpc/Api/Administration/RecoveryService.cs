@@ -1,12 +1,12 @@
 using Grpc.Core;
 using Replication.Backup;
+using Replication.Cluster.Recovery;
+using Replication.Cluster.Recovery.Shell;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
 using Replication.Hosting;
-using Replication.Hosting.Recovering;
 using Replication.Raft.Primitives;
-using Replication.Recovery;
 
 namespace Replication.Grpc.Api;
 

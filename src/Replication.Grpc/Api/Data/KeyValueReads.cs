@@ -4,7 +4,6 @@ using Replication.Access;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Kv;
-using Replication.Kv.Shell;
 using Replication.Raft.Primitives;
 using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
 

@@ -1,4 +1,4 @@
-using Replication.Catalog;
+using Replication.Cluster.Record;
 using Replication.Groups;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;

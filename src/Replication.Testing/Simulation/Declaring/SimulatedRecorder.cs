@@ -1,6 +1,7 @@
-using Replication.Catalog;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Levels.Gates;
+using Replication.Cluster.Record;
 using Replication.Groups;
-using Replication.Groups.Formats;
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft.Members;

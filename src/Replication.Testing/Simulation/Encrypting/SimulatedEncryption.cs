@@ -7,9 +7,6 @@ using Replication.Storage.Records;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
-using Replication.Testing.Simulation.Repair;
-using Replication.Testing.Simulation.Revisions;
-using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Testing.Simulation.Encrypting;
 

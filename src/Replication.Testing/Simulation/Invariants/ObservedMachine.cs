@@ -10,7 +10,6 @@ using Replication.Storage.Files;
 using Replication.Storage.Shipping;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
-using Replication.Testing.Simulation.Revisions;
 
 namespace Replication.Testing.Simulation.Invariants;
 

@@ -1,7 +1,8 @@
+using Replication.Cluster.Placement;
 using Replication.Groups.Moving;
 using Replication.Groups.Scheduling;
-using Replication.Placement;
 using Replication.Primitives;
+using Replication.Runtime;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Testing.Simulation.Nodes;
@@ -11,7 +12,7 @@ using Replication.Testing.Simulation.Randomness;
 namespace Replication.Testing.Simulation.Placing;
 
 /// <summary>Adds and frees the placed replicas of a process with the production steps, as
-/// <see cref="Hosting.GroupChanges"/> does on a host's threads.</summary>
+/// <see cref="GroupChanges"/> does on a host's threads.</summary>
 internal sealed class PlacedReplicas
 {
     private const long Millisecond = 1_000_000;

@@ -1,6 +1,7 @@
-using Replication.Catalog;
-using Replication.Placement;
-using Replication.Placement.Planning;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
+using Replication.Cluster.Record;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;

@@ -1,4 +1,5 @@
-using Replication.Placement;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;

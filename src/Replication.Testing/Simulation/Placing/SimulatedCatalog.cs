@@ -1,4 +1,4 @@
-using Replication.Catalog;
+using Replication.Cluster.Record;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Sessions;

@@ -1,11 +1,12 @@
 using Microsoft.Extensions.Logging;
-using Replication.Catalog;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Record;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;

@@ -8,7 +8,7 @@ using Replication.Testing.Simulation.Probes;
 
 namespace Replication.Testing.Simulation.Repair;
 
-/// <summary>Checks when the members of the only group of <see cref="TightDisks"/> delete their tables.</summary>
+/// <summary>Checks when the members of the only group of <c>TightDisks</c> delete their tables.</summary>
 internal sealed class DropOracle(SimulatedCluster cluster)
 {
     private const long Millisecond = 1_000_000;

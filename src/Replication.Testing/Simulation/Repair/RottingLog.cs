@@ -3,7 +3,6 @@ using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Randomness;
-using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Testing.Simulation.Repair;
 

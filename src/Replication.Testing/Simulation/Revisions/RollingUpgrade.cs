@@ -1,6 +1,6 @@
-using Replication.Groups.Formats;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Levels.Gates;
 using Replication.Kv.Machine;
-using Replication.Primitives;
 using Replication.Testing.Simulation.Events;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;

@@ -6,21 +6,21 @@ internal enum SubjectKind
     Store,
     Log,
 
-    /// <summary>A <see cref="CounterMachine"/>, hosted as an application's own state machine is.</summary>
+    /// <summary>A <c>CounterMachine</c>, hosted as an application's own state machine is.</summary>
     Machine,
 
-    /// <summary>A store whose clients are <see cref="Revisions.StoreClients"/>.</summary>
+    /// <summary>A store whose clients are <c>StoreClients</c>.</summary>
     History,
 
-    /// <summary>A store that is linked to another cluster, in a <see cref="Links.GeoRun"/>.</summary>
+    /// <summary>A store that is linked to another cluster, in a <c>GeoRun</c>.</summary>
     Geo,
 
-    /// <summary>A store with an active-active link, in a <see cref="Links.MeshRun"/>.</summary>
+    /// <summary>A store with an active-active link, in a <c>MeshRun</c>.</summary>
     Mesh,
 
-    /// <summary>A linked log with producers and consumers, in a <see cref="Simulation.Streams.StreamRun"/>.</summary>
+    /// <summary>A linked log with producers and consumers, in a <c>StreamRun</c>.</summary>
     Streams,
 
-    /// <summary>Groups that lose their majority, in a <see cref="Recovering.LostNodesRun"/>.</summary>
+    /// <summary>Groups that lose their majority, in a <c>LostNodesRun</c>.</summary>
     Recovery,
 }

@@ -1,5 +1,5 @@
 using Replication.Backup.Format;
-using Replication.Catalog;
+using Replication.Cluster.Record;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;

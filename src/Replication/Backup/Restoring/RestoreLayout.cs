@@ -1,5 +1,5 @@
 using Replication.Backup.Format;
-using Replication.Placement.Planning;
+using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;

@@ -1,11 +1,12 @@
 using Replication.Access;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
-using Replication.Hosting.Placing;
-using Replication.Hosting.Routing;
+using Replication.Cluster.Placement.Shell;
+using Replication.Hosting;
+using Replication.Invoking.Routing;
 using Replication.Primitives;
 
-namespace Replication.Hosting;
+namespace Replication.Backup.Shell;
 
 /// <summary>Exports a host's own groups, and each placed group from a node that serves it. Thread-safe.</summary>
 internal sealed class ClusterBackupSource(

@@ -1,19 +1,19 @@
-using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
-using Replication.Catalog;
+using Replication.Cluster.Placement.Shell;
+using Replication.Cluster.Record;
+using Replication.Cluster.Record.Shell;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Groups.Applying;
 using Replication.Groups.Resources;
 using Replication.Groups.Shell;
-using Replication.Hosting.Cataloging;
-using Replication.Hosting.Placing;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Engine.States;
@@ -21,7 +21,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Snapshots;
 
-namespace Replication.Hosting;
+namespace Replication.Backup.Shell;
 
 /// <summary>Exports a host's groups. A slow receiver delays neither writes nor checkpoints. Thread-safe.</summary>
 internal sealed class HostBackupSource(

@@ -1,9 +1,10 @@
 using Microsoft.Extensions.Logging;
-using Replication.Backup;
 using Replication.Backup.Scheduling;
 using Replication.Diagnostics;
+using Replication.Hosting;
+using Replication.Runtime;
 
-namespace Replication.Hosting;
+namespace Replication.Backup.Shell;
 
 /// <summary>Steps a host's <see cref="BackupScheduler"/> on a timer, and cancels its work when leadership moves.
 /// </summary>

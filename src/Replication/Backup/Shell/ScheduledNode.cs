@@ -2,15 +2,18 @@ using System.Collections.Concurrent;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Backup.Scheduling;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Shell;
 using Replication.Encryption;
 using Replication.Errors;
 using Replication.Geo;
-using Replication.Hosting.Placing;
-using Replication.Placement;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 
-namespace Replication.Hosting;
+namespace Replication.Backup.Shell;
 
 /// <summary>Shows a host to its backup schedule. Thread-safe.</summary>
 internal sealed class ScheduledNode(

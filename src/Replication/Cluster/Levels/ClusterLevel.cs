@@ -1,4 +1,4 @@
-namespace Replication.Primitives;
+namespace Replication.Cluster.Levels;
 
 /// <summary>What a cluster may store and send. Each level includes those below it, and a cluster's level never falls.
 /// The numbers are stored. <c>FormatLevels</c> has the versions that each level allows.</summary>

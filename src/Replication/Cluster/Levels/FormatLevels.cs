@@ -1,8 +1,7 @@
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Groups.Formats;
+namespace Replication.Cluster.Levels;
 
 /// <summary>The table of what each <see cref="ClusterLevel"/> needs and allows.</summary>
 internal static class FormatLevels

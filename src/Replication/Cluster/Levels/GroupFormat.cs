@@ -1,4 +1,4 @@
-namespace Replication.Groups.Formats;
+namespace Replication.Cluster.Levels;
 
 /// <summary>The format versions of a store's or log's commands and state.</summary>
 internal static class GroupFormat

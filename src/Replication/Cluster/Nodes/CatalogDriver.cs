@@ -1,8 +1,9 @@
+using Replication.Cluster.Placement;
 using Replication.Groups;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>Advances the nodes that join or leave, and gives the catalog the members of the node list, during one term
 /// in which this node leads a catalog with the record.</summary>

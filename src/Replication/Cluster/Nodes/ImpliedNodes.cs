@@ -1,3 +1,4 @@
+using Replication.Cluster.Placement;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Primitives;
@@ -5,7 +6,7 @@ using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>Without the record, derives the node list from the groups' members, and gives it to the catalog.</summary>
 /// <remarks>Any member does this, because the catalog's leader may have left all other groups.</remarks>

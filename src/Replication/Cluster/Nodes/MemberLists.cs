@@ -1,7 +1,7 @@
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>Pure functions over member lists. Every membership change takes its steps from here.</summary>
 internal static class MemberLists

@@ -3,7 +3,7 @@ using Replication.Groups.Proposals;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>A membership change that only the leader of one term accepts. The group's executor completes it.</summary>
 internal sealed class MembersProposal(Term term) : Proposal

@@ -1,10 +1,11 @@
+using Replication.Cluster.Placement;
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>Makes the controller's changes to one group's members during one term, one proposal at a time.</summary>
 /// <remarks>With a term of zero, the proposals are forwarded to whichever node leads.</remarks>

@@ -1,9 +1,10 @@
+using Replication.Cluster.Placement;
 using Replication.Groups;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>What an operator's command waits for.</summary>
 internal sealed record NodeGoal

@@ -1,7 +1,8 @@
+using Replication.Cluster.Placement;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>What one node knows about the condition of another, or its own.</summary>
 /// <param name="Id">The node.</param>

@@ -1,13 +1,13 @@
+using Replication.Cluster.Levels;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
 using Replication.Groups;
-using Replication.Groups.Formats;
-using Replication.Placement.Planning;
-using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Transport;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>Plans changes of the node list, and the steps by which the catalog and the unplaced groups follow it. It
 /// changes nothing, so the controller and an operator's call both use it.</summary>

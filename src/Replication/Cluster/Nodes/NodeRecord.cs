@@ -1,7 +1,8 @@
+using Replication.Cluster.Placement;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>A node with its address, region and intended role.</summary>
 internal sealed record NodeRecord(RaftMember Member, NodeState State)

@@ -1,9 +1,10 @@
 using MessagePack;
+using Replication.Cluster.Placement;
 using Replication.Codecs;
 using Replication.Raft.Primitives;
-using static Replication.Placement.PlacementFields;
+using static Replication.Cluster.Placement.PlacementFields;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>Gives a node id to one data directory for good, unless the record already knows that id.</summary>
 /// <param name="Id">The new id.</param>

@@ -1,9 +1,10 @@
 using System.Collections.Immutable;
+using Replication.Cluster.Placement;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>The controller's one view of node health: takes in every sign of life and both kinds of report, and tells
 /// which nodes are unreachable or dead.</summary>

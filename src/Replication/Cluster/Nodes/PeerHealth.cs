@@ -1,8 +1,9 @@
+using Replication.Cluster.Placement;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>What this node knows about another node, across all groups. Times are those of the agent's clock.
 /// </summary>

@@ -1,7 +1,8 @@
+using Replication.Cluster.Placement;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>Applies the reports of unplaced groups. An operator's change to some groups pins them, and a change to all
 /// updates the node list.</summary>

@@ -1,10 +1,12 @@
 using System.Collections.Immutable;
-using Replication.Placement.Planning;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>The nodes of a cluster at <see cref="ClusterLevel.Record"/>, and its unplaced groups. Immutable.</summary>
 internal sealed record Roster

@@ -2,9 +2,9 @@ using System.Collections.Immutable;
 using MessagePack;
 using Replication.Codecs;
 using Replication.Raft.Members;
-using static Replication.Placement.PlacementFields;
+using static Replication.Cluster.Placement.PlacementFields;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>The form of a <see cref="Roster"/> within the placement state.</summary>
 internal static class RosterCodec

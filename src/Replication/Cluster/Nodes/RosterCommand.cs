@@ -1,8 +1,9 @@
+using Replication.Cluster.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>A command that only a cluster with the record accepts.</summary>
 internal abstract record RosterCommand : PlacementCommand;

@@ -1,9 +1,9 @@
 using MessagePack;
 using Replication.Codecs;
-using static Replication.Placement.PlacementFields;
-using static Replication.Placement.RosterCodec;
+using static Replication.Cluster.Placement.PlacementFields;
+using static Replication.Cluster.Nodes.RosterCodec;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>The form of a <see cref="RosterCommand"/> in the catalog's log.</summary>
 internal static class RosterCommandCodec

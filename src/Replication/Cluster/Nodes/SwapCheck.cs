@@ -1,9 +1,10 @@
+using Replication.Cluster.Placement;
 using Replication.Groups;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>Finds a moment at which the future voters of a group are all caught up and alive.</summary>
 /// <remarks>Raft counts a node as active for an election timeout after it died, and longer in an idle group. So each

@@ -1,9 +1,10 @@
+using Replication.Cluster.Placement;
 using Replication.Groups;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>Reports an unplaced group's members, and leads it to the intended ones, during one term in which this node
 /// leads it. docs/contribute/placement.md explains why it never undoes an operator's change.</summary>

@@ -3,7 +3,7 @@ using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>A group that is on every node, unless the operator has chosen its members. Immutable.</summary>
 /// <remarks>The controller claims each change before it makes it. Members that are neither <see cref="Members"/> nor

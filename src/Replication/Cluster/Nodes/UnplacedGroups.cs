@@ -1,9 +1,10 @@
+using Replication.Cluster.Placement;
 using Replication.Groups;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Nodes;
 
 /// <summary>Finds the unplaced groups that differ from the record or the node list, and drives those that this node
 /// leads.</summary>

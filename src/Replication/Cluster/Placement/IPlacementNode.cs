@@ -1,3 +1,4 @@
+using Replication.Cluster.Nodes;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
@@ -5,7 +6,7 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>What a <see cref="PlacementAgent"/> sees of its node, and what it can do there.</summary>
 /// <remarks>No call blocks. An action may be dropped: the agent repeats it until it sees the effect.</remarks>

@@ -1,9 +1,10 @@
+using Replication.Cluster.Nodes;
 using Replication.Groups;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>The work of this node as the leader of placed groups: moves and repairs.</summary>
 /// <remarks>It reads published statuses, and never wakes a group to observe it.</remarks>

@@ -1,6 +1,6 @@
 using Replication.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Founds, joins and frees this node's replicas to match the state.</summary>
 internal sealed class LocalReplicas(PlacementContext context)

@@ -1,9 +1,10 @@
+using Replication.Cluster.Nodes;
 using Replication.Groups;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Carries out one move during one term in which this node leads the group.</summary>
 /// <remarks>Each step follows from the state and the group's members, so the next leader continues where this one

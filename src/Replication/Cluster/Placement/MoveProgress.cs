@@ -1,4 +1,4 @@
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>How far a move has come.</summary>
 /// <param name="Group">The group, with its move.</param>

@@ -1,8 +1,9 @@
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement.Planning;
 using Replication.Diagnostics;
-using Replication.Placement.Planning;
 using Replication.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Logs the moves in progress, and cancels those that cannot complete. Runs on the coordinator.</summary>
 internal sealed class MoveWatch(PlacementContext context, ReplicationMetrics? metrics)

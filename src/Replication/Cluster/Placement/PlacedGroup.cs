@@ -1,8 +1,8 @@
-using Replication.Placement.Planning;
+using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Where the catalog has placed a group. Immutable.</summary>
 /// <param name="Id">The group.</param>

@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using MessagePack;
 using Microsoft.Extensions.Logging;
+using Replication.Cluster.Nodes;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups;
@@ -8,7 +9,7 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>A node's part of the controller. It keeps the node's replicas, changes the members and leaders of the
 /// groups that the node leads, and coordinates the cluster while the node leads the catalog. Stepped, with one owner.

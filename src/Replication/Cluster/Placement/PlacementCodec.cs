@@ -1,11 +1,12 @@
 using MessagePack;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement.Planning;
 using Replication.Codecs;
-using Replication.Placement.Planning;
-using Replication.Primitives;
 using Replication.Raft.Members;
-using static Replication.Placement.PlacementFields;
+using static Replication.Cluster.Placement.PlacementFields;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>The form of the placement state and its commands in the catalog's snapshots and log.</summary>
 internal static class PlacementCodec

@@ -1,8 +1,8 @@
-using Replication.Placement.Planning;
+using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>A change of the <see cref="PlacementState"/>. One whose condition no longer holds changes nothing, so the
 /// agents' commands may be repeated, delayed and reordered.</summary>

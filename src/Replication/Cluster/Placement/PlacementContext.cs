@@ -1,8 +1,9 @@
 using Microsoft.Extensions.Logging;
+using Replication.Cluster.Nodes;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>What the parts of a <see cref="PlacementAgent"/> share: the node, the clock and the outgoing commands.
 /// </summary>

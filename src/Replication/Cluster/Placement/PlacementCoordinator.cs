@@ -1,8 +1,9 @@
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement.Planning;
 using Replication.Diagnostics;
-using Replication.Placement.Planning;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Plans and starts moves during one term in which this node leads the catalog.</summary>
 /// <remarks>It stores nothing. Its commands carry conditions, so those of a deposed coordinator do no harm.</remarks>

@@ -1,8 +1,9 @@
 using Microsoft.Extensions.Logging;
-using Replication.Placement.Planning;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement.Planning;
 using Replication.Raft.Members;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Log events of placement, 3920 to 3959 and 5620 to 5659.
 /// A move from node 0 adds a replica, and one to node 0 removes one.

@@ -1,12 +1,12 @@
 using System.Buffers;
 using MessagePack;
+using Replication.Cluster.Placement.Planning;
 using Replication.Codecs;
 using Replication.Errors;
-using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>The MessagePack form of the values that placement's states, commands and packets share.</summary>
 internal static class PlacementFields

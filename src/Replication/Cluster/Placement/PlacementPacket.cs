@@ -2,7 +2,7 @@ using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>What placement agents tell each other.</summary>
 internal abstract record PlacementPacket;

@@ -1,9 +1,9 @@
 using MessagePack;
 using Replication.Codecs;
 using Replication.Primitives;
-using static Replication.Placement.PlacementFields;
+using static Replication.Cluster.Placement.PlacementFields;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>The form of a <see cref="PlacementPacket"/> on the wire.</summary>
 internal static class PlacementPacketCodec

@@ -1,6 +1,6 @@
 using Replication.Raft.Quorums;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>The settings of a <see cref="PlacementAgent"/>.</summary>
 /// <param name="Interval">The time between two reports, and between retries: the longest election timeout.</param>

@@ -1,9 +1,11 @@
 using System.Collections.Immutable;
-using Replication.Placement.Planning;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>The part of the catalog's state that says where groups are and where they move. Immutable.</summary>
 internal sealed record PlacementState

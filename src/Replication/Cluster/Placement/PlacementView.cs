@@ -1,11 +1,12 @@
 using System.Collections.Concurrent;
-using Replication.Placement.Planning;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>The cluster as one node sees it at one moment. The coordinator and a dry run both plan from it. Immutable.
 /// </summary>

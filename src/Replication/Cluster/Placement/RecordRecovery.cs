@@ -1,10 +1,11 @@
 using MessagePack;
+using Replication.Cluster.Nodes;
 using Replication.Codecs;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using static Replication.Placement.PlacementFields;
+using static Replication.Cluster.Placement.PlacementFields;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>A placed group that continues from one node, or has no survivor if that is none.</summary>
 internal sealed record RecoveredPlace(GroupId Group, NodeId Source, long Generation, LogId SettledAt);

@@ -1,8 +1,9 @@
 using System.Collections.Immutable;
+using Replication.Cluster.Nodes;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>What a node has learned of the sizes of the placed groups. Immutable.</summary>
 /// <param name="Bytes">The last reported size of each group.</param>

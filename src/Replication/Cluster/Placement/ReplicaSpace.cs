@@ -1,7 +1,7 @@
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Tells whether this node has space for more replicas, and keeps track of their sizes.</summary>
 /// <remarks>A copy that does not fit is refused or deleted, so the disk looks fine afterwards. The node must remember

@@ -1,10 +1,11 @@
-using Replication.Placement.Planning;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Keeps nodes replaceable while a group wants more replicas than the cluster can hold. Such a group takes
 /// every new node, which would leave none for the replica of the old one.</summary>

@@ -1,9 +1,9 @@
 using MessagePack;
 using Replication.Codecs;
 using Replication.Primitives;
-using static Replication.Placement.PlacementFields;
+using static Replication.Cluster.Placement.PlacementFields;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>What a node reports about its disk.</summary>
 /// <param name="FreeBytes">The space above its reserve; negative below it.</param>

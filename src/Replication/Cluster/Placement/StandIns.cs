@@ -1,7 +1,7 @@
-using Replication.Placement.Planning;
+using Replication.Cluster.Placement.Planning;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Presents missing replicas, and those on nodes that have left the catalog, as replicas on dead nodes.
 /// </summary>

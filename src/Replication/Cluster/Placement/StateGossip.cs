@@ -2,7 +2,7 @@ using Replication.Groups;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Fetches the state from peers when the catalog's log does not bring it: on a witness, on a node that was
 /// removed, and after a restart while the catalog has no leader.</summary>

@@ -1,8 +1,9 @@
+using Replication.Cluster.Levels;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Storage.Identity;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>The creation or the removal of a group, an epoch floor, or a new level.</summary>
 /// <param name="Group">The group, as each node records it.</param>

@@ -1,13 +1,14 @@
 using System.Buffers;
 using MessagePack;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Placement;
 using Replication.Codecs;
 using Replication.Errors;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Storage.Identity;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>The MessagePack form of the catalog's commands, snapshots and packets. Each starts with the format
 /// version.</summary>

@@ -1,12 +1,13 @@
 using System.Buffers;
 using MessagePack;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
 using Replication.Errors;
-using Replication.Placement;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>The state machine of the catalog's Raft group.</summary>
 internal sealed class CatalogMachine : IStateMachine

@@ -1,7 +1,7 @@
 using Replication.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>What nodes tell each other about the catalog, outside its Raft group.</summary>
 internal abstract record CatalogPacket;

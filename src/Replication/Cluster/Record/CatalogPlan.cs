@@ -1,7 +1,7 @@
 using Replication.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>What a node must do to match the catalog. It is safe to stop after any step and plan again, also from an
 /// older state of the catalog.</summary>

@@ -1,8 +1,9 @@
 using System.Collections.Immutable;
+using Replication.Cluster.Levels;
 using Replication.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>A prefix of the catalog's committed changes. Of two states, the longer is the newer. Immutable.</summary>
 internal sealed record CatalogState

@@ -1,9 +1,10 @@
+using Replication.Cluster.Levels;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>The rules by which the groups that nodes report come into the catalog.</summary>
 internal static class Declarations

@@ -1,7 +1,7 @@
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>One attempt to agree on the id and the founders of the catalog's Raft group.</summary>
 /// <remarks>

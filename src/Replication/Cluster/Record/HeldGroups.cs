@@ -2,7 +2,7 @@ using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>Brings a node's declared and per-node groups in line with the catalog. One owner.</summary>
 internal sealed class HeldGroups(IRecordNode node)

@@ -4,7 +4,7 @@ using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>What a <see cref="RecordAgent"/> sees of its node, and what it can do there.</summary>
 /// <remarks>No call blocks. An action may be dropped: the agent repeats it until it sees the effect.</remarks>

@@ -1,12 +1,13 @@
+using Replication.Cluster.Levels;
+using Replication.Cluster.Levels.Gates;
 using Replication.Groups;
-using Replication.Groups.Formats;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>Takes a node through the gate to the cluster's record, and has the catalog decide about the node's
 /// declared groups. Stepped, with one owner. It sends nothing once both are done.</summary>

@@ -1,9 +1,8 @@
-using Replication.Groups.Formats;
-using Replication.Primitives;
+using Replication.Cluster.Levels;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>Collects the nodes' reports, and decides when the cluster may move to its record. One owner.</summary>
 /// <remarks>An existing cluster needs every node. A new one needs a majority of its founders: a group with a history

@@ -2,7 +2,7 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>What a node tells the others until the cluster has its record, and afterwards while it has a group that
 /// the catalog lacks.</summary>

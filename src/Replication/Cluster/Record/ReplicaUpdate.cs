@@ -1,10 +1,11 @@
-using Replication.Placement;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>The change that sets the replica count of all groups of a store or log, and places an unplaced one.
 /// </summary>

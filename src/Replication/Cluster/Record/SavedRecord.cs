@@ -1,9 +1,9 @@
 using System.Buffers.Binary;
+using Replication.Cluster.Placement;
 using Replication.Errors;
-using Replication.Placement;
 using Replication.Storage.Files;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>The last committed state of the catalog that a node has heard of. It lets the node start and route while
 /// the catalog has no majority. The file holds the incarnation (4 bytes) and a snapshot of the catalog.</summary>

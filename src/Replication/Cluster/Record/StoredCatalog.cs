@@ -8,7 +8,7 @@ using Replication.Storage.Records;
 using Replication.Storage.Snapshots;
 using Replication.Storage.Wal;
 
-namespace Replication.Catalog;
+namespace Replication.Cluster.Record;
 
 /// <summary>Reads the catalog of a stopped node as a quorum recovery would leave it: with every entry applied.
 /// </summary>

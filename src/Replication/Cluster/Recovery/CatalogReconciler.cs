@@ -1,14 +1,15 @@
-using Replication.Catalog;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
+using Replication.Cluster.Record;
 using Replication.Groups.Recovering;
-using Replication.Placement;
-using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Identity;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>Makes a stale catalog agree with what the survivors know and hold.</summary>
 internal static class CatalogReconciler

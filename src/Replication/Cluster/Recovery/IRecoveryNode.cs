@@ -1,12 +1,12 @@
-using Replication.Catalog;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Record;
 using Replication.Groups.Recovering;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>What a <see cref="RecoveryAgent"/> sees of its node, and what it can do there.</summary>
 internal interface IRecoveryNode

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>Where a recovery has cut a group's history. Both entries are zero if the group had no survivor.</summary>
 /// <param name="Group">The group.</param>

@@ -1,7 +1,7 @@
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>The nodes that have recently shown that they run, although this node may refuse them.</summary>
 internal sealed class PeerContacts

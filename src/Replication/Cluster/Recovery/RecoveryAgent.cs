@@ -1,14 +1,13 @@
 using System.Collections.Immutable;
 using MessagePack;
 using Microsoft.Extensions.Logging;
+using Replication.Cluster.Levels;
 using Replication.Errors;
-using Replication.Groups.Formats;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>A node's part in recoveries from lost nodes. Stepped, with one owner.</summary>
 /// <remarks>It acts only on an operator's command. docs/contribute/recovery.md explains why it is safe.</remarks>

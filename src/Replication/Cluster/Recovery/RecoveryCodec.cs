@@ -1,15 +1,15 @@
 using MessagePack;
-using Replication.Catalog;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Record;
 using Replication.Codecs;
 using Replication.Groups.Recovering;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using static Replication.Placement.PlacementFields;
+using static Replication.Cluster.Placement.PlacementFields;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>The MessagePack form of a recovery's packets and files. It shares the placement's version.</summary>
 internal static class RecoveryCodec

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>Log events of the recovery from lost nodes, 5700 to 5729.</summary>
 internal static partial class RecoveryEvents

@@ -1,11 +1,11 @@
 using System.Collections.Immutable;
-using Replication.Catalog;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Record;
 using Replication.Groups.Recovering;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>What recovery agents tell each other.</summary>
 /// <param name="Run">A random number for one execution of the command.</param>

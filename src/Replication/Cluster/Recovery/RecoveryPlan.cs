@@ -1,11 +1,11 @@
 using System.Collections.Immutable;
+using Replication.Cluster.Placement;
 using Replication.Groups.Recovering;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>What one recovery does. No two plans that a node has saved have the same number.</summary>
 /// <param name="Number">The recovery's number.</param>

@@ -4,7 +4,7 @@ using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>Decides which groups a recovery touches, and how each continues. It is a pure function.</summary>
 internal static class RecoveryPlanner

@@ -3,7 +3,7 @@ using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>What a node durably remembers of recoveries from lost nodes.</summary>
 /// <param name="Number">The latest recovery that it has joined. It refuses earlier ones.</param>

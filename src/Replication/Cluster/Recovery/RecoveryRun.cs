@@ -1,10 +1,10 @@
 using System.Collections.Immutable;
-using Replication.Catalog;
+using Replication.Cluster.Record;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>One execution of the command, which takes all survivors through the stages. It stores nothing.</summary>
 internal sealed class RecoveryRun

@@ -1,15 +1,15 @@
 using System.Collections.Immutable;
-using Replication.Catalog;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Record;
 using Replication.Groups;
 using Replication.Groups.Recovering;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>A survivor's part in one stage. Every step may be repeated, also after a crash.</summary>
 internal sealed class StageWork(RecoveryAgent agent, StageRequest request)

@@ -4,7 +4,7 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>Stops a node that was given up, once it knows which of its replicas have writes beyond the cut.</summary>
 internal sealed class StopWork

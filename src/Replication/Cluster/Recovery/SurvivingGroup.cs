@@ -4,7 +4,7 @@ using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>What the survivors hold of one group.</summary>
 /// <param name="record">The catalog's record of it, or else a replica's.</param>

@@ -1,14 +1,15 @@
 using System.Collections.Immutable;
-using Replication.Catalog;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Record;
 using Replication.Groups.Moving;
 using Replication.Groups.Recovering;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Recovery;
+namespace Replication.Cluster.Recovery;
 
 /// <summary>The inventories of the surviving nodes, combined. Immutable.</summary>
 internal sealed class Survivors

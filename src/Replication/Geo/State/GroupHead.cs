@@ -1,9 +1,9 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using MessagePack;
+using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Errors;
-using Replication.Groups.Formats;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Primitives;

@@ -1,6 +1,6 @@
+using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Groups.Applying;
-using Replication.Groups.Formats;
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft;

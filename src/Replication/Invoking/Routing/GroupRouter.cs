@@ -1,13 +1,14 @@
 using Replication.Backup.Creating;
+using Replication.Cluster.Placement.Shell;
 using Replication.Errors;
 using Replication.Geo;
-using Replication.Hosting.Placing;
-using Replication.Invoking;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 using Replication.Transport.InMemory;
 
-namespace Replication.Hosting.Routing;
+namespace Replication.Invoking.Routing;
 
 /// <summary>Tells where a host's calls to a group go. Thread-safe.</summary>
 /// <remarks>Its view may be stale. That costs only a retry, because a replica refuses calls unless it is a member.

@@ -1,7 +1,7 @@
 using Replication.Backup.Creating;
 using Replication.Geo;
 
-namespace Replication.Hosting.Routing;
+namespace Replication.Invoking.Routing;
 
 /// <summary>The groups of one host, or those that a host reaches through its network.</summary>
 internal interface IGroupAccess

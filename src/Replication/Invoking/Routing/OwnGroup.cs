@@ -1,7 +1,8 @@
 using Replication.Backup.Creating;
 using Replication.Geo;
+using Replication.Runtime;
 
-namespace Replication.Hosting.Routing;
+namespace Replication.Invoking.Routing;
 
 /// <summary>One group of this host. Unlike its name, it never leads to a successor.</summary>
 internal sealed class OwnGroup(HostedGroup hosted, IGroupAccess host) : IGroupAccess

@@ -1,14 +1,13 @@
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using Replication.Errors;
-using Replication.Invoking;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;
 using Replication.Sessions;
 using static Replication.Errors.RetryState;
 
-namespace Replication.Hosting.Routing;
+namespace Replication.Invoking.Routing;
 
 /// <summary>Runs a host's calls on a replica of one group, and on another if that one leaves. Thread-safe.</summary>
 /// <param name="router">The host's router.</param>

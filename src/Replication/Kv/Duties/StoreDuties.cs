@@ -1,5 +1,5 @@
+using Replication.Cluster.Levels.Gates;
 using Replication.Groups;
-using Replication.Groups.Formats;
 using Replication.Groups.Scheduling;
 using Replication.Kv.Machine;
 using Replication.Primitives;

@@ -1,7 +1,7 @@
 using System.Buffers;
 using MessagePack;
+using Replication.Cluster.Levels;
 using Replication.Codecs;
-using Replication.Groups.Formats;
 using Replication.Kv.Transactions;
 using Replication.Primitives;
 using Replication.StateMachines;

@@ -1,8 +1,9 @@
 using System.Text;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Levels.Gates.Shell;
 using Replication.Errors;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
-using Replication.Groups.Formats;
 using Replication.Groups.Shell;
 using Replication.Kv.Duties;
 using Replication.Kv.History;

@@ -1,5 +1,6 @@
+using Replication.Cluster.Levels;
+using Replication.Cluster.Levels.Gates;
 using Replication.Groups;
-using Replication.Groups.Formats;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
 using Replication.Log.Machine;

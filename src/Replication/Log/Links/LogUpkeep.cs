@@ -1,5 +1,5 @@
+using Replication.Cluster.Levels;
 using Replication.Codecs;
-using Replication.Groups.Formats;
 using Replication.StateMachines;
 
 namespace Replication.Log.Links;

@@ -1,8 +1,8 @@
 using System.Buffers.Binary;
 using MessagePack;
+using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Errors;
-using Replication.Groups.Formats;
 using Replication.StateMachines;
 
 namespace Replication.Log.Machine;

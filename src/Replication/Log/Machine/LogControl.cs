@@ -1,8 +1,8 @@
 using System.Buffers;
 using System.Text;
 using MessagePack;
+using Replication.Cluster.Levels;
 using Replication.Codecs;
-using Replication.Groups.Formats;
 using Replication.StateMachines;
 
 namespace Replication.Log.Machine;

@@ -1,7 +1,9 @@
+using Replication.Cluster.Levels;
+using Replication.Cluster.Levels.Gates;
+using Replication.Cluster.Levels.Gates.Shell;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
-using Replication.Groups.Formats;
 using Replication.Groups.Shell;
 using Replication.Log.Links;
 using Replication.Log.Machine;

@@ -4,7 +4,7 @@ using System.Text.Unicode;
 using Replication.Kv;
 using Replication.Partitioning;
 
-namespace Replication.JsonCollections;
+namespace Replication.Patterns.Collections;
 
 /// <summary>Where a collection's items are. An ordinary store counts as one partition.</summary>
 internal sealed class CollectionKeys(

@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 using Replication.Kv;
 using Replication.Partitioning;
 
-namespace Replication.JsonCollections;
+namespace Replication.Patterns.Collections;
 
 /// <summary>Lists and watches a collection's keys, from a continuation token.</summary>
 internal sealed class CollectionReader(CollectionKeys keys)

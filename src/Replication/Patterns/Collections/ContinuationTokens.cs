@@ -3,7 +3,7 @@ using System.IO.Hashing;
 using System.Text;
 using Replication.Kv.Machine;
 
-namespace Replication.JsonCollections;
+namespace Replication.Patterns.Collections;
 
 /// <summary>The tokens of one collection's pages or watches: base64url of a version, a text and a checksum.</summary>
 /// <remarks>The checksum detects mistakes, not forgery. The text never has the prefix, so a forged token can only

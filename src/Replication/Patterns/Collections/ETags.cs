@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Security.Cryptography;
 using Replication.Kv;
 
-namespace Replication.JsonCollections;
+namespace Replication.Patterns.Collections;
 
 /// <summary>An ETag is a hash of an item's key, revision and value.</summary>
 /// <remarks>A restore or failover reuses revisions, so a revision alone could match other data. Hashing the value,

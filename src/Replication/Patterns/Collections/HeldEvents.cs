@@ -1,7 +1,7 @@
 using Replication.Kv;
 using Replication.Log;
 
-namespace Replication.JsonCollections;
+namespace Replication.Patterns.Collections;
 
 /// <summary>The events of one partition that its relay passes over for now: those that cannot be published, and the
 /// later ones of the same items. They stay in the store. Not thread-safe.</summary>

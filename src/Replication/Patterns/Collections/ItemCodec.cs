@@ -4,7 +4,7 @@ using System.Text.Json.Serialization.Metadata;
 using Replication.Kv;
 using Replication.Values;
 
-namespace Replication.JsonCollections;
+namespace Replication.Patterns.Collections;
 
 /// <summary>Turns a collection's items into bytes and back, as its options say.</summary>
 internal sealed class ItemCodec<T>

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using Replication.Kv;
 
-namespace Replication.JsonCollections;
+namespace Replication.Patterns.Collections;
 
 /// <summary>A new value, or null for a delete, with the outbox rows for a log.</summary>
 internal sealed record ItemWrite(byte[]? Value, string? Log, byte[][] Events);

@@ -2,9 +2,9 @@ using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.Logging;
-using Replication.JsonCollections;
 using Replication.Kv;
 using Replication.Partitioning;
+using Replication.Patterns.Collections;
 using static Replication.ValueFormats;
 
 namespace Replication;

@@ -7,7 +7,7 @@ using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Sessions;
 
-namespace Replication.JsonCollections;
+namespace Replication.Patterns.Collections;
 
 /// <summary>Moves events from the partitions of a store to a log.</summary>
 /// <remarks>Every batch starts at the oldest stored event, is appended atomically, and is deleted only afterwards. So

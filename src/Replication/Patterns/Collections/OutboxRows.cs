@@ -11,7 +11,7 @@ using Replication.Log;
 using Replication.Log.Producing;
 using Replication.Primitives;
 
-namespace Replication.JsonCollections;
+namespace Replication.Patterns.Collections;
 
 /// <summary>The stored form of events that wait for their relay.</summary>
 /// <remarks>A key is <c>_outbox/LOG/{TAG}/~REVISION/WRITE/INDEX</c>. The tag selects its item's partition. The store

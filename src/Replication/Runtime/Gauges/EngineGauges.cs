@@ -4,7 +4,7 @@ using Replication.Storage.Caching;
 using Replication.Storage.Engine;
 using Replication.Storage.Manifests;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Registers the instruments of the built-in engine. Groups with another engine report nothing.</summary>
 internal sealed class EngineGauges(ReplicationMetrics metrics, Func<IEnumerable<HostedGroup>> groups)

@@ -2,13 +2,14 @@ using System.Diagnostics.Metrics;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Resources;
-using Replication.Hosting.Scrubbing;
+using Replication.Hosting;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Runtime.Scrubbing;
 using Replication.Storage.Wal;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Registers the gauges of a host. They read published state, and never wait for an executor.</summary>
 internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<HostedGroup>> groups)

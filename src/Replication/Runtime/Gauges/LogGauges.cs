@@ -3,7 +3,7 @@ using Replication.Diagnostics;
 using Replication.Log;
 using Replication.Raft.Primitives;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Measures a host's replicated logs and their named consumers.</summary>
 /// <remarks>Only a leader reports them, because a follower that is cut off would repeat an old lag.</remarks>

@@ -1,9 +1,11 @@
-using Replication.Catalog;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Record;
 using Replication.Diagnostics;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Combines a host's startup definition with what its directory records.</summary>
 internal static class DeclaredGroups

@@ -13,7 +13,7 @@ using Replication.Storage.Identity;
 using Replication.Storage.Snapshots;
 using Replication.Storage.Wal;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>A group that the data directory holds, but that the application does not define.</summary>
 /// <param name="Id">Its id.</param>

@@ -1,4 +1,4 @@
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>How many groups fit a node's memory limit. It limits creation only, so existing data always opens.
 /// </summary>

@@ -1,19 +1,20 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
-using Replication.Catalog;
+using Replication.Cluster.Record;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups;
 using Replication.Groups.Moving;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Creates and removes groups while the host runs, on a thread of its own: those of one name in order, others
 /// side by side.</summary>

@@ -1,5 +1,6 @@
 using Replication.Primitives;
 using Replication.Raft.Members;
+using Replication.Runtime;
 using Replication.Storage.Identity;
 
 namespace Replication.Hosting;

@@ -1,9 +1,10 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Refuses a definition that changes the kind of a group. Another kind would skip the group's commands as
 /// malformed, and the next checkpoint would discard them.</summary>

@@ -1,5 +1,6 @@
+using Replication.Cluster.Levels;
 using Replication.Errors;
-using Replication.Groups.Formats;
+using Replication.Hosting;
 using Replication.Kv.Machine;
 using Replication.Log.Links;
 using Replication.Log.Machine;
@@ -15,7 +16,7 @@ using Replication.Storage.Records;
 using Replication.Storage.Snapshots;
 using Replication.Storage.Wal;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Infers the kind of a group from its checkpoint and its commands, where no kind is recorded.</summary>
 internal sealed class GroupKindEvidence

@@ -1,11 +1,11 @@
 using System.Collections.Concurrent;
-using Replication.Catalog;
+using Replication.Cluster.Record;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>What this node knows of groups that were created or removed while it ran. Callable from any thread; one
 /// change of a group at a time.</summary>

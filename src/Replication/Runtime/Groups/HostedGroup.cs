@@ -1,11 +1,12 @@
+using Replication.Cluster.Levels.Gates;
+using Replication.Cluster.Levels.Legacy.Shell;
 using Replication.Diagnostics;
 using Replication.Geo.Shell;
 using Replication.Groups;
-using Replication.Groups.Formats;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.Duties;
-using Replication.Kv.Shell;
 using Replication.Log;
 using Replication.Log.Links;
 using Replication.Log.Machine;
@@ -16,7 +17,7 @@ using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>A group of this host: its state machine, and what callers reach it by once it runs.</summary>
 /// <param name="record">What it is.</param>

@@ -1,8 +1,11 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
-using Replication.Catalog;
-using Replication.Groups.Formats;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Levels.Gates;
+using Replication.Cluster.Levels.Legacy.Shell;
+using Replication.Cluster.Record;
 using Replication.Groups.Resources;
+using Replication.Hosting;
 using Replication.Kv.Duties;
 using Replication.Kv.Machine;
 using Replication.Log.Machine;
@@ -14,7 +17,7 @@ using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Storage.Snapshots;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>The groups of a host by name; opens their state machines. Callable from any thread.</summary>
 internal sealed class HostedGroups : IDisposable

@@ -1,12 +1,12 @@
 using MessagePack;
-using Replication.Groups.Formats;
+using Replication.Cluster.Levels;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Transport;
-using static Replication.Placement.PlacementFields;
+using static Replication.Cluster.Placement.PlacementFields;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Asks peers which groups have a leader that this node does not hear from. It wakes no group. Thread-safe,
 /// with one poll at a time.</summary>

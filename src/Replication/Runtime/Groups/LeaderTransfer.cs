@@ -1,7 +1,8 @@
+using Replication.Hosting;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Hands a group's leadership over for a caller, and waits for the result.</summary>
 internal static class LeaderTransfer

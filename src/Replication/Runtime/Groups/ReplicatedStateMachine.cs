@@ -1,6 +1,5 @@
 using Replication.Groups.Shell;
 using Replication.Kv;
-using Replication.Kv.Shell;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;

@@ -1,7 +1,7 @@
 using Replication.Groups.Resources;
 using Replication.Sessions;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>A node's turn for whole session tables, which count against its budget for sessions.</summary>
 internal sealed class SessionTableTurn(SharedMemory sessions) : ISessionTableTurn

@@ -2,7 +2,7 @@ using System.Globalization;
 using Microsoft.Extensions.Configuration;
 using Replication.Raft.Quorums;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Reads <see cref="CopyRule"/> values from configuration. The binder cannot: it leaves an immutable object
 /// unchanged and skips invalid dictionary items, which would silently weaken durability.</summary>

@@ -1,11 +1,12 @@
 using System.ComponentModel;
 using Microsoft.Extensions.Configuration;
 using Replication.Backup;
+using Replication.Cluster.Levels;
 using Replication.Encryption;
 using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
+using Replication.Runtime;
 using Replication.Storage.Engine;
 
 namespace Replication.Hosting;

@@ -1,6 +1,6 @@
 using Replication.Raft.Primitives;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Takes the date from a test's clock, and timers from the system. Batching and retries would stall on a
 /// clock that stands still, and a jump would time out every running call.</summary>

@@ -5,7 +5,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Snapshots;
 
-namespace Replication.Hosting.Scrubbing;
+namespace Replication.Runtime.Scrubbing;
 
 /// <summary>Verifies the newest snapshot file of a custom state machine or of the catalog, while it runs.</summary>
 internal sealed class CheckpointCheck(IFileSystem files, GroupPlace place)

@@ -13,7 +13,7 @@ using Replication.Storage.Identity;
 using Replication.Storage.Manifests;
 using Replication.Storage.Wal;
 
-namespace Replication.Hosting.Scrubbing;
+namespace Replication.Runtime.Scrubbing;
 
 /// <summary>Verifies and repairs the files that a start needs, other than tables, on a thread of its own.</summary>
 internal sealed class HostScrub(

@@ -5,7 +5,7 @@ using Replication.Groups.Shell;
 using Replication.Storage.Files;
 using Replication.Storage.Tables;
 
-namespace Replication.Hosting.Scrubbing;
+namespace Replication.Runtime.Scrubbing;
 
 /// <summary>A running node's view of its disk, below any encryption. A call that meets a
 /// <see cref="FileErrors.IsTemporary">temporary error</see> waits, as it would for a slow disk. Thread-safe.</summary>

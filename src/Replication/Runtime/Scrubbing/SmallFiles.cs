@@ -1,11 +1,11 @@
 using System.Collections.Concurrent;
-using Replication.Catalog;
+using Replication.Cluster.Record;
 using Replication.Errors;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting.Scrubbing;
+namespace Replication.Runtime.Scrubbing;
 
 /// <summary>Keeps a copy of each small file that a start reads, to write it again if it is damaged. Thread-safe.
 /// </summary>

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Primitives;
 using Replication.Storage.Files;
 

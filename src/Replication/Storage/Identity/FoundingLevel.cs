@@ -1,5 +1,5 @@
+using Replication.Cluster.Levels;
 using Replication.Errors;
-using Replication.Primitives;
 using Replication.Storage.Files;
 
 namespace Replication.Storage.Identity;

@@ -1,4 +1,5 @@
-using Replication.Catalog;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Record;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Members;

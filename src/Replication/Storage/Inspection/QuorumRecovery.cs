@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using Replication.Catalog;
+using Replication.Cluster.Record;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Replication.CrashImages.Exploring;
 using Replication.Groups.Persistence;
 using Replication.Storage.Wal;
 using Replication.Testing.Disks;

@@ -1,3 +1,4 @@
+using Replication.CrashImages.Exploring;
 using Replication.Storage.Files;
 using Replication.Storage.Shipping;
 using Replication.Storage.Tables;

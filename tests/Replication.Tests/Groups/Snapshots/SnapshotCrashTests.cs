@@ -1,3 +1,4 @@
+using Replication.CrashImages.Exploring;
 using Replication.Groups.Snapshots;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;

@@ -1,6 +1,6 @@
 using System.Diagnostics.Metrics;
+using Replication.Cluster.Placement;
 using Replication.Diagnostics;
-using Replication.Placement;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Transport;

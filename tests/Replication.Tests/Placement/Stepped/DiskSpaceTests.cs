@@ -1,7 +1,7 @@
 using MessagePack;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
 using Replication.Errors;
-using Replication.Placement;
-using Replication.Placement.Planning;
 
 namespace Replication.Tests.Placement.Stepped;
 

@@ -1,5 +1,6 @@
-using Replication.Placement;
-using Replication.Primitives;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
 
 namespace Replication.Tests.Placement.Stepped;
 

@@ -1,5 +1,5 @@
-using Replication.Placement;
-using Replication.Placement.Planning;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
 
 namespace Replication.Tests.Placement.Stepped;
 

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
 using Replication.Diagnostics;
-using Replication.Placement;
-using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;

@@ -1,7 +1,8 @@
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;

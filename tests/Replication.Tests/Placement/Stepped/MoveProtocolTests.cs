@@ -1,4 +1,4 @@
-using Replication.Placement;
+using Replication.Cluster.Placement;
 using Replication.Raft.Primitives;
 
 namespace Replication.Tests.Placement.Stepped;

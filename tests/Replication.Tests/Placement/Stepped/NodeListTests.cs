@@ -1,7 +1,8 @@
 using MessagePack;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
 using Replication.Errors;
-using Replication.Placement;
-using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 

@@ -1,7 +1,7 @@
 using MessagePack;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
 using Replication.Errors;
-using Replication.Placement;
-using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;

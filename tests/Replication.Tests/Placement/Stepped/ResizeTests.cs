@@ -1,5 +1,7 @@
-using Replication.Placement;
-using Replication.Placement.Planning;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 

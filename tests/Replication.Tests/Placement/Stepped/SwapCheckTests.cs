@@ -1,5 +1,6 @@
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
 using Replication.Groups;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;

@@ -1,4 +1,5 @@
 using System.Buffers;
+using Replication.CrashImages.Exploring;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;

@@ -1,12 +1,12 @@
 using Replication.Diagnostics;
+using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
-using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Groups.Formats;
+namespace Replication.Cluster.Levels.Gates;
 
 /// <summary>Moves a group to a newer format with one log entry, once the cluster's level allows it or every member has
 /// agreed. The same kind of entry starts a new epoch after a quorum recovery. Stepped by the group's executor.

@@ -1,6 +1,4 @@
-using Replication.Primitives;
-
-namespace Replication.Groups.Formats;
+namespace Replication.Cluster.Levels.Gates;
 
 /// <summary>What a node's format gates know of the cluster's level. Thread-safe.</summary>
 internal sealed class NodeLevel

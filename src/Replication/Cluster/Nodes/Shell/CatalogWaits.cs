@@ -1,7 +1,9 @@
-using Replication.Hosting.Cataloging;
-using Replication.Placement;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Shell;
+using Replication.Cluster.Record.Shell;
+using Replication.Runtime;
 
-namespace Replication.Hosting.Placing;
+namespace Replication.Cluster.Nodes.Shell;
 
 /// <summary>Lets a call wait until the controller has brought the catalog's members up to date. Each wait gives up
 /// after the write timeout, and the controller continues. Thread-safe.</summary>

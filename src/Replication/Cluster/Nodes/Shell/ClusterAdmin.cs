@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
+using Replication.Cluster.Nodes.Shell;
+using Replication.Cluster.Placement.Shell;
 using Replication.Errors;
-using Replication.Hosting.Enrolling;
-using Replication.Hosting.Scaling;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

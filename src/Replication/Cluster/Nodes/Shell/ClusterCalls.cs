@@ -1,17 +1,18 @@
+using Replication.Cluster.Levels;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Shell;
+using Replication.Cluster.Record.Shell;
 using Replication.Diagnostics;
 using Replication.Errors;
-using Replication.Groups.Formats;
-using Replication.Hosting.Cataloging;
-using Replication.Hosting.Enrolling;
-using Replication.Hosting.Placing;
-using Replication.Placement;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
-namespace Replication.Hosting.Scaling;
+namespace Replication.Cluster.Nodes.Shell;
 
 /// <summary>Runs the calls of <see cref="ClusterAdmin"/> on a host. Thread-safe.</summary>
 internal sealed class ClusterCalls(

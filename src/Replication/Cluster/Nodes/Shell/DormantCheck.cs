@@ -1,12 +1,12 @@
-using Replication.Catalog;
+using Replication.Cluster.Placement.Shell;
+using Replication.Cluster.Record;
+using Replication.Cluster.Record.Shell;
 using Replication.Errors;
-using Replication.Hosting.Cataloging;
-using Replication.Hosting.Placing;
-using Replication.Placement;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Hosting.Scaling;
+namespace Replication.Cluster.Nodes.Shell;
 
 /// <summary>Keeps node changes from taking the majority of a dormant state machine, which cannot follow them.
 /// Thread-safe.</summary>

@@ -1,11 +1,9 @@
 using Replication.Errors;
-using Replication.Hosting.Scaling;
-using Replication.Placement;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting.Enrolling;
+namespace Replication.Cluster.Nodes.Shell;
 
 /// <summary>Decides whether a node may join and under which id, from one reading of the record.</summary>
 /// <param name="request">What the operator asked for.</param>

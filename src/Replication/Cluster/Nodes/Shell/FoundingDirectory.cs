@@ -1,9 +1,9 @@
-using Replication.Primitives;
+using Replication.Cluster.Levels;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting;
+namespace Replication.Cluster.Nodes.Shell;
 
 /// <summary>The locked data directory of a node that has never run. An empty one takes one identity: a bootstrap
 /// prepares it as a founder, or an existing cluster enrolls it under a new id. Thread-safe.</summary>

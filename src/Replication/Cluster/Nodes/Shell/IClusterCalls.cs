@@ -1,7 +1,8 @@
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting.Scaling;
+namespace Replication.Cluster.Nodes.Shell;
 
 /// <summary>The calls behind <see cref="ClusterAdmin"/>, on a host or over the network. All are idempotent.</summary>
 internal interface IClusterCalls

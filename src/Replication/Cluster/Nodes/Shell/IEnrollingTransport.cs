@@ -1,7 +1,7 @@
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting.Enrolling;
+namespace Replication.Cluster.Nodes.Shell;
 
 /// <summary>A transport that reaches nodes by their address, before they have an id.</summary>
 internal interface IEnrollingTransport

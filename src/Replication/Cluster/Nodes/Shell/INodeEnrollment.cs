@@ -1,7 +1,7 @@
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting.Enrolling;
+namespace Replication.Cluster.Nodes.Shell;
 
 /// <summary>Takes an empty node into the cluster, on a host or over the network. The call is idempotent.</summary>
 internal interface INodeEnrollment

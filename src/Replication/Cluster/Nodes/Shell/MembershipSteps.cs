@@ -1,13 +1,13 @@
 using Replication.Errors;
 using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
-using Replication.Placement;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Hosting;
+namespace Replication.Cluster.Nodes.Shell;
 
 /// <summary>Sends a caller's change to a group's leader, which may run an earlier release, in the steps of
 /// <see cref="MemberLists"/>. It needs no catalog.</summary>

@@ -1,17 +1,16 @@
+using Replication.Cluster.Placement.Planning;
+using Replication.Cluster.Record.Shell;
 using Replication.Errors;
-using Replication.Hosting.Cataloging;
-using Replication.Hosting.Placing;
-using Replication.Placement;
-using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 using Replication.Storage.Identity;
 using Replication.Transport;
-using static Replication.Hosting.Scaling.NodeErrors;
+using static Replication.Cluster.Nodes.Shell.NodeErrors;
 
-namespace Replication.Hosting.Scaling;
+namespace Replication.Cluster.Nodes.Shell;
 
 /// <summary>Adds or removes a node where no record can hold that intent, as a direct change to each group. Each step
 /// is accepted only while the group's members are unchanged, so calls may overlap and be repeated. Thread-safe.

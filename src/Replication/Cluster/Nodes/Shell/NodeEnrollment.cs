@@ -1,13 +1,12 @@
+using Replication.Cluster.Placement.Shell;
 using Replication.Errors;
-using Replication.Hosting.Placing;
-using Replication.Hosting.Scaling;
-using Replication.Placement;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting.Enrolling;
+namespace Replication.Cluster.Nodes.Shell;
 
 /// <summary>Gives an empty node an id, and then adds it like any joining node. Thread-safe.</summary>
 /// <remarks>The record binds an id to one directory before the node takes it, and a directory takes only one id.

@@ -1,12 +1,11 @@
 using Replication.Errors;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
-namespace Replication.Hosting.Scaling;
+namespace Replication.Cluster.Nodes.Shell;
 
 /// <summary>The refusals of node changes, with or without the record.</summary>
 internal static class NodeErrors

@@ -1,16 +1,17 @@
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Planning;
+using Replication.Cluster.Placement.Shell;
+using Replication.Cluster.Record.Shell;
 using Replication.Errors;
 using Replication.Groups.Proposals;
-using Replication.Hosting.Cataloging;
-using Replication.Hosting.Placing;
-using Replication.Placement;
-using Replication.Placement.Planning;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using static Replication.Hosting.Scaling.NodeErrors;
+using static Replication.Cluster.Nodes.Shell.NodeErrors;
 
-namespace Replication.Hosting.Scaling;
+namespace Replication.Cluster.Nodes.Shell;
 
 /// <summary>Checks a node change, writes it to the record, and waits until the controller has carried it out.
 /// Thread-safe.</summary>

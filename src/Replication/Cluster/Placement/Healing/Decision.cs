@@ -2,7 +2,7 @@ using System.Globalization;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>The kinds of action, most urgent first.</summary>
 internal enum HealingGoal

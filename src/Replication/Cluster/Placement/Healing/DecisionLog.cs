@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 using Replication.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Logs decisions. One that is not carried out recurs at every step, and is logged again only if it changes
 /// or after a while.</summary>

@@ -1,7 +1,8 @@
+using Replication.Cluster.Nodes;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Lets one node of the cluster act at a time.</summary>
 /// <remarks>A node announces that it waits, and acts once that has reached its peers, no peer acts, and no peer with a

@@ -4,7 +4,7 @@ using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>What this node has observed of a group during one term as its leader. Times are those of the agent's
 /// clock.</summary>

@@ -1,10 +1,11 @@
+using Replication.Cluster.Nodes;
 using Replication.Groups;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>The replacements and leader moves that nobody asked for: observes the groups that this node leads, takes
 /// turns with its peers, and starts one action at a time.</summary>

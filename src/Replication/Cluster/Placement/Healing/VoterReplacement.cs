@@ -1,8 +1,9 @@
-using Replication.Placement.Planning;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement.Planning;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Decides whether a group replaces a dead voter, and with which learner. With the record, the decision for
 /// the catalog is one for the node list.</summary>

@@ -1,9 +1,10 @@
-using Replication.Placement.Planning;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Decides which node should lead a group. The coordinator asks it when a store's leaders are to be spread,
 /// and self-healing asks it about the groups that this node leads.</summary>

@@ -1,8 +1,9 @@
-using Replication.Placement.Planning;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>Sends the transfers that the <see cref="LeaderBalancer"/> chooses for the stores whose leaders are yet to
 /// be spread, and waits for them. Runs on the coordinator.</summary>

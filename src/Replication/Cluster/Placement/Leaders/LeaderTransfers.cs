@@ -1,7 +1,8 @@
+using Replication.Cluster.Nodes;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement;
+namespace Replication.Cluster.Placement;
 
 /// <summary>A node's part in spreading leaders: carries out the coordinator's orders, and tells the catalog of a
 /// restart and of an operator's transfers.</summary>

@@ -1,4 +1,4 @@
-namespace Replication.Placement.Planning;
+namespace Replication.Cluster.Placement.Planning;
 
 /// <summary>Evens out the replicas of each store, and then those of all stores together, over the active nodes.
 /// </summary>

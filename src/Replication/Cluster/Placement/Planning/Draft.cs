@@ -2,7 +2,7 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
-namespace Replication.Placement.Planning;
+namespace Replication.Cluster.Placement.Planning;
 
 /// <summary>The planner's working copy of a placement, with the moves that led to it.</summary>
 internal sealed class Draft

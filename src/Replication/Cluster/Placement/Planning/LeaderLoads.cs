@@ -1,6 +1,6 @@
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement.Planning;
+namespace Replication.Cluster.Placement.Planning;
 
 /// <summary>How many placed groups each node leads, of each store and in total.</summary>
 internal sealed class LeaderLoads

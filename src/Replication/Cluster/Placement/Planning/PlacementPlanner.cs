@@ -1,6 +1,6 @@
 using Replication.Raft.Primitives;
 
-namespace Replication.Placement.Planning;
+namespace Replication.Cluster.Placement.Planning;
 
 /// <summary>Decides where replicas belong. Both methods are pure functions.</summary>
 /// <remarks>The goals, by priority: obey the residency and commit rules, spread each group over regions, keep disks

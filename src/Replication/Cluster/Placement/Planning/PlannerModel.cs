@@ -2,7 +2,7 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
-namespace Replication.Placement.Planning;
+namespace Replication.Cluster.Placement.Planning;
 
 /// <summary>What the planner may do with a node.</summary>
 internal enum PlannerNodeState

@@ -1,7 +1,7 @@
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
-namespace Replication.Placement.Planning;
+namespace Replication.Cluster.Placement.Planning;
 
 /// <summary>Chooses the replicas that a group gives up after its count was lowered.</summary>
 internal static class Surplus

@@ -1,9 +1,10 @@
+using Replication.Cluster.Nodes;
 using Replication.Groups;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
-namespace Replication.Placement.Planning;
+namespace Replication.Cluster.Placement.Planning;
 
 /// <summary>Chooses the voters of the cluster or of an unplaced group. Pure; applying it twice changes nothing.
 /// </summary>

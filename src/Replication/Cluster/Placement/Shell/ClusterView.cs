@@ -1,11 +1,11 @@
 using System.Collections.Concurrent;
-using Replication.Catalog;
-using Replication.Hosting.Cataloging;
-using Replication.Placement;
+using Replication.Cluster.Record;
+using Replication.Cluster.Record.Shell;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
 
-namespace Replication.Hosting.Placing;
+namespace Replication.Cluster.Placement.Shell;
 
 /// <summary>What a node knows of the cluster's nodes and stores at one moment. It may be stale. Thread-safe.</summary>
 internal sealed class ClusterView(CatalogState catalog, PlacementState placement, Membership nodes)

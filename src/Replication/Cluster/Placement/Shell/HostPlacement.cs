@@ -1,12 +1,13 @@
-using Replication.Catalog;
+using Replication.Cluster.Levels.Legacy.Shell;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Record;
+using Replication.Cluster.Record.Shell;
 using Replication.Errors;
-using Replication.Hosting.Cataloging;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Hosting.Placing;
+namespace Replication.Cluster.Placement.Shell;
 
 /// <summary>Reads and changes the cluster's placement from any node. Thread-safe.</summary>
 internal sealed class HostPlacement(

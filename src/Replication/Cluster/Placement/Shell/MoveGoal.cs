@@ -1,8 +1,9 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Hosting.Scaling;
+namespace Replication.Cluster.Placement.Shell;
 
 /// <summary>What a <see cref="MoveWatcher"/> waits for.</summary>
 /// <param name="Needs">Tells whether a move serves the goal.</param>

@@ -1,7 +1,9 @@
+using Replication.Cluster.Nodes.Shell;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 
-namespace Replication.Hosting.Scaling;
+namespace Replication.Cluster.Placement.Shell;
 
 /// <summary>Polls the placement until moves have finished or cannot finish. Thread-safe.</summary>
 internal sealed class MoveWatcher(IClusterCalls calls, TimeProvider time)

@@ -1,16 +1,18 @@
-using Replication.Catalog;
+using Replication.Cluster.Levels.Legacy.Shell;
+using Replication.Cluster.Nodes.Shell;
+using Replication.Cluster.Placement.Planning;
+using Replication.Cluster.Record;
+using Replication.Cluster.Record.Shell;
 using Replication.Diagnostics;
 using Replication.Errors;
-using Replication.Hosting.Placing;
-using Replication.Placement;
-using Replication.Placement.Planning;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Placement.Shell;
 
 /// <summary>Creates and deletes placed stores and logs, each with one command for all partitions. Thread-safe.
 /// </summary>

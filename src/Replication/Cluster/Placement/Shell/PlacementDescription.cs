@@ -1,15 +1,15 @@
-using Replication.Hosting.Placing;
-using Replication.Placement;
-using Replication.Placement.Planning;
+using Replication.Cluster.Placement.Planning;
+using Replication.Cluster.Record.Shell;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting.Scaling;
+namespace Replication.Cluster.Placement.Shell;
 
 /// <summary>Describes what a node knows of the placement. Thread-safe.</summary>
-internal sealed class PlacementDescription(Cataloging.CatalogContext host, HostPlacement placement)
+internal sealed class PlacementDescription(CatalogContext host, HostPlacement placement)
 {
     /// <summary>Tells whether this node is in contact with another. Nodes report to each other only while there are
     /// placed groups.</summary>

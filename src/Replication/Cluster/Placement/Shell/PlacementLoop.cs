@@ -1,18 +1,20 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
-using Replication.Catalog;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Record;
+using Replication.Cluster.Record.Shell;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
-using Replication.Hosting.Cataloging;
-using Replication.Placement;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
-namespace Replication.Hosting.Placing;
+namespace Replication.Cluster.Placement.Shell;
 
 /// <summary>Steps a host's <see cref="PlacementAgent"/>, and carries out its actions in the background. Until the
 /// node has a catalog or self-healing, it has no timer.</summary>

@@ -1,16 +1,18 @@
-using Replication.Catalog;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Nodes.Shell;
+using Replication.Cluster.Placement.Planning;
+using Replication.Cluster.Record;
+using Replication.Cluster.Record.Shell;
 using Replication.Errors;
-using Replication.Hosting.Placing;
-using Replication.Hosting.Scaling;
-using Replication.Placement;
-using Replication.Placement.Planning;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
+using Replication.Runtime;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Placement.Shell;
 
 /// <summary>Checks and records a new replica count for a store or log. Thread-safe.</summary>
 internal sealed class ReplicaCounts(

@@ -1,15 +1,17 @@
 using System.Threading.Channels;
-using Replication.Catalog;
+using Replication.Cluster.Levels.Legacy.Shell;
+using Replication.Cluster.Nodes.Shell;
+using Replication.Cluster.Placement.Shell;
+using Replication.Cluster.Recovery.Shell;
 using Replication.Diagnostics;
-using Replication.Hosting.Placing;
-using Replication.Hosting.Recovering;
-using Replication.Hosting.Scaling;
+using Replication.Hosting;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Record.Shell;
 
 /// <summary>Owns the parts and the background loops of the replicated catalog. Until a cluster uses the catalog, the
 /// loops have no timer, send nothing and write nothing. Thread-safe.</summary>

@@ -1,12 +1,14 @@
-using Replication.Catalog;
+using Replication.Cluster.Nodes.Shell;
+using Replication.Cluster.Placement.Shell;
 using Replication.Errors;
-using Replication.Hosting.Placing;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Record.Shell;
 
 /// <summary>Creates, lists and deletes the cluster's stores and logs. Thread-safe.</summary>
 internal sealed class CatalogCalls(

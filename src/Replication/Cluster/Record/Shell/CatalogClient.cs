@@ -1,10 +1,11 @@
-using Replication.Catalog;
+using Replication.Cluster.Placement;
 using Replication.Errors;
-using Replication.Placement;
+using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Runtime;
 using Replication.Sessions;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Record.Shell;
 
 /// <summary>Reads and writes the catalog's Raft group from any member that holds data. Thread-safe.</summary>
 internal sealed class CatalogClient(CatalogContext host, CatalogFounder founder, CancellationToken stopping)

@@ -1,14 +1,16 @@
 using Microsoft.Extensions.Logging;
-using Replication.Catalog;
-using Replication.Groups.Formats;
-using Replication.Placement;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
+using Replication.Runtime;
 using Replication.Transport;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Record.Shell;
 
 /// <summary>The host as the parts of the replicated catalog see it. Thread-safe.</summary>
 internal sealed record CatalogContext(

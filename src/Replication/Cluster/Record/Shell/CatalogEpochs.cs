@@ -1,10 +1,9 @@
-using Replication.Catalog;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Record.Shell;
 
 /// <summary>Carries the epoch of a deleted store over to the next store of its name.</summary>
 internal static class CatalogEpochs

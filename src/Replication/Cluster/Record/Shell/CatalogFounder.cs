@@ -1,13 +1,14 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Threading.Channels;
-using Replication.Catalog;
+using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Record.Shell;
 
 /// <summary>Runs this node's <see cref="FoundingRound"/>s, and votes in those of others. Thread-safe.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphores never create wait handles.")]

@@ -1,11 +1,11 @@
-using Replication.Catalog;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Placement;
 using Replication.Diagnostics;
 using Replication.Groups;
-using Replication.Placement;
 using Replication.Raft.Primitives;
 using Replication.Storage.Inspection;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Record.Shell;
 
 /// <summary>Brings the placement up to date after a quorum recovery.</summary>
 /// <remarks>Until then the recovered node stays the catalog's only member. That is how it recognizes the unfinished

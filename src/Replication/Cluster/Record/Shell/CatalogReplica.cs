@@ -1,13 +1,12 @@
 using System.Diagnostics.CodeAnalysis;
-using Replication.Catalog;
+using Replication.Cluster.Placement;
 using Replication.Diagnostics;
 using Replication.Errors;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Record.Shell;
 
 /// <summary>Keeps the newest committed changes that this node has heard of, passes them on, and creates and removes its
 /// groups to match. Thread-safe.</summary>

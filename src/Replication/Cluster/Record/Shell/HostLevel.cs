@@ -1,9 +1,9 @@
-using Replication.Catalog;
-using Replication.Primitives;
+using Replication.Cluster.Levels;
+using Replication.Hosting;
 using Replication.Storage.Engine;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting;
+namespace Replication.Cluster.Record.Shell;
 
 /// <summary>Derives a host's part in the upgrade gate from its definition.</summary>
 internal static class HostLevel

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Replication.Raft.Members;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Record.Shell;
 
 /// <summary>The log messages of the cluster's record.</summary>
 internal static partial class RecordEvents

@@ -1,15 +1,15 @@
 using System.Threading.Channels;
-using Replication.Catalog;
+using Replication.Cluster.Levels;
+using Replication.Cluster.Levels.Gates;
 using Replication.Groups;
-using Replication.Groups.Formats;
 using Replication.Groups.Shell;
-using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Record.Shell;
 
 /// <summary>Steps a host's <see cref="RecordAgent"/>, and carries out its actions in the background.</summary>
 internal sealed class RecordLoop : IRecordNode

@@ -1,9 +1,9 @@
 using Replication.Backup.Creating;
-using Replication.Catalog;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Record.Shell;
 
 /// <summary>Describes the catalog's groups as users see them: one name for all partitions.</summary>
 internal static class StoreListing

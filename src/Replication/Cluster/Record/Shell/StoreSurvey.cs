@@ -1,11 +1,12 @@
 using System.Collections.Concurrent;
-using Replication.Catalog;
+using Replication.Cluster.Levels;
 using Replication.Groups;
-using Replication.Groups.Formats;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Record.Shell;
 
 /// <summary>Asks all nodes about a store, which this node may not host, and answers their queries. Thread-safe.
 /// </summary>

@@ -2,16 +2,16 @@ using Replication.Backup;
 using Replication.Backup.Format;
 using Replication.Backup.Restoring;
 using Replication.Backup.Scheduling;
+using Replication.Backup.Shell;
+using Replication.Cluster.Record.Shell;
 using Replication.Groups;
 using Replication.Groups.Recovering;
 using Replication.Groups.Snapshots;
-using Replication.Hosting.Cataloging;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Recovery;
 using Replication.Storage.Identity;
 
-namespace Replication.Hosting.Recovering;
+namespace Replication.Cluster.Recovery.Shell;
 
 /// <summary>What takes the place of a group without a survivor: a backup, or nothing.</summary>
 internal sealed record Replacement(string Group, GroupBackup? Backup)

@@ -1,12 +1,11 @@
 using System.Diagnostics.CodeAnalysis;
 using Replication.Backup;
+using Replication.Cluster.Nodes;
+using Replication.Cluster.Record.Shell;
 using Replication.Errors;
-using Replication.Hosting.Cataloging;
-using Replication.Placement;
 using Replication.Raft.Primitives;
-using Replication.Recovery;
 
-namespace Replication.Hosting.Recovering;
+namespace Replication.Cluster.Recovery.Shell;
 
 /// <summary>What an operator asks of a recovery from lost nodes.</summary>
 /// <param name="Lost">The nodes that can never run again.</param>

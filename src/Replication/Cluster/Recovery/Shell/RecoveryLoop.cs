@@ -1,19 +1,19 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
-using Replication.Catalog;
+using Replication.Cluster.Placement;
+using Replication.Cluster.Placement.Shell;
+using Replication.Cluster.Record;
+using Replication.Cluster.Record.Shell;
 using Replication.Errors;
 using Replication.Groups.Recovering;
 using Replication.Groups.Shell;
-using Replication.Hosting.Cataloging;
-using Replication.Hosting.Placing;
-using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Recovery;
+using Replication.Runtime;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
-namespace Replication.Hosting.Recovering;
+namespace Replication.Cluster.Recovery.Shell;
 
 /// <summary>Steps a host's <see cref="RecoveryAgent"/>.</summary>
 internal sealed class RecoveryLoop : IRecoveryNode, IHandshakeObserver

@@ -1,6 +1,6 @@
-using Replication.Groups.Formats;
+using Replication.Groups.Shell;
 
-namespace Replication.Groups.Shell;
+namespace Replication.Cluster.Levels.Gates.Shell;
 
 /// <summary>Lets a call wait briefly for a group that is about to move to a newer format. Thread-safe.</summary>
 internal sealed class FormatWait(GroupClient group, FormatGate? gate)

@@ -1,8 +1,9 @@
-using Replication.Catalog;
+using Replication.Cluster.Record;
+using Replication.Cluster.Record.Shell;
 using Replication.Errors;
 using Replication.Raft.Primitives;
 
-namespace Replication.Hosting.Cataloging;
+namespace Replication.Cluster.Levels.Legacy.Shell;
 
 /// <summary>Keeps placement out of the catalog while any member runs release 0.2 or may go back to it.</summary>
 internal sealed class PlacementGate(CatalogContext host, StoreSurvey survey)

@@ -1,8 +1,8 @@
-using Replication.Groups.Formats;
-using Replication.Groups.Shell;
+using Replication.Cluster.Levels.Gates.Shell;
 using Replication.Kv;
+using Replication.Runtime;
 
-namespace Replication.Hosting;
+namespace Replication.Cluster.Levels.Legacy.Shell;
 
 /// <summary>Finds out whether the members of any kind of group have left release 0.2 for good.</summary>
 /// <remarks>A state machine or a custom engine has no format gate. But a node that belongs to an upgraded store or

@@ -1,9 +1,9 @@
 using System.Collections.Concurrent;
-using Replication.Groups.Formats;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 using Replication.Transport;
 
-namespace Replication.Hosting;
+namespace Replication.Cluster.Levels.Legacy.Shell;
 
 /// <summary>Knows which nodes have left release 0.2 for good, because they hold an upgraded store or log.
 /// Thread-safe.</summary>
