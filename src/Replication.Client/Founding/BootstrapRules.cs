@@ -54,7 +54,7 @@ internal static class BootstrapRules
     public static ClusterLevel LevelOf(IReadOnlyCollection<ClusterLevel?> allowed) => allowed.Min() switch
     {
         ClusterLevel.None => ClusterLevel.First,
-        { } lowest when lowest < ClusterLevel.Record || !allowed.Contains(null) => lowest,
+        { } lowest when !lowest.Allows(Feature.Record) || !allowed.Contains(null) => lowest,
         _ => ClusterLevel.None,
     };
 

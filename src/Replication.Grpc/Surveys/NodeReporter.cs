@@ -181,7 +181,7 @@ internal sealed class NodeReporter(
             Log = group.Client.IsWitness ? null : group.Log?.LocalInfo?.ToApi(),
 
             // After a restart, the upgrade may be among the entries that are not yet replayed.
-            UpgradeWaitsFor = group is { Engine: LsmEngine, Gate: { Format: < GroupFormat.Upgraded } gate }
+            UpgradeWaitsFor = group is { Engine: LsmEngine, Gate: { IsNegotiating: true } gate }
                 && status.AppliedId.Term == status.Raft.CurrentTerm
                 ? gate.NameMissing(status.Raft.Leader)
                 : "",

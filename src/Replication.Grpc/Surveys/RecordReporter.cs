@@ -9,6 +9,7 @@ using Replication.Hosting;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
+using Replication.Transport;
 using CatalogState = Replication.Cluster.Record.CatalogState;
 using CopyRule = Replication.Raft.Quorums.CopyRule;
 
@@ -28,9 +29,9 @@ internal static class RecordReporter
             Version = state.HasRecord ? state.Version : 0,
             GateWaitsFor = { host.Record.WaitingFor.Select(node => node.Value) },
             HoldsGate = host.Dormant.HoldsGate
-                || HostLevel.Allowed(definition.Options, definition.Engines) < ClusterLevel.Record,
+                || HostLevel.Allowed(definition.Options, definition.Engines) < FormatLevels.Newest,
             IsUnsupported =
-                definition.Engines is not LsmEngineFactory || !host.Network.Supports(host.NodeId, ClusterLevel.Record),
+                definition.Engines is not LsmEngineFactory || !host.Network.Supports(host.NodeId, Feature.Record),
             Voters = state.HasRecord ? state.Roster.ActiveMembers().Members.Count(node => node.Votes) : 0,
             CrowdedRegions = { state.HasRecord ? FindCrowded(state, definition.Options.CommitRule) : [] },
             Pinned = { pinned.Select(group => group.Name).Where(isVisible) },

@@ -52,4 +52,9 @@ internal static class GroupRoles
             turn.Logger.LeaderFollowed(group.Name, self.Value, status.Leader.Value, status.CurrentTerm.Value);
         }
     }
+
+    /// <summary>Tells whether this node leads and has applied an entry of its term, and so knows the whole committed
+    /// state.</summary>
+    public static bool Leads(ReplicaGroup group, TurnContext turn) =>
+        group.Raft.Role == RaftRole.Leader && group.AppliedId.Term == group.Raft.CurrentTerm && !turn.IsStopping;
 }

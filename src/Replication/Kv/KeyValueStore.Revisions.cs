@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo.Shell;
 using Replication.Groups.Shell;
@@ -136,7 +137,8 @@ public sealed partial class KeyValueStore
         long milliseconds = (long)Math.Ceiling(duration.TotalMilliseconds);
         if (milliseconds > RevisionMachine.MaxHoldMilliseconds)
         {
-            await _replica.RequireUpgradeAsync("a hold of more than 1 day", cancellationToken).ConfigureAwait(false);
+            await _replica.RequireAsync(Feature.LongHolds, "a hold of more than 1 day", cancellationToken)
+                .ConfigureAwait(false);
         }
 
         var command = StoreCommand.Of(StoreCommandKind.Hold, holdId, revision, milliseconds);
@@ -202,7 +204,7 @@ public sealed partial class KeyValueStore
         TimeSpan ttl, OwnerId owner, CancellationToken cancellationToken)
     {
         long milliseconds = LeaseRow.CheckTtl(ttl);
-        await _replica.RequireUpgradeAsync(OwnerId.Feature, cancellationToken).ConfigureAwait(false);
+        await _replica.RequireAsync(Feature.LeaseOwners, OwnerId.Feature, cancellationToken).ConfigureAwait(false);
         var command = StoreCommand.Of(StoreCommandKind.Grant, milliseconds, owner.High, owner.Low);
         long id = await ExecuteAsync("lease", command, "the lease", cancellationToken).ConfigureAwait(false);
         return Renewed(id, milliseconds);

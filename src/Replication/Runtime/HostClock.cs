@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups.Clocks;
@@ -170,7 +171,7 @@ internal sealed class HostClock(
 
     private void Send(NodeId peer, bool wantsReply)
     {
-        if (parts.Transport.ProtocolVersionOf(peer) >= ClockReport.ProtocolVersion)
+        if (parts.Transport.Supports(peer, Feature.ClockReports))
         {
             parts.Transport.Send(peer, new ClockReport(Math.Max(0, clock.UtcUnixMilliseconds), wantsReply));
         }

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo.State;
 using Replication.Kv;
@@ -59,7 +60,7 @@ internal sealed class LogRebuild(LsmEngine engine, GroupRecord record, GroupRepo
 
     protected override IEnumerable<byte[]> Prerequisites(IEnumerable<ReadOnlyMemory<byte>> commands) =>
         Engine.Metadata is not LogHead head
-        || (!head.IsUpgraded && commands.Any(command => LogStreamMachine.Handles(command.Span)))
+        || (!head.Has(Feature.EventStreams) && commands.Any(command => LogStreamMachine.Handles(command.Span)))
             ? [new LogUpkeep(1, Random.Shared.NextInt64()) { Upgrades = true }.ToPayload()]
             : [];
 
@@ -160,7 +161,7 @@ internal sealed class LogRebuild(LsmEngine engine, GroupRecord record, GroupRepo
     {
         Manifest manifest = tables.Manifest;
         KeyValueRecord end = new(LogKeys.OfRecord(bounds.Next), default, manifest.Id.Index, manifest.Timestamp);
-        byte[] header = head is { IsUpgraded: true } ? LostHeader : [];
+        byte[] header = head.Has(Feature.EventStreams) ? LostHeader : [];
         byte[] value = [.. header, .. "null"u8];
         (long next, long earliest) = (bounds.First, 0);
         foreach (KeyValueRecord record in Intact().Append(end))

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Kv.History;
@@ -77,7 +78,7 @@ internal sealed class StoreRebuild(LsmEngine engine, GroupRecord record, GroupRe
     {
         _needsEtcd ??= commands.Any(command =>
             StoreCommand.TryRead(command, out StoreCommand header) && header.Kind == StoreCommandKind.EtcdTransaction);
-        if (Engine.Metadata is not StoreHead head || (_needsEtcd.Value && !head.IsUpgraded))
+        if (Engine.Metadata is not StoreHead head || (_needsEtcd.Value && !head.Has(Feature.EtcdMode)))
         {
             StoreLimits limits = new(StoreLimits.MaxEntryBytes, 0, StoreLimits.MaxEntryBytes, long.MaxValue);
             long[] numbers = [Random.Shared.NextInt64(), 1, StoreHead.MaxChunkBytes, .. limits.ToNumbers()];

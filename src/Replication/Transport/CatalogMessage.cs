@@ -3,9 +3,6 @@ namespace Replication.Transport;
 /// <summary>Carries a packet of the replicated catalog. It is addressed to the node, not to a group.</summary>
 internal sealed class CatalogMessage(byte[] packet) : PeerMessage(default)
 {
-    /// <summary>The first protocol version that has this message.</summary>
-    public const int ProtocolVersion = 5;
-
     public byte[] Packet => packet;
 
     public override bool IsBulk => packet.Length > 4096;

@@ -3,9 +3,6 @@ namespace Replication.Transport;
 /// <summary>A node's wall clock, exchanged while a clock jump is unconfirmed. It belongs to no group.</summary>
 internal sealed class ClockReport(long unixMilliseconds, bool wantsReply) : PeerMessage(default)
 {
-    /// <summary>The first protocol version that has this message.</summary>
-    public const int ProtocolVersion = 6;
-
     /// <summary>The end of the year 9999.</summary>
     public const long MaxUnixMilliseconds = 253_402_300_799_999;
 

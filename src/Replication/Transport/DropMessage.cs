@@ -29,9 +29,6 @@ internal enum DropStep : byte
 internal sealed class DropMessage(GroupId group, DropStep step, Term term, long ticket, Instant askedAt)
     : PeerMessage(group)
 {
-    /// <summary>The first protocol version that has it.</summary>
-    public const int ProtocolVersion = 7;
-
     public DropStep Step => step;
 
     /// <summary>Gets the sender's term. A receiver in another term ignores the message.</summary>

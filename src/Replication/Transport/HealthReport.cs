@@ -5,9 +5,6 @@ internal sealed class HealthReport(
     int leaders, TimeSpan flushLatency, bool acceptsLeaders, HealingActivity activity, long[] heard)
     : PeerMessage(default)
 {
-    /// <summary>The first protocol version that has this message.</summary>
-    public const int ProtocolVersion = 5;
-
     /// <summary>Gets how many groups the sender leads.</summary>
     public int Leaders => leaders;
 

@@ -72,9 +72,6 @@ public sealed class RaftPeerMessage : PeerMessage
 /// <summary>A proposal made at a follower, on its way to the leader.</summary>
 public sealed class ForwardedProposal : PeerMessage
 {
-    /// <summary>The first protocol version in which a proposal may have a <see cref="TraceParent"/>.</summary>
-    internal const int TracedVersion = 5;
-
     /// <summary>Gets the W3C <c>traceparent</c> of a sampled caller.</summary>
     internal string? TraceParent { get; init; }
 

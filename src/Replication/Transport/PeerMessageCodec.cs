@@ -1,5 +1,6 @@
 using System.Buffers;
 using MessagePack;
+using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Errors;
 
@@ -21,7 +22,7 @@ public static class PeerMessageCodec
     /// <summary>Gets the newest protocol version. Version 2 adds resource reports, 3 format reports, 4 says that
     /// the node can apply the commands of links, 5 adds the replicated catalog, 6 and 7 say that the node
     /// supports the formats of releases 0.3 and 0.4, and 8 adds cancelling a recovery.</summary>
-    public static int VersionMax => 8;
+    public static int VersionMax => FormatLevels.Rows[^1].Protocol;
 
     /// <summary>Writes a message.</summary>
     /// <param name="message">The message.</param>

@@ -3,9 +3,6 @@ namespace Replication.Transport;
 /// <summary>Carries a packet between placement agents. It is addressed to the node, not to a group.</summary>
 internal sealed class PlacementMessage(byte[] packet) : PeerMessage(default)
 {
-    /// <summary>The first protocol version that has this message.</summary>
-    public const int ProtocolVersion = 6;
-
     public byte[] Packet => packet;
 
     public override bool IsBulk => packet.Length > 64 * 1024;

@@ -22,9 +22,6 @@ internal enum RepairStatus : byte
 /// <summary>A damaged replica's call for help, or a healthy replica's response.</summary>
 internal sealed class RepairReport(GroupId group, RepairStatus status, Term term, LogIndex index) : PeerMessage(group)
 {
-    /// <summary>The first protocol version that has the messages of a repair.</summary>
-    public const int ProtocolVersion = 6;
-
     public RepairStatus Status => status;
 
     public bool IsDamaged => status >= RepairStatus.Damaged;

@@ -6,9 +6,6 @@ namespace Replication.Transport;
 internal sealed class ResourceReport(GroupId group, long indexBytesMax, bool isDiskFull, bool wantsReply)
     : PeerMessage(group)
 {
-    /// <summary>The first protocol version that has this message.</summary>
-    public const int ProtocolVersion = 2;
-
     // Release 0.2 reads a number with this bit as a quota that is never reached.
     private const long NoQuotaBit = 1L << 62;
 

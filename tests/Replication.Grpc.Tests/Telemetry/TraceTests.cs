@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
+using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Federation;
 using Replication.Grpc.Tests.Peers;
@@ -77,11 +78,11 @@ public sealed class TraceTests : IAsyncLifetime
     public async Task A_leader_with_an_older_protocol_gets_the_write_without_its_trace()
     {
         KeyValueStore store = _cluster[2].KeyValueStore("kv");
-        _peerVersion = ForwardedProposal.TracedVersion - 1;
+        _peerVersion = FormatLevels.RowOf(Feature.TracedProposals).Protocol - 1;
         await AssertChainAsync(() => store.FillAsync(Secret), "write kv on 2");
         Assert.All(_forwarded, proposal => Assert.Null(proposal.TraceParent));
 
-        _peerVersion = ForwardedProposal.TracedVersion;
+        _peerVersion = FormatLevels.RowOf(Feature.TracedProposals).Protocol;
         await AssertChainAsync(() => store.FillAsync(Secret), "write kv on 2", "commit kv on 1");
         Assert.NotNull(_forwarded.Last().TraceParent);
     }

@@ -106,7 +106,7 @@ public sealed class UpgradeGateTests
     [Fact]
     public async Task An_ignored_learner_does_not_count_as_upgraded()
     {
-        int version = GroupFormat.ProtocolOf(GroupFormat.Upgraded) - 1;
+        int version = FormatLevels.ProtocolOf(GroupFormat.Upgraded) - 1;
         await using HostCluster cluster = new()
         {
             Configure = CatalogCluster.WithoutRecord,

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;
@@ -11,7 +12,7 @@ internal sealed class FilteredPeers(ITransport inner) : ITransport
 
     public Func<NodeId, bool> IsOlder { get; init; } = _ => false;
 
-    public int OlderVersion { get; init; } = CatalogMessage.ProtocolVersion;
+    public int OlderVersion { get; init; } = FormatLevels.RowOf(Feature.Catalog).Protocol;
 
     public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken) =>
         inner.StartAsync(handler, cancellationToken);

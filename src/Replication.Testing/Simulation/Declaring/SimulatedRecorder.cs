@@ -50,7 +50,8 @@ internal sealed class SimulatedRecorder : IRecordNode
         }
 
         bool isWilling = !Cluster.Deployments!.Holds(process.Node);
-        _agent = new RecordAgent(this, _level, new(isWilling, isWilling, TimeSpan.FromSeconds(2)));
+        ClusterLevel allowed = isWilling ? FormatLevels.Newest : ClusterLevel.Revisions;
+        _agent = new RecordAgent(this, _level, new(allowed, isWilling, TimeSpan.FromSeconds(2)));
         SimulatedCallback.After(process, StepNanoseconds, Step);
     }
 
@@ -89,10 +90,10 @@ internal sealed class SimulatedRecorder : IRecordNode
 
     public bool Allows(string store, NodeId node) => Controller.AllowsPlacement(store, node);
 
-    public void Promise(bool isFounding) => Write(
+    public void Promise(ClusterLevel level, bool isFounding) => Write(
         default,
-        () => (CatalogVote.None with { Level = ClusterLevel.Record }).Write(_files, Incarnation),
-        () => _level.Promised = ClusterLevel.Record);
+        () => (CatalogVote.None with { Level = level }).Write(_files, Incarnation),
+        () => _level.Promised = level);
 
     public void FoundCatalog() => throw new NotSupportedException("Every node has the catalog.");
 

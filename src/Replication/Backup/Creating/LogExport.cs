@@ -1,4 +1,5 @@
 using Replication.Backup.Format;
+using Replication.Cluster.Levels;
 using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Storage.Engine;
@@ -14,7 +15,7 @@ internal static class LogExport
     /// <summary>Decides which records to copy. Returns null before format 4, where every copy is full.</summary>
     public static LogExtent? Plan(IKeyValueSnapshot snapshot, LogExtent? previous)
     {
-        if (snapshot is not EngineSnapshot { Metadata: LogHead { IsUpgraded: true } head } state)
+        if (snapshot is not EngineSnapshot { Metadata: LogHead head } state || !head.Has(Feature.EventStreams))
         {
             return null;
         }

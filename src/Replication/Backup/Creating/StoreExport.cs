@@ -1,8 +1,10 @@
 using Replication.Backup.Format;
+using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
+using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Backup.Creating;
@@ -32,7 +34,8 @@ internal static class StoreExport
                 + "or one revision was too large to keep. Take a full backup.");
         }
 
-        destination.Write(head.IsEtcd ? ChangeFrames.EtcdMark : head.IsUpgraded ? ChangeFrames.Format2Mark : []);
+        destination.Write(
+            head.IsEtcd ? ChangeFrames.EtcdMark : head.Has(Feature.Deadlines) ? ChangeFrames.Format2Mark : []);
         HistoryReader history = new(state, head, new HistoryCache(maxIndexBytes: 0));
         for (HistoryMark at = history.FindLast(mark => mark.Revision <= after); at.Offset < head.EndOffset;)
         {
@@ -43,7 +46,7 @@ internal static class StoreExport
         }
 
         ChangeFrames.Write(destination, []);
-        if (head.IsUpgraded)
+        if (head.Has(Feature.LeaseBalances))
         {
             LeaseFrames.Write(destination, LeaseBalance.ReadAll(state).Where(lease => lease.Term < 0));
         }

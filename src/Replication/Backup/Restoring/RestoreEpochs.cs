@@ -1,9 +1,11 @@
 using Replication.Backup.Format;
+using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Log.Links;
 using Replication.Log.Machine;
+using Replication.Storage.Engine;
 using Replication.Storage.Identity;
 
 namespace Replication.Backup.Restoring;
@@ -57,7 +59,7 @@ internal static class RestoreEpochs
     public static LogHead? BranchLog(
         byte[]? metadata, string name, int incarnation, EpochFloors floors, long entropy, bool isNewCluster)
     {
-        if (metadata is null || LogHead.Decode(metadata) is not { IsUpgraded: true } head)
+        if (metadata is null || LogHead.Decode(metadata) is not { } head || !head.Has(Feature.EventStreams))
         {
             return null;
         }

@@ -1,5 +1,6 @@
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
+using Replication.Cluster.Levels;
 using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
@@ -138,12 +139,12 @@ internal sealed class HostBackupSource(
         {
             StoreHead? head = group.Duties!.Machine.PublishedHead;
             var day = TimeSpan.FromMilliseconds(RevisionMachine.MaxHoldMilliseconds);
-            TimeSpan hold = head is { IsUpgraded: true } || request.Hold < day ? request.Hold : day;
+            TimeSpan hold = head.Has(Feature.LongHolds) || request.Hold < day ? request.Hold : day;
             await group.Store!.HoldHistoryAsync(request.HoldId, head?.Revision ?? 1, hold, token).ConfigureAwait(false);
             await group.Client.ReadIndexForManyAsync(mayUseLease: false, token).ConfigureAwait(false);
 
             // A store that was upgraded meanwhile can grant the whole duration.
-            return hold < request.Hold && group.Duties.Machine.PublishedHead is { IsUpgraded: true }
+            return hold < request.Hold && group.Duties.Machine.PublishedHead.Has(Feature.LongHolds)
                 ? await TryHoldAsync(group, request, token).ConfigureAwait(false)
                 : hold > TimeSpan.Zero;
         }

@@ -12,15 +12,4 @@ internal static class GroupFormat
 
     /// <summary>The format of release 0.4. Only the cluster's record allows it; members do not negotiate it.</summary>
     public const byte Recorded = 5;
-
-    /// <summary>Gets the first peer protocol version whose nodes support a format.</summary>
-    public static int ProtocolOf(int format) => format switch
-    {
-        First => 1,
-        Revisions => 3,
-        Links => 4,
-        Upgraded => 6,
-        Recorded => 7,
-        _ => throw new ArgumentOutOfRangeException(nameof(format), format, "The format is unknown."),
-    };
 }

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Cluster.Placement;
 using Replication.Diagnostics;
 using Replication.Groups;
@@ -67,8 +68,7 @@ internal sealed class ImpliedNodes(PlacementContext context)
     }
 
     private static bool Speaks(IPlacementNode node, NodeId peer) => peer == node.Id
-        || node.Transport.ProtocolVersionOf(peer)
-        >= (node.State.Version > 0 ? PlacementMessage.ProtocolVersion : CatalogMessage.ProtocolVersion);
+        || node.Transport.Supports(peer, node.State.Version > 0 ? Feature.Placement : Feature.Catalog);
 
     // Stores that were declared after the cluster grew have too few voters, or none that run, and say nothing about it.
     private static IEnumerable<(GroupId Id, Membership Members)> ListsOf(IPlacementNode node, Membership catalog)

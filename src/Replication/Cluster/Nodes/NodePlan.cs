@@ -62,7 +62,7 @@ internal sealed class NodePlan(PlacementView view, IPlacementNode node, Placemen
         // Only the node's contacts know the address that it announces. Other nodes and clients could not reach it.
         (node.Transport as IFallbackTransport)?.FallbackAddressOf(added.Id) is { } actual && added.Member.HoldsData
             ? $"Node {added.Id} does not respond at {added.Member.Address}, but at {actual}. Check the address."
-        : !node.Transport.Supports(added.Id, ClusterLevel.Record)
+        : !node.Transport.Supports(added.Id, view.State.Level)
             ? $"Node {added.Id} runs an older release. Upgrade it, and add it again."
         : added.Replaces.IsNone || !added.Member.HoldsData ? null
         : view.State.Draining.Contains(added.Id)
@@ -242,5 +242,5 @@ internal sealed class NodePlan(PlacementView view, IPlacementNode node, Placemen
 
     // An operator has added it to the groups, and it has not connected. It may not exist, or run an older release.
     private bool IsAbsent(NodeId id) =>
-        !node.Transport.Supports(id, ClusterLevel.Record) && Roster.Groups.Values.Any(group => group.Lists(id));
+        !node.Transport.Supports(id, view.State.Level) && Roster.Groups.Values.Any(group => group.Lists(id));
 }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Replication.Cluster.Levels;
 using Replication.Cluster.Placement;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -104,7 +105,7 @@ internal sealed class NodeTracker(PlacementContext context)
             bool isSelf = id == context.Self;
             bool isReachable = isSelf || (peer.Silence <= context.Settings.ReportLifetime
                 && context.Node.Transport.IsConnectedTo(id)
-                && context.Node.Transport.ProtocolVersionOf(id) >= PlacementMessage.ProtocolVersion);
+                && context.Node.Transport.Supports(id, Feature.Placement));
             return new NodeHealth(id, members.Find(id))
             {
                 IsReachable = isReachable,

@@ -66,7 +66,7 @@ internal static class PlacementCodec
         PlacementState state = ReadPlacedFields(ref reader);
         return reader.End ? state : state with
         {
-            Level = (ClusterLevel)reader.ReadInRange((long)ClusterLevel.Record, (long)ClusterLevel.Record),
+            Level = (ClusterLevel)reader.ReadInRange((long)ClusterLevel.Record, (long)FormatLevels.Newest),
             Roster = RosterCodec.Read(ref reader),
             LastRecovery = ReadNumber(ref reader),
         };

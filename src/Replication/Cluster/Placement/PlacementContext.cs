@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes;
 using Replication.Raft.Primitives;
 using Replication.Transport;
@@ -40,7 +41,7 @@ internal sealed class PlacementContext(IPlacementNode node, PlacementSettings se
 
     public void Send(NodeId peer, PlacementPacket packet)
     {
-        if (node.Transport.ProtocolVersionOf(peer) >= PlacementMessage.ProtocolVersion)
+        if (node.Transport.Supports(peer, Feature.Placement))
         {
             node.Transport.Send(peer, new PlacementMessage(PlacementPacketCodec.Write(packet)));
         }

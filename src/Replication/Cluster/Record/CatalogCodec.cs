@@ -242,7 +242,7 @@ internal static class CatalogCodec
             Group = change.Group with { IsSeeded = reader.ReadBoolean() },
             Source = (GroupSource)reader.ReadInRange(0, (long)GroupSource.Update),
             Seed = ReadFounders(ref reader),
-            Level = (ClusterLevel)reader.ReadInRange(0, (long)ClusterLevel.Record),
+            Level = (ClusterLevel)reader.ReadInRange(0, (long)FormatLevels.Newest),
             Pinned = PlacementFields.ReadList(ref reader, PlacementFields.ReadGroupId) is [_, ..] ids ? ids : [],
         };
         if (fields == RestoredFields)
@@ -273,14 +273,25 @@ internal static class CatalogCodec
             PlacementFields.WriteNodes(ref each, group.Excluded);
         });
         PlacementFields.WriteGroupIds(ref writer, report.Pinned);
+        if (report.Level > ClusterLevel.Record)
+        {
+            writer.Write((byte)report.Allowed);
+            writer.Write((byte)report.Promised);
+        }
     }
 
-    private static RecordReport ReadReport(ref StrictReader reader) => new(
-        (GateStage)reader.ReadInRange(0, (long)GateStage.Reporting),
-        reader.ReadBoolean(),
-        PlacementFields.ReadNodes(ref reader),
-        PlacementFields.ReadList(ref reader, ReadReportedGroup),
-        PlacementFields.ReadList(ref reader, PlacementFields.ReadGroupId));
+    private static RecordReport ReadReport(ref StrictReader reader)
+    {
+        RecordReport report = new(
+            (GateStage)reader.ReadInRange(0, (long)GateStage.Reporting),
+            reader.ReadBoolean(),
+            PlacementFields.ReadNodes(ref reader),
+            PlacementFields.ReadList(ref reader, ReadReportedGroup),
+            PlacementFields.ReadList(ref reader, PlacementFields.ReadGroupId));
+        return reader.End
+            ? report
+            : report with { Allowed = (ClusterLevel)reader.ReadByte(), Promised = (ClusterLevel)reader.ReadByte() };
+    }
 
     private static ReportedGroup ReadReportedGroup(ref StrictReader reader) =>
         ReadChanges(ref reader) is [{ Group.IsRemoved: false, Source: GroupSource.Declared or GroupSource.PerNode }

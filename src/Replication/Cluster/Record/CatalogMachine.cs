@@ -145,7 +145,7 @@ internal sealed class CatalogMachine : IStateMachine
                 .Aggregate(Roster.Of(change.Seed!) with { Incarnation = change.Incarnation }, Add)
             : change.Group.IsRemoved ? placement.Roster.Remove(change.Group.Id)
             : Add(placement.Roster, change);
-        return ReferenceEquals(roster, placement.Roster)
+        return ReferenceEquals(roster, placement.Roster) && placement.Level == state.Level
             ? placement
             : placement with { Version = placement.Version + 1, Level = state.Level, Roster = roster };
 

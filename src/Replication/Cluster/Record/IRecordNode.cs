@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Groups;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -28,6 +29,9 @@ internal interface IRecordNode
     /// <summary>Gets a number that changes whenever a group is added or removed.</summary>
     int GroupsVersion { get; }
 
+    /// <summary>Gets the highest level that a node's release is known to support.</summary>
+    ClusterLevel LevelOf(NodeId node) => Transport.LevelOf(node);
+
     /// <summary>Lists the unplaced groups, without the catalog.</summary>
     IReadOnlyList<HeldGroup> ListGroups();
 
@@ -38,7 +42,7 @@ internal interface IRecordNode
     bool Allows(string store, NodeId node);
 
     /// <summary>Durably stops founding declared groups, and then raises the promised level.</summary>
-    void Promise(bool isFounding);
+    void Promise(ClusterLevel level, bool isFounding);
 
     /// <summary>Founds the catalog's group, without waiting for the absent founders.</summary>
     void FoundCatalog();

@@ -9,8 +9,8 @@ using Replication.Transport;
 
 namespace Replication.Cluster.Record;
 
-/// <summary>Takes a node through the gate to the cluster's record, and has the catalog decide about the node's
-/// declared groups. Stepped, with one owner. It sends nothing once both are done.</summary>
+/// <summary>Takes a node through the gate to the cluster's record and to every later level, and has the catalog
+/// decide about the node's declared groups. Stepped, with one owner. It sends nothing once both are done.</summary>
 internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSettings settings)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
@@ -33,14 +33,14 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
     /// <summary>Gets the status as of the last step. Thread-safe.</summary>
     public RecordStatus Status => _status;
 
-    private bool HasPromised => level.Promised >= ClusterLevel.Record;
+    private bool HasPromised => level.Promised.Allows(Feature.Record);
 
     private TimeSpan Pause => _clock - _changedAt < FastFor ? FastInterval : Interval;
 
     /// <summary>Handles a peer's report. A step should follow.</summary>
     public void Received(NodeId from, RecordReport report)
     {
-        if (_gate.ReportOf(from)?.Stage != report.Stage)
+        if (_gate.ReportOf(from) is not { } last || (last.Stage, last.Promised) != (report.Stage, report.Promised))
         {
             (_changedAt, _sendAt) = (_clock, _clock);
         }
@@ -62,19 +62,21 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
             _held.Step();
         }
 
-        if (!catalog.HasRecord || _held.Open.Count > 0)
+        bool isRising = !catalog.HasRecord || catalog.Level < node.LevelOf(node.Id);
+        if (isRising || _held.Open.Count > 0)
         {
             Report(catalog);
         }
 
-        if (!HasPromised && (catalog.HasRecord || (settings.IsWilling && IsAgreed())))
+        if (HighestLevel(catalog, settings.Allowed, IsAgreed) is var agreed && agreed > level.Promised)
         {
-            node.Promise(_gate.IsFounding);
+            node.Promise(agreed, _gate.IsFounding);
         }
 
         level.IsFounding = !HasPromised && _gate.IsFounding;
-        NodeId[] waitingFor = catalog.HasRecord ? []
-            : _gate.Missing(HasPromised ? GateStage.Promised : GateStage.Willing);
+        ClusterLevel next = NextLevel(catalog);
+        NodeId[] waitingFor =
+            isRising ? _gate.Missing(level.Promised >= next ? GateStage.Promised : GateStage.Willing, next) : [];
         level.IsOpening = !catalog.HasRecord && Pause == FastInterval && _gate.KnowsAllNodes
             && (_gate.IsFounding || _gate.HaveAllReached(GateStage.Willing));
         _status = new RecordStatus(waitingFor, _gate.Absent, _held.Conflicts);
@@ -87,12 +89,26 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
             FoundCatalog();
         }
 
-        return now + (catalog.HasRecord && _held.IsSettled ? Interval : Pause);
+        return now + (!isRising && _held.IsSettled ? Interval : Pause);
+    }
+
+    private static ClusterLevel NextLevel(CatalogState catalog) =>
+        catalog.HasRecord ? catalog.Level + 1 : ClusterLevel.Record;
+
+    // Gets the highest new level that meets a condition, or else the present one.
+    private static ClusterLevel HighestLevel(CatalogState catalog, ClusterLevel limit, Func<ClusterLevel, bool> isMet)
+    {
+        while (limit >= NextLevel(catalog) && !isMet(limit))
+        {
+            limit--;
+        }
+
+        return limit >= NextLevel(catalog) ? limit : catalog.Level;
     }
 
     // A node that has promised has seen that all were willing. That reaches the nodes that know only some others.
-    private bool IsAgreed() =>
-        _gate.HaveAllReached(GateStage.Willing) || _gate.Reports.Any(report => report.Stage >= GateStage.Promised);
+    private bool IsAgreed(ClusterLevel target) => _gate.HaveAllReached(GateStage.Willing, target)
+        || _gate.Reports.Any(report => report.StageAt(target) >= GateStage.Promised);
 
     private void Report(CatalogState catalog)
     {
@@ -103,7 +119,8 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
             (_unconnected, _unconnectedSince) = (unconnected, _clock);
         }
 
-        RecordReport report = CreateReport(catalog, nodes);
+        RecordReport report =
+            CreateReport(catalog, nodes) with { Allowed = settings.Allowed, Promised = level.Promised };
         _gate.Received(node.Id, report, _clock);
         _gate.Observe(nodes, _clock);
         byte[] packet = CatalogCodec.WritePacket(report);
@@ -120,9 +137,9 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
         _sendAt = _clock + Pause;
         foreach (NodeId peer in nodes.Union(_gate.Senders.Where(id => _gate.ReportOf(id)!.Nodes.Contains(node.Id))))
         {
-            if (peer != node.Id && node.Transport.Supports(peer, ClusterLevel.Record))
+            if (peer != node.Id && node.LevelOf(peer) is var known && known.Allows(Feature.Record))
             {
-                node.Transport.Send(peer, new CatalogMessage(packet));
+                node.Transport.Send(peer, new CatalogMessage(CatalogCodec.WritePacket(report.UpTo(known))));
             }
         }
     }
@@ -165,9 +182,10 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
     private void Decide(CatalogState catalog, GroupStatus status)
     {
         RaftStatus raft = status.Raft;
+        ClusterLevel reached =
+            HighestLevel(catalog, level.Promised, target => _gate.HaveAllReached(GateStage.Reporting, target));
         if (!IsProposer(catalog, raft) || status.AppliedId.Term != raft.CurrentTerm || raft.Membership.IsJoint
-            || raft.CommitIndex < raft.MembershipIndex
-            || !(catalog.HasRecord || _gate.HaveAllReached(GateStage.Reporting)))
+            || raft.CommitIndex < raft.MembershipIndex || !reached.Allows(Feature.Record))
         {
             return;
         }
@@ -178,10 +196,11 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
         {
             node.Propose(changes);
         }
-        else if (!catalog.HasRecord && !reports.Any(report => report.Groups.Any(group => group.IsFounded)))
+        else if (reached > catalog.Level
+            && (catalog.HasRecord || !reports.Any(report => report.Groups.Any(group => group.IsFounded))))
         {
             GroupId[] pinned = [.. reports.SelectMany(report => report.Pinned).Distinct()];
-            CatalogChange gate = CatalogChange.OfLevel(ClusterLevel.Record, cluster);
+            CatalogChange gate = CatalogChange.OfLevel(reached, cluster);
             node.Propose([gate with { Pinned = pinned, Incarnation = node.Incarnation }]);
         }
     }

@@ -4,7 +4,8 @@ using Replication.Transport;
 
 namespace Replication.Cluster.Record;
 
-/// <summary>Collects the nodes' reports, and decides when the cluster may move to its record. One owner.</summary>
+/// <summary>Collects the nodes' reports, and decides when the cluster may move to its record, or to any later
+/// level. One owner.</summary>
 /// <remarks>An existing cluster needs every node. A new one needs a majority of its founders: a group with a history
 /// is on a majority too, so one of them reports it.</remarks>
 internal sealed class RecordGate(IRecordNode node, RecordSettings settings)
@@ -50,7 +51,7 @@ internal sealed class RecordGate(IRecordNode node, RecordSettings settings)
     public void Observe(NodeId[] nodes, TimeSpan clock)
     {
         _nodes = nodes;
-        foreach (NodeId gone in nodes.Where(id => !node.Transport.Supports(id, ClusterLevel.Record)))
+        foreach (NodeId gone in nodes.Where(id => node.LevelOf(id) < ReportOf(id)?.Level))
         {
             _reports.Remove(gone);
         }
@@ -62,23 +63,29 @@ internal sealed class RecordGate(IRecordNode node, RecordSettings settings)
         Absent = clock - _majoritySince >= settings.FounderWait ? silent : [];
     }
 
-    /// <summary>Lists the nodes that must reach a stage, and have not.</summary>
-    public NodeId[] Missing(GateStage stage) =>
-        [.. _nodes.Except(Absent).Where(id => ReportOf(id) is not { } report || report.Stage < stage)];
+    /// <summary>Lists the nodes that must reach a stage on the way to a level, and have not.</summary>
+    public NodeId[] Missing(GateStage stage, ClusterLevel level) =>
+    [
+        .. _nodes.Except(node.Catalog.HasRecord && level > node.Catalog.Level ? [] : Absent)
+            .Where(id => ReportOf(id) is not { } report || report.StageAt(level) < stage),
+    ];
 
-    public bool HaveAllReached(GateStage stage) => KnowsAllNodes && Missing(stage).Length == 0;
+    public bool HaveAllReached(GateStage stage, ClusterLevel level = ClusterLevel.Record) =>
+        KnowsAllNodes && Missing(stage, level).Length == 0;
 
     // A transport reports version 1 both for release 0.1 and for a peer that is not connected.
     private bool IsOlder(NodeId peer)
     {
         ITransport network = node.Transport;
-        return network.IsConnectedTo(peer) && !network.Supports(peer, ClusterLevel.Record)
-            && network.IsConnectedTo(peer);
+        return network.IsConnectedTo(peer) && !network.Supports(peer, Feature.Record) && network.IsConnectedTo(peer);
     }
 }
 
 /// <summary>How a node takes part in the gate.</summary>
-/// <param name="IsWilling">Whether its settings and its engine allow the record.</param>
+/// <param name="Allowed">The highest level that its settings and its engine allow.</param>
 /// <param name="IsFounding">Whether it is a founder of a new cluster.</param>
 /// <param name="FounderWait">How long a majority of founders waits for the others, who might object.</param>
-internal sealed record RecordSettings(bool IsWilling, bool IsFounding, TimeSpan FounderWait);
+internal sealed record RecordSettings(ClusterLevel Allowed, bool IsFounding, TimeSpan FounderWait)
+{
+    public bool IsWilling => Allowed.Allows(Feature.Record);
+}

@@ -1,12 +1,13 @@
+using Replication.Cluster.Levels;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.Cluster.Record;
 
-/// <summary>What a node tells the others until the cluster has its record, and afterwards while it has a group that
-/// the catalog lacks.</summary>
-/// <param name="Stage">How far the sender is.</param>
+/// <summary>What a node tells the others until the cluster has the newest level, and afterwards while it has a
+/// group that the catalog lacks.</summary>
+/// <param name="Stage">How far the sender is on the way to the record.</param>
 /// <param name="IsFounding">Whether it takes the cluster for new, and has met no founder that objects.</param>
 /// <param name="Nodes">The members of its groups.</param>
 /// <param name="Groups">Some of its groups that the catalog lacks. Those that may have a history come first.</param>
@@ -16,7 +17,24 @@ internal sealed record RecordReport(
     bool IsFounding,
     IReadOnlyList<NodeId> Nodes,
     IReadOnlyList<ReportedGroup> Groups,
-    IReadOnlyList<GroupId> Pinned) : CatalogPacket;
+    IReadOnlyList<GroupId> Pinned) : CatalogPacket
+{
+    /// <summary>Gets the highest level that the sender agrees to. It is sent only above the record.</summary>
+    public ClusterLevel Allowed { get; init; }
+
+    /// <summary>Gets the highest level that the sender has promised. It is sent only above the record.</summary>
+    public ClusterLevel Promised { get; init; }
+
+    /// <summary>Gets the level that a node must support to send or read this report.</summary>
+    public ClusterLevel Level => ((ClusterLevel[])[ClusterLevel.Record, Allowed, Promised]).Max();
+
+    public GateStage StageAt(ClusterLevel level) => level <= ClusterLevel.Record || Promised >= level ? Stage
+        : Allowed >= level ? GateStage.Willing : GateStage.Holding;
+
+    /// <summary>Gets the report for a node that supports no higher level.</summary>
+    public RecordReport UpTo(ClusterLevel level) =>
+        this with { Allowed = Allowed < level ? Allowed : level, Promised = Promised < level ? Promised : level };
+}
 
 /// <summary>A group in a <see cref="RecordReport"/>. Only a founded one can have or get a history.</summary>
 internal sealed record ReportedGroup(GroupRecord Record, GroupSource Source, bool IsFounded, bool HasLog)

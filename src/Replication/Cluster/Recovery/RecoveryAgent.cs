@@ -16,9 +16,6 @@ namespace Replication.Cluster.Recovery;
 /// <param name="logger">The node's log.</param>
 internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogger logger)
 {
-    /// <summary>The first peer protocol with the stages of a cancel.</summary>
-    private const int CancelProtocol = 8;
-
     private const int PollsPerInterval = 16;
     private const int WorkLifetimeIntervals = 10;
     private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
@@ -85,8 +82,8 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
         _run = new RecoveryRun(this, id, RecoveryStage.Review, [], acceptsLoss: false);
 
     /// <summary>Tells whether a node is connected, but runs a release that cannot cancel a recovery.</summary>
-    public bool LacksCancel(NodeId peer) => node.Transport.Supports(peer, ClusterLevel.Record)
-        && node.Transport.ProtocolVersionOf(peer) < CancelProtocol;
+    public bool LacksCancel(NodeId peer) =>
+        node.Transport.Supports(peer, Feature.Recovery) && !node.Transport.Supports(peer, Feature.RecoveryCancel);
 
     /// <summary>Handles a peer's message. A step should follow.</summary>
     public void Received(NodeId from, RecoveryMessage message)
@@ -147,7 +144,7 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
             {
                 _own.Enqueue(packet);
             }
-            else if (node.Transport.Supports(receiver, ClusterLevel.Record))
+            else if (node.Transport.Supports(receiver, Feature.Recovery))
             {
                 message ??= new RecoveryMessage(RecoveryCodec.Write(packet));
                 node.Transport.Send(receiver, message);

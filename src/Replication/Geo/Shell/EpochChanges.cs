@@ -1,5 +1,7 @@
+using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Kv.History;
+using Replication.Storage.Engine;
 using Replication.Storage.Identity;
 
 namespace Replication.Geo.Shell;
@@ -13,7 +15,7 @@ internal static class EpochChanges
     public static async ValueTask NoteEpochAsync(this LinkedReplica replica, Link link, PeerState peer)
     {
         int epoch = peer.Position.Point.Epoch;
-        if (link.IsWhole && replica.Head is { IsUpgraded: true } head && epoch > head.HighestEpoch)
+        if (link.IsWhole && replica.Head is { } head && head.Has(Feature.ChosenEpochs) && epoch > head.HighestEpoch)
         {
             await replica.ProposeAsync(new(LinkStep.SetState, head.Geo.Version) { KnownEpoch = epoch })
                 .ConfigureAwait(false);

@@ -33,10 +33,8 @@ internal readonly record struct LinkCaller(bool IsOperator, Guid? Cluster = null
 /// <param name="Logger">The log.</param>
 internal sealed record LinkEnvironment(Guid ClusterId, ILinkTransport? Transport, long Entropy, ILogger Logger)
 {
-    /// <summary>The first peer protocol version whose nodes can apply link commands.</summary>
-    public const int ProtocolVersion = 4;
-
-    public Func<NodeId, int> ProtocolVersionOf { get; init; } = _ => ProtocolVersion;
+    /// <summary>Gets what tells whether a member can apply link commands.</summary>
+    public Func<NodeId, bool> SupportsLinks { get; init; } = _ => true;
 
     /// <summary>Gets what starts a background loop outside the current step.</summary>
     public Func<Func<Task>, Task> Spawn { get; init; } = Task.Run;

@@ -1,10 +1,12 @@
 using System.Collections.Concurrent;
+using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Geo.Merging;
 using Replication.Geo.State;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
 
 namespace Replication.Geo.Shell;
 
@@ -33,7 +35,7 @@ internal sealed class LinkContacts(LinkedReplica replica)
             Primary = head.Geo.Source?.Peer,
             Rpo = RecoveryPoint.Age,
             IsPaused = link.IsPaused,
-            IsUpgraded = head.IsUpgraded,
+            IsUpgraded = head.Has(Feature.ExtendedLinks),
         });
 
     /// <summary>Calls a cluster, with or without a link to it.</summary>

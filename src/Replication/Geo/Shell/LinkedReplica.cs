@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Groups.Shell;
 using Replication.Kv;
@@ -44,7 +45,7 @@ internal sealed class LinkedReplica(
 
     public bool IsLeader => group.Status.Raft.Role == RaftRole.Leader;
 
-    public bool IsUpgraded => Head?.IsUpgraded == true;
+    public bool IsUpgraded => Head.Has(Feature.ExtendedLinks);
 
     public GroupProfile Profile =>
         new(environment.ClusterId, data.Kind, environment.Limits) { IsUpgraded = IsUpgraded };
@@ -103,7 +104,7 @@ internal sealed class LinkedReplica(
         NodeId[] missing =
         [
             .. group.Status.Raft.Membership.Members.Select(member => member.Id)
-                .Where(node => environment.ProtocolVersionOf(node) < LinkEnvironment.ProtocolVersion),
+                .Where(node => !environment.SupportsLinks(node)),
         ];
         if (State.Version == 0 && missing.Length > 0)
         {

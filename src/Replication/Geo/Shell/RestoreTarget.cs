@@ -1,5 +1,7 @@
+using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
 
 namespace Replication.Geo.Shell;
 
@@ -10,7 +12,7 @@ internal sealed class RestoreTarget(LinkedReplica replica)
     public async ValueTask<RestoreStatus> RunAsync(RestoreStep step, CancellationToken cancellationToken)
     {
         await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
-        if (replica.Head is not { IsRecorded: true } head)
+        if (replica.Head is not { } head || !head.Has(Feature.RestoredCopies))
         {
             return new(RestorePhase.Loading)
             {

@@ -1,4 +1,6 @@
+using Replication.Cluster.Levels;
 using Replication.Primitives;
+using Replication.Storage.Engine;
 
 namespace Replication.Geo.State;
 
@@ -10,7 +12,7 @@ internal static class EpochRules
     /// </summary>
     public static void Learn(GroupHead head, LinkCommand command)
     {
-        if (!head.IsUpgraded)
+        if (!head.Has(Feature.ChosenEpochs))
         {
             return;
         }
@@ -41,7 +43,7 @@ internal static class EpochRules
     /// <summary>Starts the history that such a command asks of a primary. Returns whether it did.</summary>
     public static bool TryRaise(GroupHead head, LinkCommand command)
     {
-        bool isDue = command.RaisesEpoch && head is { IsUpgraded: true, IsPrimary: true }
+        bool isDue = command.RaisesEpoch && head.Has(Feature.ChosenEpochs) && head.IsPrimary
             && head.Epoch <= command.KnownEpoch;
         if (isDue)
         {

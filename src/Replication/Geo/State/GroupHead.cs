@@ -32,12 +32,12 @@ internal abstract record GroupHead : IEngineMetadata
 
     public CopyProgress Progress { get; set; } = CopyProgress.None;
 
-    /// <summary>Gets or sets whether the group has format 4 or later. Until then, entries apply as in release 0.2.
-    /// </summary>
+    /// <summary>Gets or sets whether the group has format 4 or later.</summary>
+    /// <remarks>Only codecs and migrations read this and <see cref="IsRecorded"/>. Other code asks for a
+    /// <see cref="Feature"/>.</remarks>
     public bool IsUpgraded { get; set; }
 
-    /// <summary>Gets or sets whether an upgraded group has format 5. Until then, entries apply as in release 0.3.
-    /// </summary>
+    /// <summary>Gets or sets whether an upgraded group has format 5.</summary>
     /// <remarks>A restore clears it, so the fields of format 5 must be written only while it is set.</remarks>
     public bool IsRecorded { get; set; }
 
@@ -51,7 +51,7 @@ internal abstract record GroupHead : IEngineMetadata
 
     /// <summary>Gets the history of stamped writes; 0 if the group takes none. A standby shares its source's history
     /// but not its log.</summary>
-    public long StampHistory => IsRecorded && IsPrimary ? HistoryId : 0;
+    public long StampHistory => this.Has(Feature.StampedWrites) && IsPrimary ? HistoryId : 0;
 
     /// <summary>Gets the epoch of the history, which fencing tokens carry. Links count their own.</summary>
     public int Epoch => HistoryIds.EpochOf(HistoryId);

@@ -1,4 +1,5 @@
 using System.Buffers;
+using Replication.Cluster.Levels;
 using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.StateMachines;
@@ -100,7 +101,7 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
                 return command.Step == LinkStep.SetState || IsEmpty;
             case { Step: LinkStep.Promote } when !head.IsPrimary:
                 // A standby has only committed changes, so revisions alone tell which positions it includes.
-                bool isEdge = head is { IsUpgraded: true, Geo.Source.IsWhole: false };
+                bool isEdge = head.Has(Feature.ExtendedLinks) && head.Geo.Source is { IsWhole: false };
                 head.BeginEpoch(command.Number, isEdge ? HistoryEpoch.AfterPrefix : new HybridTimestamp(long.MaxValue));
                 Promoted(context, command.KeepsLeases);
                 if (!command.IsSwitchover)

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Groups.Resources;
 using Replication.Primitives;
 using Replication.Raft;
@@ -82,7 +83,7 @@ internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMa
         ref readonly RaftStatus status = ref group.Raft.Status;
         long requestId = _sent.Add(proposal, status.Leader);
         bool isTraced = proposal.TraceParent is not null
-            && group.Turn.Transport.ProtocolVersionOf(status.Leader) >= ForwardedProposal.TracedVersion;
+            && group.Turn.Transport.Supports(status.Leader, Feature.TracedProposals);
         ForwardedProposal message = new(group.Id, requestId, status.CurrentTerm, entry)
         {
             Acknowledgement = MembershipRequest.IsOne(proposal.Payload.Span)

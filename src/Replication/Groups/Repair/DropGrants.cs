@@ -27,7 +27,7 @@ internal sealed class DropGrants(
     public DropGrant? Current => machine.Grant;
 
     /// <summary>Gets whether the group's format has grants. Thread-safe.</summary>
-    public bool IsEnabled => engine.PublishedMetadata?.Format >= GroupFormat.Recorded;
+    public bool IsEnabled => engine.PublishedMetadata.Has(Feature.TableDrops);
 
     private Instant Now => group.Turn.Now;
 
@@ -77,7 +77,7 @@ internal sealed class DropGrants(
     public void Run()
     {
         DropGrant? grant = Current;
-        if ((grant is null && _poll is null) || !FormatGate.Leads(replica, group.Turn) || !IsMembershipSettled
+        if ((grant is null && _poll is null) || !GroupRoles.Leads(replica, group.Turn) || !IsMembershipSettled
             || Now < _proposer.ReadyAt)
         {
             return;
@@ -147,7 +147,7 @@ internal sealed class DropGrants(
 
     private void Ask(NodeId node, DropStep step, long ticket)
     {
-        if (node != group.Raft.Self && group.Turn.Transport.ProtocolVersionOf(node) >= DropMessage.ProtocolVersion)
+        if (node != group.Raft.Self && group.Turn.Transport.Supports(node, Feature.TableDrops))
         {
             group.Turn.Messages.Send(node, new DropMessage(group.Id, step, Raft.CurrentTerm, ticket, Now));
         }

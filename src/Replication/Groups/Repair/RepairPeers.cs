@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Groups.Persistence;
 using Replication.Primitives;
@@ -172,7 +173,7 @@ internal sealed class RepairPeers(ReplicaGroup replica, GroupContext group, Grou
 
     private void Report(NodeId peer, LogIndex? needed)
     {
-        if (group.Turn.Transport.ProtocolVersionOf(peer) >= RepairReport.ProtocolVersion
+        if (group.Turn.Transport.Supports(peer, Feature.Repair)
             && replica.LogWriter.DurableSequence >= _termSequence)
         {
             RepairStatus status = needed is null

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Groups.Applying;
 using Replication.Groups.Snapshots;
@@ -47,7 +48,7 @@ internal sealed class TableDrop(ReplicaGroup replica, GroupContext group, GroupA
 
         _askAt = Now + replica.Config.ElectionTimeoutMax;
         if (replica.Raft.Leader is { IsNone: false } leader
-            && group.Turn.Transport.ProtocolVersionOf(leader) >= DropMessage.ProtocolVersion)
+            && group.Turn.Transport.Supports(leader, Feature.TableDrops))
         {
             group.Turn.Messages.Send(
                 leader, new DropMessage(group.Id, DropStep.Request, replica.Raft.CurrentTerm, _ticket.Value, Now));

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft;
@@ -192,7 +193,7 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
 
     private bool HasReported(NodeId node) => _peers.Exists(peer => peer.Id == node);
 
-    private bool CanReport(NodeId node) => turn.Transport.ProtocolVersionOf(node) >= ResourceReport.ProtocolVersion;
+    private bool CanReport(NodeId node) => turn.Transport.Supports(node, Feature.ResourceReports);
 
     private void Report(Membership membership, bool wantsReply)
     {

@@ -67,7 +67,7 @@ internal sealed class GroupSnapshots : ISnapshotOwner
     public long StateBytes => _engine?.Store.FileBytes ?? _applier.Worker.Usage.CheckpointBytes;
 
     /// <summary>Gets the disk space that receiving such a snapshot takes. Thread-safe.</summary>
-    public long CopyBytes => _engine?.PublishedMetadata?.Format >= GroupFormat.Upgraded ? StateBytes : 2 * StateBytes;
+    public long CopyBytes => HasFileFormat ? StateBytes : 2 * StateBytes;
 
     /// <summary>Gets or sets the oldest state that may replace a damaged one. An installation clears it.</summary>
     public LogIndex? RepairFrom { get; set; }
@@ -88,8 +88,9 @@ internal sealed class GroupSnapshots : ISnapshotOwner
     ManifestStore? ISnapshotOwner.Store => _engine?.Store;
 
     // The upgrade proves that every member has the built-in engine of this release.
-    bool ISnapshotOwner.ShipsFiles =>
-        _engine?.PublishedMetadata?.Format >= GroupFormat.Upgraded && AcceptsFiles(_group.Raft.Self);
+    bool ISnapshotOwner.ShipsFiles => HasFileFormat && AcceptsFiles(_group.Raft.Self);
+
+    private bool HasFileFormat => (_engine?.PublishedMetadata).Has(Feature.FileShipping);
 
     string ISnapshotOwner.Name => _group.Name;
 
@@ -120,8 +121,7 @@ internal sealed class GroupSnapshots : ISnapshotOwner
     public void Send(NodeId follower, Term term, LogIndex minIndex) =>
         _sender.Send(follower, term, minIndex > _logBase ? minIndex : _logBase);
 
-    public bool AcceptsFiles(NodeId peer) =>
-        _group.Turn.Transport.ProtocolVersionOf(peer) >= GroupFormat.ProtocolOf(GroupFormat.Upgraded);
+    public bool AcceptsFiles(NodeId peer) => _group.Turn.Transport.Supports(peer, Feature.FileShipping);
 
     /// <summary>Handles a message of a snapshot transfer.</summary>
     /// <returns>False for any other message.</returns>

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Geo.State;
 using Replication.Groups;
@@ -5,6 +6,7 @@ using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
 
 namespace Replication.Kv.Duties;
 
@@ -19,7 +21,8 @@ internal sealed class EpochFloorDuty(KvStateMachine machine, StoreEnvironment en
     private bool IsDue => environment.MinEpoch() is > 1 and int floor && machine.PublishedHead?.WriteEpoch < floor;
 
     public bool HoldsWrites() => _isHolding =
-        IsDue && machine.PublishedHead is { } head && (head.IsUpgraded || head.WriteEpoch < environment.ChosenEpoch);
+        IsDue && machine.PublishedHead is { } head
+        && (head.Has(Feature.ChosenEpochs) || head.WriteEpoch < environment.ChosenEpoch);
 
     public Instant Run(ReplicaGroup group, TurnContext turn, bool leads)
     {
@@ -35,7 +38,7 @@ internal sealed class EpochFloorDuty(KvStateMachine machine, StoreEnvironment en
             return Instant.Never;
         }
 
-        if (!head.IsUpgraded)
+        if (!head.Has(Feature.ChosenEpochs))
         {
             if (!_hasWarned && head.WriteEpoch < environment.ChosenEpoch)
             {

@@ -1,4 +1,5 @@
 using System.Numerics;
+using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
@@ -7,6 +8,7 @@ using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
 
 namespace Replication.Kv.Duties;
 
@@ -113,7 +115,8 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
 
     private Instant TrimAt(StoreHead head, Instant now, long logMilliseconds)
     {
-        bool isTrimmed = head.HistoryBytes == 0 || (head.IsUpgraded && head.OldestRevision == head.Revision);
+        bool isTrimmed =
+            head.HistoryBytes == 0 || (head.Has(Feature.NewestRecordKept) && head.OldestRevision == head.Revision);
         Instant at = isTrimmed || head.IsEtcd ? Instant.Never : Instant.Max(
             _ageAt, When(head.Start.Timestamp.UnixMilliseconds + (long)options.MaxHistoryAge.TotalMilliseconds));
         return head.Holds.Length == 0 ? at

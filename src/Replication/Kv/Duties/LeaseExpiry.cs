@@ -1,9 +1,11 @@
+using Replication.Cluster.Levels;
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
 
 namespace Replication.Kv.Duties;
 
@@ -62,14 +64,14 @@ internal sealed class LeaseExpiry(LeaseTimers timers)
     private Instant Tick(ReplicaGroup group, StoreHead head, Instant now)
     {
         QuorumClock clock = timers.Clock;
-        long step = head.IsUpgraded ? Math.Min(head.LeaseStep, StepFrom(_tickedAt)) : head.LeaseStep;
+        long step = head.Has(Feature.LeaseBalances) ? Math.Min(head.LeaseStep, StepFrom(_tickedAt)) : head.LeaseStep;
         Instant dueAt = Instant.Max(clock.When(_tickedAt + timers.AtLeast(step)), _ticks.ReadyAt);
         if (now < dueAt)
         {
             return dueAt;
         }
 
-        long[] numbers = head.IsUpgraded
+        long[] numbers = head.Has(Feature.LeaseBalances)
             ? [_leaseClock, timers.Elapsed(clock.Now - _tickedAt), StepFrom(clock.Now)]
             : [_leaseClock];
         _ticks.Propose(group, StoreCommand.Of(StoreCommandKind.AdvanceLeaseClock, numbers).ToPayload());

@@ -48,7 +48,7 @@ internal sealed class StoreDuties : IGroupDuties
 
     public Instant Run(ReplicaGroup group, TurnContext turn)
     {
-        bool leads = FormatGate.Leads(group, turn);
+        bool leads = GroupRoles.Leads(group, turn);
         Instant deadline = Instant.Min(Gate.Run(group, turn, leads), _floor.Run(group, turn, leads));
         if (Machine.PublishedHead is { } head)
         {

@@ -1,4 +1,5 @@
 using System.Buffers;
+using Replication.Cluster.Levels;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
@@ -27,7 +28,7 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
     protected override long Revision => Head.Revision + (_state.HistoryBytes > 0 ? 1 : 0);
 
     /// <summary>Explains <see cref="EtcdRefusal.TooLarge"/> for a write to a store.</summary>
-    public static string ExplainLimits(StoreHead head) => "the write is too large. " + (head.IsRecorded
+    public static string ExplainLimits(StoreHead head) => "the write is too large. " + (head.Has(Feature.LargeDeletes)
         ? $"It may return {KeyValueFormat.ResultBytesMax} bytes, read {MaxLoadedBytes} and put "
             + $"{head.Limits.EntryBytes} bytes of values, and visit {TransactionRunner.MaxRangeKeys} keys besides "
             + "those of its deletes and its longest read. Delete without prev_kv, or use smaller ranges."
@@ -95,7 +96,7 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
 
     private void Visit(bool isFree)
     {
-        _rangeKeys += isFree && Head.IsRecorded ? 0 : 1;
+        _rangeKeys += isFree && Head.Has(Feature.LargeDeletes) ? 0 : 1;
         RefuseAbove(TransactionRunner.MaxRangeKeys, _rangeKeys);
     }
 
@@ -178,7 +179,8 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
         CheckSize();
     }
 
-    private void CheckSize() => RefuseAbove(Head.Limits.EntryBytes, Head.IsRecorded ? _putBytes : _state.HistoryBytes);
+    private void CheckSize() =>
+        RefuseAbove(Head.Limits.EntryBytes, Head.Has(Feature.LargeDeletes) ? _putBytes : _state.HistoryBytes);
 
     private void RefuseAbove(long limit, long amount)
     {

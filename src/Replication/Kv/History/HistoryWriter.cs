@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Kv.Leases;
@@ -143,7 +144,7 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
         HistoryHold[] holds = Array.FindAll(head.Holds, hold => hold.Id != id);
         if (milliseconds > 0)
         {
-            holds = head.IsUpgraded && holds.Length >= MaxHolds ? ScanHolds.MakeRoom(holds, now) : holds;
+            holds = head.Has(Feature.LongHolds) && holds.Length >= MaxHolds ? ScanHolds.MakeRoom(holds, now) : holds;
             StoreError error = holds.Length < MaxHolds ? CheckRetained(revision) : StoreError.TooManyHolds;
             if (error != StoreError.None)
             {
@@ -229,7 +230,7 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
         {
             HistoryReader reader = new(state, head, new HistoryCache(maxIndexBytes: 0));
             last = reader.FindLast(isOld);
-            if (head.IsUpgraded && last.Revision == head.Revision)
+            if (head.Has(Feature.NewestRecordKept) && last.Revision == head.Revision)
             {
                 // The newest record stays, because clients watch from the revision that they have just read.
                 head.OldestRevision = head.Revision;

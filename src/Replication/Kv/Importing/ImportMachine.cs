@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
@@ -28,7 +29,8 @@ internal sealed class ImportMachine(IRevisionEngine engine, StoreHead head, Hist
     /// <summary>Returns <see cref="ImportReply.Revision"/>, or an <see cref="ImportRefusal"/>.</summary>
     public long Execute(in ApplyContext context, ReadOnlyMemory<byte> body)
     {
-        if (!head.IsUpgraded || ImportRequest.TryRead(body) is not { } request || request.ReadPage() is not { } page)
+        if (!head.Has(Feature.EtcdMode) || ImportRequest.TryRead(body) is not { } request
+            || request.ReadPage() is not { } page)
         {
             return (long)ImportRefusal.Malformed;
         }

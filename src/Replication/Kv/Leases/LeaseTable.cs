@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -34,7 +35,8 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
 
     /// <summary>Skips the ids that an abandoned history may have issued.</summary>
     public void BeginEpoch() =>
-        head.LastLeaseId = Math.Max(IdsBefore(head.Epoch), head.IsUpgraded ? head.LastLeaseId : long.MinValue);
+        head.LastLeaseId =
+            Math.Max(IdsBefore(head.Epoch), head.Has(Feature.ChosenEpochs) ? head.LastLeaseId : long.MinValue);
 
     public static long IdsBefore(int epoch) => (long)(epoch - 1) << IdBits;
 
@@ -102,7 +104,7 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
             LeaseIndex.MarkComplete(engine);
         }
 
-        if (head is { Leases: 0, IsUpgraded: true })
+        if (head.Leases == 0 && head.Has(Feature.LeaseBalances))
         {
             head.LeaseStep = FirstStepMilliseconds;
         }
@@ -194,7 +196,7 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
 
         if (change.Ttl > 0)
         {
-            Grant(change.Lease, change.Ttl, isKeyTtl: true, index, isUnrenewed: head.IsUpgraded);
+            Grant(change.Lease, change.Ttl, isKeyTtl: true, index, isUnrenewed: head.Has(Feature.LeaseBalances));
         }
 
         if (change.Lease != 0)

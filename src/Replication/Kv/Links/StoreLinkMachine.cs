@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo.State;
 using Replication.Kv.EtcdMode;
@@ -103,7 +104,7 @@ internal sealed class StoreLinkMachine(
 
     private void CopyEtcdMode(LinkPosition source)
     {
-        if (_head.IsUpgraded && source.Settings is { Length: 2 * sizeof(long) } settings)
+        if (_head.Has(Feature.EtcdMode) && source.Settings is { Length: 2 * sizeof(long) } settings)
         {
             _head.IsEtcd = true;
             _head.JumpEpoch = (int)LittleEndian.At(settings, 1);
@@ -135,5 +136,5 @@ internal sealed class StoreLinkMachine(
     {
         Key.Length: >= 1 and <= KeyValueFormat.KeyBytesMax, Value.Length: <= KeyValueFormat.ValueBytesMax,
     } and ({ IsDelete: false } or { Value.IsEmpty: true, Lease: 0 }) && (change.Lease == 0) == (change.LeaseTerm == 0)
-        && (_head.IsUpgraded || !change.HasDeadline);
+        && (_head.Has(Feature.Deadlines) || !change.HasDeadline);
 }

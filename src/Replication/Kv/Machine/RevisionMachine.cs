@@ -1,4 +1,5 @@
 using System.Buffers;
+using Replication.Cluster.Levels;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Kv.EtcdMode;
@@ -140,7 +141,7 @@ internal sealed class RevisionMachine
     public void Execute(in ApplyContext context, in StoreCommand command, IBufferWriter<byte> result)
     {
         if (command.Kind == StoreCommandKind.Transaction
-            && TransactionCodec.TryRead(command.Body, Head.IsUpgraded) is { } transaction)
+            && TransactionCodec.TryRead(command.Body, Head.Has(Feature.Deadlines)) is { } transaction)
         {
             bool succeeded = _transactions.Run(context, transaction, Writer, result);
             if (command.IsTentative)
@@ -216,7 +217,7 @@ internal sealed class RevisionMachine
                 Head.LeaseClock += from == Head.LeaseClock ? Head.LeaseStep : 0;
                 break;
             case (StoreCommandKind.AdvanceLeaseClock, [long from, > 0 and long elapsed, long next])
-                when Head.IsUpgraded && next is > 0 and <= LeaseTable.TickMilliseconds:
+                when Head.Has(Feature.LeaseBalances) && next is > 0 and <= LeaseTable.TickMilliseconds:
                 if (from == Head.LeaseClock)
                 {
                     (Head.LeaseClock, Head.LeaseStep) = (from + Math.Min(elapsed, Head.LeaseStep), next);
@@ -224,19 +225,19 @@ internal sealed class RevisionMachine
 
                 break;
             case (StoreCommandKind.AdoptLeases, [long version, >= 0 and long from, long before, .. var rest])
-                when Head.IsUpgraded && from < before && LeaseBalance.FromNumbers(rest) is { } balances:
+                when Head.Has(Feature.LeaseBalances) && from < before && LeaseBalance.FromNumbers(rest) is { } balances:
                 if (!Head.IsPrimary && version == Head.Geo.Version)
                 {
                     _leases.Adopt(from, before, balances, context.Id.Index);
                 }
 
                 break;
-            case (StoreCommandKind.Grant, [long ttl, long high, long low]) when Head.IsUpgraded:
+            case (StoreCommandKind.Grant, [long ttl, long high, long low]) when Head.Has(Feature.LeaseOwners):
                 return GrantTo(context, ttl, new OwnerId(high, low));
             case (StoreCommandKind.Compact, [long revision]):
                 return WithAvailableRevision(_history.Compact(revision));
             case (StoreCommandKind.Hold, [long id, long revision, >= 0 and long duration])
-                when duration <= (Head.IsUpgraded ? MaxUpgradedHoldMilliseconds : MaxHoldMilliseconds):
+                when duration <= (Head.Has(Feature.LongHolds) ? MaxUpgradedHoldMilliseconds : MaxHoldMilliseconds):
                 return WithAvailableRevision(_history.Hold(id, revision, duration, context.Timestamp));
             case (StoreCommandKind.Retain, [> 0 and long maxAge, .. var rest]) when LimitsOf(rest) is { } limits:
                 Head.Limits = limits;
@@ -298,7 +299,7 @@ internal sealed class RevisionMachine
             RevisionJump.AfterLoss(context, Head, _history);
 
             // The lost majority may have acknowledged keep-alives.
-            if (Head.IsUpgraded)
+            if (Head.Has(Feature.LeaseBalances))
             {
                 LogIndex index = context.Id.Index;
                 _leases.RewriteAll(index, lease => _leases.Renew(lease, index));

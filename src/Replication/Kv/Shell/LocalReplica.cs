@@ -122,15 +122,15 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
 
     /// <summary>Gets the head. Waits briefly if the store is about to get revisions.</summary>
     public async ValueTask<StoreHead> RequireHeadAsync(CancellationToken cancellationToken) => Head
-        ?? (await Formats.ReachAsync(GroupFormat.Revisions, cancellationToken).ConfigureAwait(false)
+        ?? (await Formats.ReachAsync(Feature.Revisions, cancellationToken).ConfigureAwait(false)
             ? Head!
             : throw NoRevisions());
 
-    /// <summary>Gets the head of an upgraded store, for a feature of release 0.3 such as "a deadline".</summary>
-    public async ValueTask<StoreHead> RequireUpgradeAsync(string feature, CancellationToken cancellationToken) =>
-        await Formats.ReachAsync(GroupFormat.Upgraded, cancellationToken).ConfigureAwait(false)
+    /// <summary>Gets the head of a store that has a feature, for a use such as "a deadline".</summary>
+    public async ValueTask<StoreHead> RequireAsync(Feature feature, string use, CancellationToken cancellationToken) =>
+        await Formats.ReachAsync(feature, cancellationToken).ConfigureAwait(false)
             ? Head!
-            : throw new KeyValueStoreException(StoreError.UpgradePending, Formats.Explain(feature));
+            : throw new KeyValueStoreException(StoreError.UpgradePending, Formats.Explain(feature, use));
 
     /// <summary>Gets a head that includes a position, catching up first if this node is behind it.</summary>
     public async ValueTask<StoreHead> ReachAsync(

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Kv.History;
@@ -7,6 +8,7 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
+using Replication.Storage.Engine;
 
 namespace Replication.Kv.Shell;
 
@@ -133,10 +135,10 @@ internal sealed class StoreWriter(LocalReplica replica)
         try
         {
             head = replica.Head ?? await replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
-            if (command.SetsExpiry && !head.IsUpgraded)
+            if (command.SetsExpiry && !head.Has(Feature.Deadlines))
             {
-                head = await replica.RequireUpgradeAsync("a deadline or a change of expiry", cancellationToken)
-                    .ConfigureAwait(false);
+                head = await replica.RequireAsync(
+                    Feature.Deadlines, "a deadline or a change of expiry", cancellationToken).ConfigureAwait(false);
             }
         }
         catch (QuorumUnavailableException error)

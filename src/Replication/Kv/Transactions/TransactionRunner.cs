@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Text;
 using System.Globalization;
 using System.Text;
+using Replication.Cluster.Levels;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Links;
@@ -152,7 +153,8 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
     }
 
     // Merge rules and costs were checked for the key as it was sent, so the stamped one must be new and not merged.
-    private byte[]? StampedKey(TxnOperation put) => head.IsUpgraded && KeyStamp.OffsetOf(put) is > 0 and int offset
+    private byte[]? StampedKey(TxnOperation put) =>
+        head.Has(Feature.KeyStamps) && KeyStamp.OffsetOf(put) is > 0 and int offset
         && KeyStamp.Apply(put.Key.Span, offset, head.Revision + 1) is var key
         && head.Geo.Mesh?.TypeOf(key) is null && _state.Get(key, withValue: false) is null ? key : null;
 

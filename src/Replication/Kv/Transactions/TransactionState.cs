@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Replication.Cluster.Levels;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
@@ -144,7 +145,7 @@ internal sealed class TransactionState(IRevisionEngine engine, StoreHead head)
 
                 // The caller may keep the key, to sort or to return it.
                 engine.Limiter.Use(row.Key.Length);
-                DeletedRun? run = head.IsRecorded ? _runs?.Find(row.Key.Span) : null;
+                DeletedRun? run = head.Has(Feature.LargeDeletes) ? _runs?.Find(row.Key.Span) : null;
                 yield return new(row.Key, row);
                 if (run is { HasPuts: false })
                 {

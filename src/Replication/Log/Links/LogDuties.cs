@@ -37,7 +37,7 @@ internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> 
 
     public Instant Run(ReplicaGroup group, TurnContext turn)
     {
-        bool leads = Leads(group, turn);
+        bool leads = GroupRoles.Leads(group, turn);
         return Instant.Min(Run(group, turn, leads), leads ? RunRetention(group, turn) : Instant.Never);
     }
 

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Log.Machine;
 using Replication.StateMachines;
@@ -46,7 +47,7 @@ internal sealed class LogLinkMachine(IRevisionEngine engine, LogHead head) : Lin
         long first = PositionOf(FindRecord(KeySpace.User, last: false)) ?? position.Revision + 1;
         _head.Bounds = new LogBounds(first, first, position.Revision + 1);
         _head.WrittenThrough = position.Closed;
-        if (_head.IsUpgraded)
+        if (_head.Has(Feature.EventStreams))
         {
             _head.Settings = SettingsOf(position, LogSettings.None)!;
             _head.HeadersThrough = Math.Min(_head.HeadersThrough, position.Revision);
@@ -67,7 +68,7 @@ internal sealed class LogLinkMachine(IRevisionEngine engine, LogHead head) : Lin
 
     // Null if they are invalid.
     private LogSettings? SettingsOf(LinkPosition position, LogSettings ifAbsent) =>
-        !_head.IsUpgraded || position.Settings is null ? ifAbsent
+        !_head.Has(Feature.EventStreams) || position.Settings is null ? ifAbsent
         : LogSettings.TryDecode(position.Settings) is { } settings
             && settings.Consumers.All(consumer => consumer.Cursor.Position <= position.Revision) ? settings
         : null;
@@ -79,14 +80,14 @@ internal sealed class LogLinkMachine(IRevisionEngine engine, LogHead head) : Lin
     private bool TryWrite(KeySpace space, List<ShippedChange> records, long position, long offset)
     {
         if (position < 1 || !records.TrueForAll(record => record.Revision == position++ && record.Timestamp.Value > 0
-            && LogBatch.IsRecord(record.Value.Span, _head.IsUpgraded ? record.HeaderBytes : 0)))
+            && LogBatch.IsRecord(record.Value.Span, _head.Has(Feature.EventStreams) ? record.HeaderBytes : 0)))
         {
             return false;
         }
 
         foreach (ShippedChange record in records)
         {
-            KeyRevisions numbers = _head.IsUpgraded
+            KeyRevisions numbers = _head.Has(Feature.EventStreams)
                 ? LogKeys.NumbersOf(offset, record.HeaderBytes, record.Timestamp)
                 : LogKeys.NumbersOf(0, 0, record.Timestamp);
             LogRecords.Add(Engine, space, record.Revision, record.Value.Span, numbers);

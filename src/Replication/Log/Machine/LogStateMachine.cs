@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Runtime.InteropServices;
 using MessagePack;
+using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo.State;
 using Replication.Log.Links;
@@ -121,7 +122,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     public IMachineCompaction? Compaction => EngineCompaction.Of(Engine);
 
     /// <inheritdoc/>
-    public PendingCleanup Cleanup => _head is { IsUpgraded: true } ? new(Upkeep, _head.IsCounted ? 0 : 1) : new(
+    public PendingCleanup Cleanup => _head.Has(Feature.EventStreams) ? new(Upkeep, _head.IsCounted ? 0 : 1) : new(
         _head is null ? EmptyTrim : Upkeep,
         (_state.First - _state.FirstStored + RemovalsPerEntry - 1) / RemovalsPerEntry);
 
@@ -205,7 +206,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     // A session does not survive a promotion or a restore, and its writer must learn of those.
     bool ICheckpointedStateMachine.TryRefuse(ReadOnlySpan<byte> command, IBufferWriter<byte> result)
     {
-        if (_head is not { IsUpgraded: true } || !LogBatch.TryRead(command, out LogBatch batch)
+        if (!_head.Has(Feature.EventStreams) || !LogBatch.TryRead(command, out LogBatch batch)
             || _head.HasHistory(batch.Condition.ExpectedHistoryId))
         {
             return false;
@@ -264,7 +265,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
         || LogControl.IsOne(command) || LogUpkeep.TryRead(command) is not null;
 
     private bool ReadsRecords(ReadOnlySpan<byte> command) =>
-        _head is { IsUpgraded: true } ? IsMaintenance(command) : LogUpkeep.TryRead(command) is { Upgrades: true };
+        _head.Has(Feature.EventStreams) ? IsMaintenance(command) : LogUpkeep.TryRead(command) is { Upgrades: true };
 
     private void ShareHead() => LinkEngine?.Metadata = _head is null ? null : _head with { };
 
@@ -280,9 +281,9 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     private LogReply ApplyForStreams(in ApplyContext context, ReadOnlySpan<byte> command)
     {
         LinkEngine!.Apply(context, []);
-        if (_head is not { IsUpgraded: true, IsPrimary: true })
+        if (!_head.Has(Feature.EventStreams) || !_head.IsPrimary)
         {
-            return new(_head is { IsUpgraded: true } ? LogStatus.NotPrimary : LogStatus.UpgradePending);
+            return new(_head.Has(Feature.EventStreams) ? LogStatus.NotPrimary : LogStatus.UpgradePending);
         }
 
         LogReply reply = new LogStreamMachine(LinkEngine, _head, context, Waiters).Execute(command);
@@ -335,7 +336,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
 
     private void WriteBounds(IRevisionEngine engine)
     {
-        bool trimsAtOnce = _head is { IsUpgraded: true };
+        bool trimsAtOnce = _head.Has(Feature.EventStreams);
         long first = trimsAtOnce ? _state.First : Math.Min(_state.First, _state.FirstStored + RemovalsPerEntry);
         if (trimsAtOnce)
         {

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Log.Links;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
@@ -67,7 +68,7 @@ internal readonly struct LogStreamMachine(
     {
         long first = head.Bounds.Next;
         long expected = batch.Condition.ExpectedPosition ?? first;
-        int? carrier = head.IsRecorded ? ImportBatch.FindCarrier(batch) : null;
+        int? carrier = head.Has(Feature.ImportedBatches) ? ImportBatch.FindCarrier(batch) : null;
         if (carrier is not null)
         {
             // It is unknown after the upgrade, and a failback may have cut the log below it.
@@ -119,7 +120,7 @@ internal readonly struct LogStreamMachine(
     // Retention moves the first record on, so such a start is fixed only by the next claim.
     private StoredConsumer StartAt(LogControl control, LogCursor cursor) => new(control.Name, cursor)
     {
-        FollowsStart = head.IsRecorded && control.Start is { IsEnd: false, Position: null }
+        FollowsStart = head.Has(Feature.ConsumerStarts) && control.Start is { IsEnd: false, Position: null }
             && cursor.Position < head.Bounds.First,
     };
 

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Groups.Shell;
 using Replication.Log.Links;
 using Replication.Log.Machine;
@@ -12,7 +13,7 @@ internal sealed class LogInspector(GroupClient group, LogStateMachine machine)
     private volatile Measured? _measured;
 
     /// <inheritdoc cref="ReplicatedLog.LocalInfo"/>
-    public LogInfo? Local => machine.PublishedHead is { IsUpgraded: true, HasData: true } head
+    public LogInfo? Local => machine.PublishedHead is { HasData: true } head && head.Has(Feature.EventStreams)
         ? Describe(head.Bounds, head, head.Size.Bytes)
         : null;
 
@@ -22,7 +23,7 @@ internal sealed class LogInspector(GroupClient group, LogStateMachine machine)
         using IKeyValueSnapshot snapshot = machine.Engine.CaptureSnapshot();
         CursorCheck state = new(snapshot);
         (long countedFrom, long bytes, _) =
-            state.Head is { IsUpgraded: true } head ? head.Size : LogSize.Uncounted(state.Bounds);
+            state.Head is { } head && head.Has(Feature.EventStreams) ? head.Size : LogSize.Uncounted(state.Bounds);
         return Describe(state.Bounds, state.Head, bytes + Measure(snapshot, state, countedFrom, cancellationToken));
     }
 

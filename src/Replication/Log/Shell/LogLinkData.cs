@@ -21,7 +21,7 @@ internal sealed class LogLinkData(GroupClient group, LogStateMachine machine, Fo
     public ValueTask PrepareAsync(CancellationToken cancellationToken) => ValueTask.CompletedTask;
 
     public async ValueTask WaitForUpgradeAsync(CancellationToken cancellationToken) =>
-        await new FormatWait(group, gate).ReachAsync(GroupFormat.Upgraded, cancellationToken).ConfigureAwait(false);
+        await new FormatWait(group, gate).ReachAsync(Feature.ExtendedLinks, cancellationToken).ConfigureAwait(false);
 
     public bool IsEmpty(EngineSnapshot state) =>
         LogHead.IsReplaceable(LogKeys.ReadBounds(state), (LogHead?)state.Metadata);

@@ -9,6 +9,7 @@ using Replication.Kv;
 using Replication.Log.Machine;
 using Replication.Primitives;
 using Replication.Sessions;
+using Replication.Storage.Engine;
 
 namespace Replication.Log.Shell;
 
@@ -20,9 +21,9 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
     // Ends when the last write that waits for format 4, or behind such a write, has been proposed or has failed.
     private Task _waiting = Task.CompletedTask;
 
-    public bool IsUpgraded => machine.PublishedHead is { IsUpgraded: true };
+    public bool IsUpgraded => machine.PublishedHead.Has(Feature.EventStreams);
 
-    public bool SupportsChains => machine.PublishedHead is { IsRecorded: true };
+    public bool SupportsChains => machine.PublishedHead.Has(Feature.ChainedBatches);
 
     public ChainOrder Chains { get; } = new(group);
 
@@ -48,7 +49,7 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
     /// <summary>Waits briefly for format 4, which a new log is about to get.</summary>
     public async ValueTask<bool> TryUpgradeAsync(CancellationToken cancellationToken) => IsUpgraded
         || (machine.LinkEngine is not null
-            && await _format.ReachAsync(GroupFormat.Upgraded, cancellationToken).ConfigureAwait(false));
+            && await _format.ReachAsync(Feature.EventStreams, cancellationToken).ConfigureAwait(false));
 
     /// <summary>Proposes an append, a batch or a trim.</summary>
     public ValueTask<LogAppendResult> WriteAsync(
@@ -99,7 +100,7 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
             {
                 throw new KeyValueStoreException(StoreError.UpgradePending, machine.LinkEngine is null
                     ? $"Log '{group.Name}' uses a custom engine, and {newFeature} needs the built-in engine."
-                    : _format.Explain(newFeature));
+                    : _format.Explain(Feature.EventStreams, newFeature));
             }
 
             await earlier.WaitAsync(cancellationToken).ConfigureAwait(false);

@@ -22,7 +22,7 @@ internal sealed class LeaderPoll(ITransport transport, Func<GroupId, RaftStatus?
     {
         Round round = _round = new(
             Random.Shared.NextInt64(),
-            peers.Where(peer => transport.Supports(peer, ClusterLevel.Record)).ToDictionary(
+            peers.Where(peer => transport.Supports(peer, Feature.LeaderPolls)).ToDictionary(
                 peer => peer,
                 _ => new TaskCompletionSource<LeaderReply>(TaskCreationOptions.RunContinuationsAsynchronously)));
         foreach (NodeId peer in round.Replies.Keys)

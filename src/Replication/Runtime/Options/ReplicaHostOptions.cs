@@ -103,7 +103,7 @@ public sealed class ReplicaHostOptions
     public bool HoldUpgrade { get; set; }
 
     /// <summary>Gets or sets the highest level, for tests that start a cluster as release 0.3 would.</summary>
-    internal ClusterLevel MaxLevel { get; set; } = ClusterLevel.Record;
+    internal ClusterLevel MaxLevel { get; set; } = FormatLevels.Newest;
 
     /// <summary>Gets or sets whether this node may convert a data directory of release 0.1 or 0.2 although
     /// <see cref="HoldUpgrade"/> is set or revisions are disabled. Those releases cannot open it afterwards.</summary>

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels.Legacy;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
@@ -13,23 +14,14 @@ namespace Replication.Cluster.Levels.Gates;
 /// </summary>
 internal abstract class FormatGate(NodeId self)
 {
-    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan FirstPollInterval = TimeSpan.FromMilliseconds(20);
-
-    // An agreement expires, because the member may have been rolled back since.
-    private static readonly TimeSpan AgreementLifetime = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     // A leader that does not upgrade a new group must not block its reads for ever.
     private static readonly TimeSpan MaxFirstWait = TimeSpan.FromSeconds(4);
 
     private readonly LeaderProposer _proposer = new() { GoesFirst = true };
-    private readonly Dictionary<NodeId, (int Format, Instant AskedAt)> _agreements = [];
-    private volatile long[] _waitingFor = [];
+    private readonly FormatNegotiation _negotiation = new(self);
     private Term _term;
-    private (Term Term, int Format) _listedIn;
-    private Instant _leadsSince;
-    private Instant _pollAt;
     private Instant _warnAt;
     private Instant? _firstWaitEndsAt;
     private int _announced;
@@ -40,6 +32,9 @@ internal abstract class FormatGate(NodeId self)
 
     /// <summary>Gets the format of the published state. Thread-safe.</summary>
     public abstract int Format { get; }
+
+    /// <summary>Gets whether the format is one that the members can raise without the cluster's record.</summary>
+    public bool IsNegotiating => Format < FormatNegotiation.LastFormat;
 
     /// <summary>Gets whether this node's settings and engine allow the next format.</summary>
     public bool IsWilling => AllowedFormat >= NextFormat;
@@ -59,16 +54,12 @@ internal abstract class FormatGate(NodeId self)
     /// </summary>
     protected abstract bool IsRecovered(Term term);
 
-    /// <summary>Tells whether this node leads and has applied an entry of its term, and so knows the whole committed
-    /// state.</summary>
-    public static bool Leads(ReplicaGroup group, TurnContext turn) =>
-        group.Raft.Role == RaftRole.Leader && group.AppliedId.Term == group.Raft.CurrentTerm && !turn.IsStopping;
-
     /// <summary>Names the nodes that have not agreed, as far as this node knows. Thread-safe.</summary>
     public string NameMissing(NodeId leader)
     {
         // A leader that does not poll is itself the obstacle.
-        long[] nodes = !IsWilling ? [self.Value] : _waitingFor is { Length: > 0 } known ? known : [leader.Value];
+        long[] nodes = !IsWilling ? [self.Value]
+            : _negotiation.WaitingFor is { Length: > 0 } known ? known : [leader.Value];
         return $"{(nodes.Length == 1 ? "node" : "nodes")} {string.Join(", ", nodes)}";
     }
 
@@ -86,25 +77,21 @@ internal abstract class FormatGate(NodeId self)
     public Instant Run(ReplicaGroup group, TurnContext turn, bool leads)
     {
         int current = Format;
-        if (current >= GroupFormat.Upgraded && !Level.IsPastRevisions)
+        if (current >= FormatNegotiation.LastFormat && !Level.IsPastRevisions)
         {
             Level.GroupUpgraded();
         }
 
         _firstWaitEndsAt = group.Raft.Leader.IsNone ? null : _firstWaitEndsAt ?? turn.Now + MaxFirstWait;
-        if (_listedIn != (group.Raft.CurrentTerm, current))
-        {
-            // The leader may no longer poll, and the last list would then stay for ever.
-            (_listedIn, _waitingFor) = ((group.Raft.CurrentTerm, current), []);
-        }
-
+        _negotiation.Observe(group.Raft.CurrentTerm, current);
         if (leads && _term != group.Raft.CurrentTerm)
         {
-            (_term, _leadsSince, _pollAt) = (group.Raft.CurrentTerm, turn.Now, turn.Now);
+            _term = group.Raft.CurrentTerm;
+            _negotiation.Lead(turn.Now);
         }
 
-        int target = current < GroupFormat.Upgraded ? Negotiate(group, turn, leads) ?? current : current;
-        if (target == GroupFormat.Upgraded && leads)
+        int target = current < FormatNegotiation.LastFormat ? Negotiate(group, turn, leads) ?? current : current;
+        if (target >= FormatNegotiation.LastFormat && leads)
         {
             target = Math.Max(target, LevelFormat);
         }
@@ -118,7 +105,7 @@ internal abstract class FormatGate(NodeId self)
         else if (leads && IsNewGroupWaiting(group, turn))
         {
             // Later polls use the turns that heartbeats cause anyway.
-            deadline = _pollAt;
+            deadline = _negotiation.PollAt;
         }
 
         if (_isHolding && !HoldsWrites(group, turn))
@@ -137,35 +124,14 @@ internal abstract class FormatGate(NodeId self)
             return Refuses(group, turn, from);
         }
 
-        Instant askedAt = new(report.AskedAt);
-        if (report.Format == 0)
-        {
-            // A deposed leader's list would stay for ever under a successor that does not poll.
-            _waitingFor = from == group.Raft.Leader ? report.WaitingFor : _waitingFor;
-            turn.Messages.Send(from, new FormatReport(group.Id, report.AskedAt, OwnFormat(turn), []));
-        }
-        else if (askedAt >= _leadsSince && askedAt <= turn.Now
-            && (!_agreements.TryGetValue(from, out var last) || askedAt >= last.AskedAt))
-        {
-            _agreements[from] = (report.Format, askedAt);
-        }
-
+        _negotiation.Received(group, turn, from, report, OwnFormat(turn));
         return true;
     }
 
     /// <summary>Encodes the entry that moves the group to a format, and starts an epoch if one is due.</summary>
     protected abstract byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format);
 
-    private static bool Speaks(TurnContext turn, NodeId node, int format) =>
-        turn.Transport.ProtocolVersionOf(node) >= GroupFormat.ProtocolOf(format);
-
-    // A transport that reports no versions could not tell old members from new ones.
-    private static int Supported(TurnContext turn, NodeId node, int allowed) =>
-        allowed >= GroupFormat.Upgraded && Speaks(turn, node, GroupFormat.Upgraded) ? GroupFormat.Upgraded
-        : allowed >= GroupFormat.Revisions && Speaks(turn, node, GroupFormat.Revisions) ? GroupFormat.Revisions
-        : GroupFormat.First;
-
-    private int OwnFormat(TurnContext turn) => Supported(turn, self, AllowedFormat);
+    private int OwnFormat(TurnContext turn) => FormatNegotiation.Supported(turn, self, AllowedFormat);
 
     private bool Agrees(TurnContext turn) => OwnFormat(turn) >= NextFormat;
 
@@ -174,13 +140,14 @@ internal abstract class FormatGate(NodeId self)
         && !group.Raft.Leader.IsNone && turn.Now < (_firstWaitEndsAt ?? Instant.Never) && Agrees(turn);
 
     private bool IsNewGroupWaiting(ReplicaGroup group, TurnContext turn) => AwaitsLevel(group, turn)
-        || (IsNew && turn.Now < _leadsSince + group.Config.ElectionTimeoutMax && Agrees(turn));
+        || (IsNew && turn.Now < _negotiation.LeadsSince + group.Config.ElectionTimeoutMax && Agrees(turn));
 
     // A leader ignores a learner of an older release, which therefore never becomes a voter.
     private bool Refuses(ReplicaGroup group, TurnContext turn, NodeId peer)
     {
-        if (group.Raft.Role != RaftRole.Leader || group.Raft.Membership.IsVoter(peer) || Speaks(turn, peer, Format)
-            || !Speaks(turn, self, Format) || group.Raft.Membership.Find(peer) is null)
+        if (group.Raft.Role != RaftRole.Leader || group.Raft.Membership.IsVoter(peer)
+            || turn.Transport.SupportsFormat(peer, Format) || !turn.Transport.SupportsFormat(self, Format)
+            || group.Raft.Membership.Find(peer) is null)
         {
             return false;
         }
@@ -199,7 +166,7 @@ internal abstract class FormatGate(NodeId self)
     {
         if (!Agrees(turn))
         {
-            _waitingFor = _waitingFor.Length > 0 ? _waitingFor : [self.Value];
+            _negotiation.Decline();
             return null;
         }
 
@@ -209,47 +176,18 @@ internal abstract class FormatGate(NodeId self)
         }
 
         // The catalog places groups only after every node has agreed.
-        int decided = group.Presence is not null ? GroupFormat.Upgraded : Math.Min(LevelFormat, GroupFormat.Upgraded);
+        const int Last = FormatNegotiation.LastFormat;
+        int decided = group.Presence is not null ? Last : Math.Min(LevelFormat, Last);
         if (decided >= NextFormat && OwnFormat(turn) >= decided)
         {
             return decided;
         }
 
-        if (turn.Now >= _pollAt)
-        {
-            Poll(group, turn);
-        }
+        int? agreed = _negotiation.Run(group, turn, OwnFormat(turn), NextFormat, IsNewGroupWaiting(group, turn));
 
-        if (Level.IsFounding && AwaitsLevel(group, turn))
-        {
-            // The founders are about to allow a newer format than the members can agree to.
-            return null;
-        }
-
-        int agreed = GroupFormat.Upgraded;
-        foreach (RaftMember member in group.Raft.Membership.Members)
-        {
-            agreed = Math.Min(agreed, AgreedBy(turn, member.Id));
-        }
-
-        return agreed >= NextFormat && !group.Raft.Membership.IsJoint ? agreed : null;
+        // The founders are about to allow a newer format than the members can agree to.
+        return Level.IsFounding && AwaitsLevel(group, turn) ? null : agreed;
     }
-
-    private void Poll(ReplicaGroup group, TurnContext turn)
-    {
-        NodeId[] members = [.. group.Raft.Membership.Members.Select(member => member.Id)];
-        _pollAt = turn.Now + (IsNewGroupWaiting(group, turn) ? FirstPollInterval : PollInterval);
-        _waitingFor = [.. members.Where(node => AgreedBy(turn, node) < NextFormat).Select(node => (long)node.Value)];
-        foreach (NodeId node in members.Where(node => node != self && Speaks(turn, node, NextFormat)))
-        {
-            turn.Messages.Send(node, new FormatReport(group.Id, turn.Now.Nanoseconds, 0, _waitingFor));
-        }
-    }
-
-    private int AgreedBy(TurnContext turn, NodeId node) => node == self ? OwnFormat(turn)
-        : _agreements.TryGetValue(node, out var last) && turn.Now < last.AskedAt + AgreementLifetime
-            ? Supported(turn, node, last.Format)
-            : GroupFormat.First;
 
     private void Propose(ReplicaGroup group, TurnContext turn, int format)
     {
@@ -272,7 +210,7 @@ internal abstract class FormatGate(NodeId self)
             }
         }
 
-        _waitingFor = [];
+        _negotiation.End();
         _proposer.Propose(group, EntryFor(group, turn, format));
     }
 }

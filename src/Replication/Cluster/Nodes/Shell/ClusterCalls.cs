@@ -299,10 +299,11 @@ internal sealed class ClusterCalls(
     private RaftMember[] Apply(MembershipChange change, Membership present)
     {
         (RaftMember[] wanted, ITransport network) = (change.ApplyTo(present), host.Definition.Transport);
+        ClusterLevel[] levels = [placement.View.Placement.Level, host.Groups.Level.Promised];
         NodeId older = wanted.Where(member => !member.HoldsData || present.Find(member.Id) is not null)
             .Where(member => member.Votes && !present.IsVoter(member.Id)).Select(member => member.Id)
-            .FirstOrDefault(id => network.ProtocolVersionOf(id) > 1 && !network.Supports(id, ClusterLevel.Record));
-        return (HasRecord || host.HasPromised) && !older.IsNone
+            .FirstOrDefault(id => network.ProtocolVersionOf(id) > 1 && !network.Supports(id, levels.Max()));
+        return !older.IsNone
             ? throw NodeErrors.Refusal($"Node {older} runs an older release. Upgrade it, and add it again.")
             : wanted;
     }

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes;
 using Replication.Groups;
 using Replication.Primitives;
@@ -46,7 +47,7 @@ internal sealed class SelfHealing(
                 Leaders, balancer.FlushLatency, balancer.AcceptsLeaders, _turn.Activity,
                 [.. tracker.Heard.Select(peer => (long)peer.Value)]);
             foreach (PeerHealth peer in tracker.Peers
-                .Where(peer => context.Node.Transport.ProtocolVersionOf(peer.Id) >= HealthReport.ProtocolVersion))
+                .Where(peer => context.Node.Transport.Supports(peer.Id, Feature.HealthReports)))
             {
                 context.Node.Transport.Send(peer.Id, report);
             }

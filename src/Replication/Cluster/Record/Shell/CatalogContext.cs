@@ -30,7 +30,7 @@ internal sealed record CatalogContext(
         && applied.Version >= Records.Saved.Placement.Version ? applied : Records.Saved.Placement;
 
     /// <summary>Gets whether this node leaves the founding of declared groups to the catalog.</summary>
-    public bool HasPromised => Groups.Level.Promised >= ClusterLevel.Record;
+    public bool HasPromised => Groups.Level.Promised.Allows(Feature.Record);
 
     /// <summary>Gets the cluster's founders; nobody on a node that joined.</summary>
     public Membership Founders => field ??= new(Definition.Directory.Founders.Select(founder => founder.InGroup()));
@@ -71,13 +71,12 @@ internal sealed record CatalogContext(
 
     /// <summary>Tells whether a node is known to support the catalog. An unreachable one is not.</summary>
     public bool Speaks(NodeId node) =>
-        Groups.Level.Recorded >= ClusterLevel.Record ? Definition.Transport.Supports(node, ClusterLevel.Record)
+        Groups.Level.Recorded is var level && level.Allows(Feature.Record) ? Definition.Transport.Supports(node, level)
         : UsesPlacement ? SpeaksPlacement(node)
-        : node == Self || Definition.Transport.ProtocolVersionOf(node) >= CatalogMessage.ProtocolVersion;
+        : node == Self || Definition.Transport.Supports(node, Feature.Catalog);
 
     /// <summary>Tells whether a node is known to run release 0.3 or later.</summary>
-    public bool SpeaksPlacement(NodeId node) =>
-        node == Self || Definition.Transport.ProtocolVersionOf(node) >= GroupFormat.ProtocolOf(GroupFormat.Upgraded);
+    public bool SpeaksPlacement(NodeId node) => node == Self || Definition.Transport.Supports(node, Feature.Placement);
 
     /// <summary>Tells whether this node's startup definition has a name.</summary>
     public bool Declares(string name) => DeclaredGroups.List(Definition).Any(group => group.Name == name);

@@ -59,7 +59,7 @@ internal sealed class CatalogFounder(
     }
 
     /// <inheritdoc cref="IRecordNode.Promise"/>
-    public async Task PromiseAsync(bool isFounding, CancellationToken token)
+    public async Task PromiseAsync(ClusterLevel level, bool isFounding, CancellationToken token)
     {
         // From now on, a declared group without a record is a new one.
         await Task.WhenAll(host.Groups.All.Where(group => host.Records.Find(group.Name) is null)
@@ -67,7 +67,7 @@ internal sealed class CatalogFounder(
         await _voting.WaitAsync(token).ConfigureAwait(false);
         try
         {
-            CatalogVote vote = _vote with { Level = ClusterLevel.Record, IsFounding = isFounding };
+            CatalogVote vote = _vote with { Level = level, IsFounding = isFounding };
             await host.Changes.WriteVoteAsync(vote).WaitAsync(stopping).ConfigureAwait(false);
             (_vote, host.Groups.Level.Promised) = (vote, vote.Level);
             host.Logger.RecordPromised(host.Self.Value);

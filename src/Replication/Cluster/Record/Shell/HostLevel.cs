@@ -22,11 +22,12 @@ internal static class HostLevel
     /// <param name="hasLog">Whether any group has an entry.</param>
     public static RecordSettings SettingsOf(ReplicaHostDefinition definition, CatalogVote vote, bool hasLog)
     {
-        bool isWilling = Allowed(definition.Options, definition.Engines) == ClusterLevel.Record;
+        ClusterLevel allowed = Allowed(definition.Options, definition.Engines);
         ClusterLevel founded = FoundingLevel.Read(definition.Directory.View);
         bool isNew = founded == ClusterLevel.None
             ? vote.IsFounding || !hasLog || definition.Directory.Boots.Count == 1
-            : founded >= ClusterLevel.Record;
-        return new(isWilling, isWilling && isNew, founded == ClusterLevel.None ? FounderWait : TimeSpan.Zero);
+            : founded.Allows(Feature.Record);
+        TimeSpan wait = founded == ClusterLevel.None ? FounderWait : TimeSpan.Zero;
+        return new(allowed, allowed.Allows(Feature.Record) && isNew, wait);
     }
 }

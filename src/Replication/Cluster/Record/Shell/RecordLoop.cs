@@ -49,7 +49,8 @@ internal sealed class RecordLoop : IRecordNode
         _declared = new(DeclaredGroups.List(host.Definition).Select(group => group.Name), StringComparer.Ordinal);
         RecordSettings settings = HostLevel.SettingsOf(
             host.Definition, host.Records.Vote, host.Groups.WithCatalog.Any(CatalogContext.HasLog));
-        settings = runtime.Dormant.HoldsGate ? settings with { IsWilling = false, IsFounding = false } : settings;
+        settings =
+            runtime.Dormant.HoldsGate ? settings with { Allowed = ClusterLevel.None, IsFounding = false } : settings;
         (host.Groups.Level.IsFounding, host.Groups.Level.IsOpening) = (settings.IsFounding, settings.IsWilling);
         _agent = new RecordAgent(this, host.Groups.Level, settings);
     }
@@ -84,7 +85,7 @@ internal sealed class RecordLoop : IRecordNode
     /// <summary>Runs until the host stops. An error of the agent is a broken invariant, and faults the host.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
-        if (!Transport.Supports(Id, ClusterLevel.Record) && !_host.HasPromised)
+        if (!Transport.Supports(Id, Feature.Record) && !_host.HasPromised)
         {
             _host.Groups.Level.IsFounding = _host.Groups.Level.IsOpening = false;
             return;
@@ -126,13 +127,13 @@ internal sealed class RecordLoop : IRecordNode
 
     public bool Allows(string store, NodeId node) => _host.Allows(store, node);
 
-    public void Promise(bool isFounding)
+    public void Promise(ClusterLevel level, bool isFounding)
     {
         // The catalog must be able to follow, or new declarations would wait for ever.
         if (!_runtime.IsDiskFull && (CatalogStatus is not null || _host.FirstMembers().Members is not [_, ..] members
             || _host.Definition.Options.CommitRule.Obstacle(members) is null))
         {
-            Run("agree to the upgrade", token => _founder.PromiseAsync(isFounding, token));
+            Run("agree to the upgrade", token => _founder.PromiseAsync(level, isFounding, token));
         }
     }
 
@@ -193,7 +194,8 @@ internal sealed class RecordLoop : IRecordNode
         }
 
         _announced = (level.Promised, level.Recorded, level.IsFounding);
-        foreach (HostedGroup group in _host.Groups.All.Where(group => group.Gate?.Format < GroupFormat.Recorded))
+        int newest = FormatLevels.GroupFormatOf(FormatLevels.Newest);
+        foreach (HostedGroup group in _host.Groups.All.Where(group => group.Gate?.Format < newest))
         {
             GroupPlace? place = _runtime.FindPlace(group.Record.Id);
             place?.Loop.Inbox.Post(new WakeCommand(place.Group));

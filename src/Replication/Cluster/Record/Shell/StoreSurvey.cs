@@ -67,7 +67,7 @@ internal sealed class StoreSurvey(CatalogContext host, HostRuntime runtime)
     private static ReplicaReport ReportOf(HostedGroup group)
     {
         GroupStatus status = group.Client.Status;
-        bool isUpgrading = group.Gate is { Format: < GroupFormat.Upgraded, IsWilling: true };
+        bool isUpgrading = group.Gate is { IsNegotiating: true, IsWilling: true };
         return new ReplicaReport(
             group.Id, status.Raft.CurrentTerm.Value, CatalogRecovery.HasReplayed(status) && !isUpgrading,
             group.Duties?.Machine.PublishedHead?.HighestEpoch ?? 0);

@@ -15,9 +15,10 @@ internal sealed class FormatWait(GroupClient group, FormatGate? gate)
     /// <summary>Gets the nodes that have not agreed, as text.</summary>
     public string Missing => gate?.NameMissing(group.Status.Raft.Leader) ?? "this node";
 
-    /// <summary>Returns whether this node has applied the entry that moves the group to a format.</summary>
-    public async ValueTask<bool> ReachAsync(int format, CancellationToken cancellationToken)
+    /// <summary>Returns whether this node has applied the entry that gives the group a feature.</summary>
+    public async ValueTask<bool> ReachAsync(Feature feature, CancellationToken cancellationToken)
     {
+        int format = FormatLevels.RowOf(feature).GroupFormat;
         if (gate?.Format < format)
         {
             await CatchUpAsync(cancellationToken).ConfigureAwait(false);
@@ -37,11 +38,11 @@ internal sealed class FormatWait(GroupClient group, FormatGate? gate)
         return gate?.Format >= format;
     }
 
-    /// <summary>Says why a feature of release 0.3, such as "a deadline", is refused.</summary>
-    public string Explain(string feature) =>
-        $"'{group.Name}' has not finished its upgrade to release 0.3, which {feature} needs. It is waiting for "
-        + $"{Missing}. Every member must be running and upgraded, use the built-in engine, and not hold the upgrade "
-        + "(HoldUpgrade, or EnableRevisions set to false).";
+    /// <summary>Says why a use of a feature, such as "a deadline", is refused.</summary>
+    public string Explain(Feature feature, string use) =>
+        $"'{group.Name}' has not finished its upgrade to release {FormatLevels.RowOf(feature).Release}, which {use} "
+        + $"needs. It is waiting for {Missing}. Every member must be running and upgraded, use the built-in engine, "
+        + "and not hold the upgrade (HoldUpgrade, or EnableRevisions set to false).";
 
     private async ValueTask CatchUpAsync(CancellationToken cancellationToken)
     {

@@ -19,9 +19,9 @@ internal sealed class UpgradeEvidence(HostedGroup group)
             await group.Client.ReadIndexForManyAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
             RequireOfMembers(feature);
         }
-        else if (!await _own.ReachAsync(GroupFormat.Upgraded, cancellationToken).ConfigureAwait(false))
+        else if (!await _own.ReachAsync(Feature.LeaseOwners, cancellationToken).ConfigureAwait(false))
         {
-            throw new KeyValueStoreException(StoreError.UpgradePending, _own.Explain(feature));
+            throw new KeyValueStoreException(StoreError.UpgradePending, _own.Explain(Feature.LeaseOwners, feature));
         }
     }
 

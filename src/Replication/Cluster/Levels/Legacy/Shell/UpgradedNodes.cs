@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Replication.Cluster.Levels;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
 using Replication.Transport;
@@ -28,7 +29,7 @@ internal sealed class UpgradedNodes(IEnumerable<HostedGroup> groups, ITransport 
         bool isConnected = version > PeerMessageCodec.Version;
         if (isConnected)
         {
-            _wasNew[node] = version >= GroupFormat.ProtocolOf(GroupFormat.Upgraded);
+            _wasNew[node] = version >= FormatLevels.ProtocolOf(GroupFormat.Upgraded);
         }
 
         // An older node can be added as a learner, which the leader ignores and never promotes.

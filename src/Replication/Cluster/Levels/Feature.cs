@@ -1,0 +1,52 @@
+namespace Replication.Cluster.Levels;
+
+/// <summary>What release 0.1 cannot store or send. <see cref="FormatLevels"/> says what each one needs.</summary>
+internal enum Feature
+{
+    ResourceReports,
+    Revisions,
+    Links,
+    Catalog,
+    HealthReports,
+    TracedProposals,
+
+    Placement,
+    ClockReports,
+    Repair,
+    FileShipping,
+    Deadlines,
+    KeyStamps,
+    EtcdMode,
+    EventStreams,
+    LeaseOwners,
+
+    /// <summary>Leases keep their remaining time through elections, failovers, recoveries and backups.</summary>
+    LeaseBalances,
+
+    /// <summary>A group remembers the epochs of other histories, and an operator can choose the next one.</summary>
+    ChosenEpochs,
+
+    /// <summary>A hold can last longer than a day, and the holds of finished scans make room for others.</summary>
+    LongHolds,
+
+    /// <summary>Trimming the history keeps its newest record.</summary>
+    NewestRecordKept,
+
+    /// <summary>Link messages 2: updates of links, lag limits and the handover of leases.</summary>
+    ExtendedLinks,
+
+    Record,
+    Recovery,
+    LeaderPolls,
+    TableDrops,
+    StampedWrites,
+    ChainedBatches,
+    ImportedBatches,
+    ConsumerStarts,
+    RestoredCopies,
+
+    /// <summary>A range delete in etcd mode does not count against the limits of an entry.</summary>
+    LargeDeletes,
+
+    RecoveryCancel,
+}
