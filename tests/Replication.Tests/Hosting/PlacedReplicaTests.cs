@@ -206,7 +206,7 @@ public sealed class PlacedReplicaTests : IAsyncLifetime
     }
 
     private Task<Membership> ChangeAsync(MembershipChange change) =>
-        new MembershipSteps(_leader.FindGroup(Name)!.Client, _leader.NodeId, change, TimeProvider.System)
+        new DirectChange(_leader.FindGroup(Name)!.Client, _leader.NodeId, change, TimeProvider.System)
             .RunAsync(CancellationToken.None).WaitAsync(Patience);
 
     private async Task<LogId> RemoveAsync()

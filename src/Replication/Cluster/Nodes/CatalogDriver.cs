@@ -15,6 +15,8 @@ internal sealed class CatalogDriver(PlacementContext context, Term term)
 
     public MembershipDriver Members { get; } = new(context, context.Node.CatalogId, term);
 
+    public SwapCheck Check { get; } = new(context, context.Node.CatalogId);
+
     /// <summary>Gets how the change of the catalog's members stands; null if there is none.</summary>
     public MoveNote? Note { get; private set; }
 
@@ -46,7 +48,7 @@ internal sealed class CatalogDriver(PlacementContext context, Term term)
             IsBusy = plan.Roster.NodesIn(NodeState.Joining).Any();
             Note = obstacle is null ? null : Note with { Obstacle = obstacle };
         }
-        else if (Members.Probe(status, next, out obstacle))
+        else if (Check.Allows(status, next, out obstacle))
         {
             Members.Propose(status, next);
         }

@@ -20,8 +20,10 @@ internal sealed class MembersProposal(Term term) : Proposal
 
     /// <summary>Tells whether it can no longer change the members that a status shows. A timeout proves nothing.
     /// </summary>
+    /// <remarks>The log of a follower may never reach a forwarded entry. The leader refuses a repeated step anyway.
+    /// </remarks>
     public bool HasEnded(GroupStatus status) =>
-        Volatile.Read(ref _isComplete) && status.Raft.LastLogId.Index >= _completion.Id.Index;
+        Volatile.Read(ref _isComplete) && (term == Term.Zero || status.Raft.LastLogId.Index >= _completion.Id.Index);
 
     public override bool TryTake() => true;
 

@@ -7,16 +7,24 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Nodes;
 
-/// <summary>Makes the controller's changes to one group's members during one term, one proposal at a time.</summary>
-/// <remarks>With a term of zero, the proposals are forwarded to whichever node leads.</remarks>
-internal sealed class MembershipDriver(PlacementContext context, GroupId group, Term term)
+/// <summary>Changes one group's members, one proposal at a time. Every change goes through it: those that the
+/// record or an <see cref="ImpliedRecord"/> asks for, and a caller's. Stepped, with one owner.</summary>
+/// <param name="term">The term in which this node leads. With zero, proposals go to whichever node leads.</param>
+/// <param name="send">Passes a proposal to the group.</param>
+internal sealed class MembershipDriver(Term term, Action<MembersProposal> send)
 {
+    private readonly PlacementContext? _controller;
     private MembersProposal? _proposal;
     private TimeSpan _resumeAt;
 
+    /// <summary>Creates a driver that waits by the controller's clock after a refusal.</summary>
+    public MembershipDriver(PlacementContext context, GroupId group, Term term)
+        : this(term, proposal => context.Node.Propose(group, proposal)) => _controller = context;
+
     public Term Term => term;
 
-    public SwapCheck Check { get; } = new(context, group);
+    /// <summary>Gets the members of the last proposal; null before the first.</summary>
+    public IReadOnlyList<RaftMember>? Proposed { get; private set; }
 
     /// <summary>Gets why the group refused the last proposal that has ended.</summary>
     public RejectReason Refusal { get; private set; }
@@ -28,6 +36,12 @@ internal sealed class MembershipDriver(PlacementContext context, GroupId group, 
     public string? Obstacle => Refusal is RejectReason.None or RejectReason.MemberNotCaughtUp
         ? null
         : $"The group refused to change its members: {Refusal}.";
+
+    private TimeSpan Clock => _controller?.Clock ?? TimeSpan.Zero;
+
+    /// <summary>Throws the argument errors that proposing the members would.</summary>
+    public static void Validate(IReadOnlyList<RaftMember> members, Membership present) =>
+        MembershipRequest.ToPayload(members, present);
 
     /// <summary>Tells whether this node leads, and no entry of an earlier leader can still change the members.
     /// </summary>
@@ -49,44 +63,44 @@ internal sealed class MembershipDriver(PlacementContext context, GroupId group, 
         if (_proposal is not null && _proposal.HasEnded(status))
         {
             (Refusal, HasCommitted) = (_proposal.Refusal, _proposal.IsCommitted);
-            Pause(Refusal == RejectReason.None ? TimeSpan.Zero : context.Settings.Interval / 8);
+            Pause(Refusal == RejectReason.None || _controller is null ? default : _controller.Settings.Interval / 8);
             _proposal = null;
         }
 
-        return _proposal is null && IsSettled(status) && context.Clock >= _resumeAt;
+        return _proposal is null && (term == Term.Zero ? IsCommitted(status) : IsSettled(status)) && Clock >= _resumeAt;
     }
 
-    public void Pause(TimeSpan time) => _resumeAt = context.Clock + time;
+    public void Pause(TimeSpan time) => _resumeAt = Clock + time;
 
-    /// <summary>Probes the future voters. Returns whether they may be proposed in this step.</summary>
+    /// <summary>Proposes the next step to the wanted members, if one is due. Each step begins with the members as they
+    /// are, so one whose result was lost is not made twice.</summary>
     /// <param name="status">The group.</param>
-    /// <param name="next">The future members.</param>
-    /// <param name="obstacle">What the probe waits for, unless that is only a new voter's copy.</param>
-    /// <param name="generation">The generation of a move; zero for an unplaced group.</param>
-    /// <param name="needsAll">Whether the voters that have already failed must answer too.</param>
-    public bool Probe(
-        GroupStatus status, RaftMember[] next, out string? obstacle, long generation = 0, bool needsAll = false)
+    /// <param name="choose">Derives the wanted members from the present ones. It must leave its own result unchanged.
+    /// </param>
+    /// <returns>Whether the group has the wanted members.</returns>
+    public bool Advance(GroupStatus status, Func<Membership, IReadOnlyList<RaftMember>> choose)
     {
-        IReadOnlyList<RaftMember> present = status.Raft.Membership.Members;
-        NodeId[] promoted = [.. MemberLists.Promoted(present, next)];
+        if (!Poll(status))
+        {
+            return false;
+        }
 
-        // The new voters come first, so that no other replica counts as an obstacle while a copy runs.
-        IEnumerable<NodeId> staying = next.VoterIds().Intersect(present.VoterIds())
-            .Where(id => id != context.Self && (needsAll || IsActive(status, id)));
-        bool passes = next.VoterIds().SequenceEqual(present.VoterIds())
-            || Check.Passes(generation, status, [.. promoted, .. staying]);
-        NodeId laggard = Check.Laggard;
-        obstacle = passes || laggard.IsNone ? null
-            : Check.IsLaggardSilent || !IsActive(status, laggard)
-                ? $"The replica on node {laggard} does not respond, is damaged or has no disk space."
-            : promoted.Contains(laggard) ? null : $"The replica on node {laggard} is behind.";
-        return passes;
+        IReadOnlyList<RaftMember> present = status.Raft.Membership.Members;
+        IReadOnlyList<RaftMember> wanted = choose(status.Raft.Membership);
+        if (wanted.SequenceEqual(present))
+        {
+            return true;
+        }
+
+        Propose(status, MemberLists.NextStep(present, wanted));
+        return false;
     }
 
     /// <summary>Proposes members. The leader refuses them if those of the status have changed meanwhile.</summary>
     public void Propose(GroupStatus status, IReadOnlyList<RaftMember> members)
     {
         _proposal = new(term) { Payload = MembershipRequest.ToPayload(members, status.Raft.Membership) };
-        context.Node.Propose(group, _proposal);
+        Proposed = members;
+        send(_proposal);
     }
 }

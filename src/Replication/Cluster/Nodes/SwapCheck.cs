@@ -2,6 +2,7 @@ using Replication.Cluster.Placement;
 using Replication.Groups;
 using Replication.Primitives;
 using Replication.Raft;
+using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Nodes;
@@ -31,6 +32,31 @@ internal sealed class SwapCheck(PlacementContext context, GroupId group)
         {
             _answered.Add(from);
         }
+    }
+
+    /// <summary>Probes the future voters. Returns whether they may be proposed in this step.</summary>
+    /// <param name="status">The group.</param>
+    /// <param name="next">The future members.</param>
+    /// <param name="obstacle">What the probe waits for, unless that is only a new voter's copy.</param>
+    /// <param name="generation">The generation of a move; zero for an unplaced group.</param>
+    /// <param name="needsAll">Whether the voters that have already failed must answer too.</param>
+    public bool Allows(
+        GroupStatus status, RaftMember[] next, out string? obstacle, long generation = 0, bool needsAll = false)
+    {
+        IReadOnlyList<RaftMember> present = status.Raft.Membership.Members;
+        NodeId[] promoted = [.. MemberLists.Promoted(present, next)];
+
+        // The new voters come first, so that no other replica counts as an obstacle while a copy runs.
+        IEnumerable<NodeId> staying = next.VoterIds().Intersect(present.VoterIds())
+            .Where(id => id != context.Self && (needsAll || MembershipDriver.IsActive(status, id)));
+        bool passes = next.VoterIds().SequenceEqual(present.VoterIds())
+            || Passes(generation, status, [.. promoted, .. staying]);
+        NodeId laggard = Laggard;
+        obstacle = passes || laggard.IsNone ? null
+            : IsLaggardSilent || !MembershipDriver.IsActive(status, laggard)
+                ? $"The replica on node {laggard} does not respond, is damaged or has no disk space."
+            : promoted.Contains(laggard) ? null : $"The replica on node {laggard} is behind.";
+        return passes;
     }
 
     /// <summary>Advances the check. A success counts for this step only.</summary>

@@ -16,6 +16,8 @@ internal sealed class UnplacedDriver(PlacementContext context, GroupId id, Term 
 
     public MembershipDriver Members { get; } = new(context, id, term);
 
+    public SwapCheck Check { get; } = new(context, id);
+
     /// <summary>Gets whether it has no report, claim or proposal outstanding, and nothing to try.</summary>
     public bool IsIdle { get; private set; }
 
@@ -56,7 +58,7 @@ internal sealed class UnplacedDriver(PlacementContext context, GroupId id, Term 
         {
             IsIdle = group.Next is null;
         }
-        else if (!Members.Probe(status, next, out obstacle))
+        else if (!Check.Allows(status, next, out obstacle))
         {
             _phase = MovePhase.Copying;
         }

@@ -30,7 +30,7 @@ internal sealed class UnplacedGroups(PlacementContext context)
     public (GroupId Group, IReadOnlyList<RaftMember> From, RaftMember[] To)? Healing { get; set; }
 
     public void Received(NodeId from, ReplicaProbe reply) =>
-        _drivers.GetValueOrDefault(reply.Group)?.Members.Check.Received(from, reply);
+        _drivers.GetValueOrDefault(reply.Group)?.Check.Received(from, reply);
 
     /// <summary>Watches a group whose status is about to show other members.</summary>
     public void Watch(GroupId group) => _watched[group.Value] = context.Clock + (context.Settings.Interval / 2);

@@ -21,7 +21,7 @@ internal sealed class MoveDriver(PlacementContext context, GroupId id, long gene
 
     public Term Term => term;
 
-    public SwapCheck Check => _members.Check;
+    public SwapCheck Check { get; } = new(context, id);
 
     /// <summary>Gets a group's voters with the address, region and priority that the catalog has for them.</summary>
     public static RaftMember[] Refreshed(GroupStatus status, Membership catalog)
@@ -126,7 +126,7 @@ internal sealed class MoveDriver(PlacementContext context, GroupId id, long gene
         RaftMember[] staying = [.. VotersOf(status).Where(voter => voter.Id != source)];
         bool needsAll = MembershipDriver.IsActive(status, source);
         _phase = added.Length > 0 ? MovePhase.Copying : MovePhase.Switching;
-        if (!_members.Probe(status, [.. staying, .. added], out string? obstacle, generation, needsAll))
+        if (!Check.Allows(status, [.. staying, .. added], out string? obstacle, generation, needsAll))
         {
             return obstacle;
         }

@@ -27,7 +27,7 @@ internal sealed class PlacementAgent
     private readonly LocalReplicas _replicas;
     private readonly LedGroups _led;
     private readonly UnplacedGroups _unplaced;
-    private readonly ImpliedNodes _implied;
+    private readonly ImpliedRecord _implied;
     private readonly LeaderBalancer _balancer;
     private readonly LeaderTransfers _transfers;
     private readonly SelfHealing? _healing;
@@ -55,7 +55,7 @@ internal sealed class PlacementAgent
         _replicas = new LocalReplicas(_context);
         _led = new LedGroups(_context);
         _unplaced = new UnplacedGroups(_context);
-        _implied = new ImpliedNodes(_context);
+        _implied = new ImpliedRecord(_context);
         _balancer = new LeaderBalancer(_context, _tracker);
         _transfers = new LeaderTransfers(_context, _balancer);
         _healing = settings.IsAutomatic || settings.IsDryRun ? new(_context, _tracker, _balancer, _unplaced) : null;
@@ -174,7 +174,7 @@ internal sealed class PlacementAgent
             case ReplicaProbe { IsReply: true } reply:
                 _led.Received(from, reply);
                 _unplaced.Received(from, reply);
-                _catalog?.Members.Check.Received(from, reply);
+                _catalog?.Check.Received(from, reply);
                 break;
             case ReplicaProbe probe when _node.StatusOf(probe.Group) is { Damage: null } status
                 && (status.IsPlaced || probe.Generation < PlacedGroup.FirstGeneration)

@@ -15,7 +15,7 @@ internal sealed class CatalogWaits(CatalogContext host, PlacementLoop loop)
     public bool HasFollowed => loop.CatalogStatus is not { Raft.Membership: var members } status
         || members.Find(host.Self) is null
         || (MembershipDriver.IsCommitted(status) && members.Members.SequenceEqual(
-            State.HasRecord ? loop.Agent.Plan().CatalogMembers(members) : ImpliedNodes.Of(loop, members).Members));
+            State.HasRecord ? loop.Agent.Plan().CatalogMembers(members) : ImpliedRecord.Of(loop, members).Members));
 
     private PlacementState State => loop.Agent.State;
 
@@ -27,7 +27,7 @@ internal sealed class CatalogWaits(CatalogContext host, PlacementLoop loop)
         loop.MembersChanged(loop.CatalogId);
         return UntilAsync(
             () => State.HasRecord || loop.CatalogStatus is not { } status
-                || ImpliedNodes.Due(loop, status.Raft.Membership) is null,
+                || ImpliedRecord.Due(loop, status.Raft.Membership) is null,
             Timeout,
             token);
     }

@@ -190,7 +190,7 @@ internal sealed class ClusterCalls(
         _ = Apply(change, changes.Nodes);
         if (!await WaitForGateAsync(token).ConfigureAwait(false))
         {
-            await new MembershipSteps(host.Groups.Catalog!.Client, host.Self, change, host.Time).RunAsync(token)
+            await new DirectChange(host.Groups.Catalog!.Client, host.Self, change, host.Time).RunAsync(token)
                 .ConfigureAwait(false);
         }
 
@@ -205,8 +205,8 @@ internal sealed class ClusterCalls(
     {
         await waits.AwaitReportAsync(group, token).ConfigureAwait(false);
         Roster before = placement.View.Placement.Roster;
-        MembershipSteps steps = new(group.Client, host.Self, change, host.Time) { Choose = now => Apply(change, now) };
-        Membership members = await steps.RunAsync(token).ConfigureAwait(false);
+        DirectChange direct = new(group.Client, host.Self, change, host.Time) { Choose = now => Apply(change, now) };
+        Membership members = await direct.RunAsync(token).ConfigureAwait(false);
         try
         {
             await waits.SettleAsync([group], before, token).ConfigureAwait(false);

@@ -216,7 +216,7 @@ internal sealed class NodeChanges(
         long start = host.Time.GetTimestamp();
         try
         {
-            await new MembershipSteps(group.Client, host.Self, new(), host.Time) { Choose = Next }.RunAsync(token)
+            await new DirectChange(group.Client, host.Self, new(), host.Time) { Choose = Next }.RunAsync(token)
                 .ConfigureAwait(false);
         }
         catch (GroupRemovedException)

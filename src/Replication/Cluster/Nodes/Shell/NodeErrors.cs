@@ -68,4 +68,23 @@ internal static class NodeErrors
                 + "If it was added by mistake, remove it first.");
         }
     }
+
+    public static QuorumUnavailableException MembersRefused(
+        string subject, IReadOnlyList<RaftMember> next, RejectReason reason, NodeId leader)
+    {
+        string why = reason switch
+        {
+            RejectReason.MajorityNotActive =>
+                "no majority of the new voters is reachable, so the group would become unavailable",
+            RejectReason.CopyRuleUnmet => "they could not satisfy the commit rule of the group",
+            RejectReason.WitnessCantTurn =>
+                "a member cannot change to or from a witness; remove the node and add a new one",
+            _ => $"{reason}",
+        };
+        return new QuorumUnavailableException(
+            $"Cannot change the members of {subject} to {new Membership(next)}: {why}. The current members keep "
+                + "running. Fix the cause, then repeat the call.",
+            reason,
+            leader);
+    }
 }

@@ -93,9 +93,7 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
         plan =>
         {
             RaftMember[] members = change.ApplyTo(plan.Nodes);
-
-            // Encoding throws the same argument errors as in a direct change.
-            _ = MembershipRequest.ToPayload(members, plan.Nodes);
+            MembershipDriver.Validate(members, plan.Nodes);
             Array.ForEach(members, member => ThrowIfLost(plan, member.Id));
             ThrowIfUnavailable(plan, members);
             return plan.Roster.ChangeTo(members, isChosen: true);
@@ -203,7 +201,7 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
             : RejectReason.None;
         if (reason != RejectReason.None)
         {
-            throw MembershipSteps.Refusal("the cluster", members, reason, NodeId.None);
+            throw MembersRefused("the cluster", members, reason, NodeId.None);
         }
     }
 

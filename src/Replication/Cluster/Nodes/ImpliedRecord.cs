@@ -9,9 +9,10 @@ using Replication.Transport;
 
 namespace Replication.Cluster.Nodes;
 
-/// <summary>Without the record, derives the node list from the groups' members, and gives it to the catalog.</summary>
+/// <summary>Stands in for the record where a cluster has none. It derives the node list from the groups' members, and
+/// gives it to the catalog's <see cref="MembershipDriver"/>.</summary>
 /// <remarks>Any member does this, because the catalog's leader may have left all other groups.</remarks>
-internal sealed class ImpliedNodes(PlacementContext context)
+internal sealed class ImpliedRecord(PlacementContext context)
 {
     private const int MaxConfirmedGroups = 32;
     private Round? _round;
@@ -54,16 +55,18 @@ internal sealed class ImpliedNodes(PlacementContext context)
             || context.Clock >= _round.EndsAt)
         {
             End(present);
-            _round = new Round(present, wanted) { EndsAt = context.Clock + context.Settings.ReportLifetime };
+            _round = new Round(present, wanted, new(context, context.Node.CatalogId, Term.Zero))
+            {
+                EndsAt = context.Clock + context.Settings.ReportLifetime,
+            };
             IEnumerable<GroupId> evidence = ListsOf(context.Node, present)
                 .Where(each => each.Members.Members.SequenceEqual(wanted.Members)).Select(each => each.Id);
             context.Node.CatchUp([.. evidence.Take(MaxConfirmedGroups)], _round.Confirm);
         }
-        else if (isConfirmed && _round.Proposed is null)
+        else if (isConfirmed && _round.Driver.Proposed is null)
         {
-            _round.Proposed = MemberLists.NextStep(present.Members, wanted.Members);
             _round.EndsAt = context.Clock + (context.Settings.Interval / 4);
-            new MembershipDriver(context, context.Node.CatalogId, Term.Zero).Propose(catalog, _round.Proposed);
+            _round.Driver.Advance(catalog, _ => wanted.Members);
         }
     }
 
@@ -90,7 +93,7 @@ internal sealed class ImpliedNodes(PlacementContext context)
 
     private void End(Membership present)
     {
-        if (_round?.Proposed?.SequenceEqual(present.Members) == true)
+        if (_round?.Driver.Proposed?.SequenceEqual(present.Members) == true)
         {
             string members = present.Leave().ToString();
             context.Logger.CatalogMembersChanged(members);
@@ -99,7 +102,7 @@ internal sealed class ImpliedNodes(PlacementContext context)
         _round = null;
     }
 
-    private sealed class Round(Membership present, Membership wanted)
+    private sealed class Round(Membership present, Membership wanted, MembershipDriver driver)
     {
         private bool _isConfirmed;
 
@@ -109,7 +112,7 @@ internal sealed class ImpliedNodes(PlacementContext context)
 
         public TimeSpan EndsAt { get; set; }
 
-        public RaftMember[]? Proposed { get; set; }
+        public MembershipDriver Driver => driver;
 
         public bool IsConfirmed => Volatile.Read(ref _isConfirmed);
 
