@@ -95,14 +95,15 @@ public sealed class ReplicationNode
         }
     }
 
-    internal Task<bool> IsReadyAsync() => _leadership.IsStopped ? Task.FromResult(false) : _transport!.IsReadyAsync();
+    internal Task<bool> IsReadyAsync() =>
+        _leadership.IsStopped ? Task.FromResult(false) : _transport!.Services.IsReadyAsync();
 
     /// <summary>Records events for the dashboard from the start of the node, not from the first visit.</summary>
     internal void EnableDashboard() => _ = _host.Task.ContinueWith(
         _ => OpenDashboard(), CancellationToken.None, TaskContinuationOptions.OnlyOnRanToCompletion,
         TaskScheduler.Default);
 
-    internal DashboardFeed? OpenDashboard() => _transport?.OpenDashboard([]);
+    internal DashboardFeed? OpenDashboard() => _transport?.Services.OpenDashboard([]);
 
     internal void SetStarted(ReplicaHost host, GrpcTransport transport)
     {

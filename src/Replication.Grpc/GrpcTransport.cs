@@ -55,26 +55,12 @@ public sealed class GrpcTransport
     private readonly TlsSettings _tls;
     private readonly CertificateSource _certificates;
     private readonly ConnectionLimiter _connections;
-    private readonly PortMemory _memory;
-    private readonly HealthState _health = new();
-    private readonly NodeAddresses _addresses = new();
-    private readonly ApiErrors _errors;
-    private readonly KeyValueApi _keyValue;
-    private readonly MembershipApi _membership;
     private readonly PeerSettings _peerSettings;
     private readonly PeerLinks _links;
     private readonly LinkRoutes _linkRoutes;
-    private readonly NodeReporter _reporter;
-    private readonly RequestCounter _requests;
-    private readonly DashboardSlot _dashboard = new();
-    private readonly PeerChannels _peerChannels;
-    private readonly AccessGate? _gate;
-    private readonly CallForwarder _forwarder;
     private ITransportHandler? _handler;
-    private IServedHost? _host;
     private CertificateMonitor? _certificateMonitor;
     private GrpcListener? _listener;
-    private CancellationTokenRegistration _faultWatch;
 
     // One close for all who ask, so that the port is free for each of them when it ends.
     private readonly Lazy<Task> _closed;
@@ -113,52 +99,29 @@ public sealed class GrpcTransport
         _connections = new ConnectionLimiter(
             open => ConnectionBudget.OfProcess(options.MaxClientConnections, open), _time, _logger);
         _closed = new Lazy<Task>(CloseAsync);
-        _errors = new(identity.NodeId, _addresses);
-        _keyValue = new(identity.NodeId, _addresses, _errors, _time) { HasPolicy = options.Access.HasPolicy };
-        _membership = new MembershipApi(
-            identity.NodeId, _addresses, _errors, AuthorizeChange,
-            member => GrpcTransportOptionsValidation.RefusalOf(_options, member))
-        {
-            Placement = new(options, _tls, identity.ClusterId, _time),
-        };
         _peerSettings = new(options, judge, _tls, _time);
         _links = new PeerLinks(CreateLink, _logger);
         _linkRoutes = new LinkRoutes(options, _tls, _time);
-        _requests = RequestCounter.OfNode(identity.ClusterId, identity.NodeId.Value, _time);
-        _reporter = new(identity.ClusterId, _addresses, () => _certificates.Current, _requests);
-        _peerChannels = new(options, _tls, identity.ClusterId, _time);
+        Services = new(options, identity, _certificates, _tls, _loggers, _logger, _time)
+        {
+            IsConnectedTo = IsConnectedTo,
+        };
         SetMembers(members);
-        _gate = options.Access.HasPolicy
-            ? NodeAccess.CreateGate(
-                options.Access, identity, _reporter, () => _host, _membership.Placement, _loggers, _time)
-            : null;
-        _gate?.SetCertificate(_certificates.Current.Certificate);
-        _memory = new(_logger);
-        _forwarder = new(
-            new(identity.NodeId, options, _tls, _reporter, _addresses, _time), _gate, _errors, _memory, _time);
-        _reporter.Files = new(
-            Instruments.OfNode(identity.ClusterId, identity.NodeId), _certificates, _gate,
-            () => _reporter.Host?.KeyProblem);
     }
 
     /// <summary>Gets the current policy and the audit trail; null if the node has no policy.</summary>
-    public AccessController? Access => _gate?.Access;
+    public AccessController? Access => Services.Gate?.Access;
 
-    internal NodeReporter Reporter => _reporter;
+    internal NodeServices Services { get; }
 
-    IGroupAccess? IRoutingTransport.Peers => _reporter.Host is null ? null : _forwarder.Peers;
+    internal NodeReporter Reporter => Services.Reporter;
+
+    IGroupAccess? IRoutingTransport.Peers => Reporter.Host is null ? null : Services.Forwarder.Peers;
 
     internal IEnumerable<string> Routes => _listener!.Routes;
 
-    internal PortResources Resources => new(_options, _tls, _connections, _gate, _loggers, _time, _memory);
-
-    /// <summary>Authenticates a request for metrics, and tells whether its caller may see every group.</summary>
-    internal async Task<bool> MayScrapeAsync(HttpContext http)
-    {
-        Viewer viewer = await Viewer.AdmitAsync(http, _gate, _options.UsesTls ? _certificates.Current : null, _time)
-            .ConfigureAwait(false);
-        return _host!.Groups.All(viewer.Sees);
-    }
+    internal PortResources Resources =>
+        new(_options, _tls, _connections, Services.Gate, _loggers, _time, Services.Memory);
 
     /// <summary>
     /// Gets the bound address; null before the start. Its port is the real one also where 0 was asked for.
@@ -206,8 +169,8 @@ public sealed class GrpcTransport
         {
             // The detector refuses every peer, so nothing reaches a handler.
             PeerListener peers = new(transport.ListenerSettings(handler: null!));
-            BootstrapService service = new(node, allowed, detector, transport.AuthorizeChange);
-            transport._errors.StartPhase = "empty: run 'replication bootstrap' for a new cluster, or else "
+            BootstrapService service = new(node, allowed, detector, transport.Services.AuthorizeChange);
+            transport.Services.Errors.StartPhase = "empty: run 'replication bootstrap' for a new cluster, or else "
                 + "'replication node add' or 'node replace' with the endpoints of running members";
             await transport.ListenAsync(new ServiceTable().Add(service), peers.RunAsync, cancellationToken)
                 .ConfigureAwait(false);
@@ -222,8 +185,8 @@ public sealed class GrpcTransport
 
     async Task ILivenessServer.ServeDuringAsync(string phase, Func<Task> work, CancellationToken cancellationToken)
     {
-        string usualPhase = _errors.StartPhase;
-        (_errors.StartPhase, _health.IsServing) = (phase, true);
+        string usualPhase = Services.Errors.StartPhase;
+        (Services.Errors.StartPhase, Services.Health.IsServing) = (phase, true);
         await ListenAsync(new ServiceTable(), peers: null, cancellationToken).ConfigureAwait(false);
 
         // After a failure, disposing the transport closes the listener.
@@ -231,60 +194,13 @@ public sealed class GrpcTransport
         await _listener!.StopAsync(TimeSpan.Zero).ConfigureAwait(false);
         await _listener.DisposeAsync().ConfigureAwait(false);
         await (_certificateMonitor?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
-        (_listener, _certificateMonitor, _errors.StartPhase, _health.IsServing) = (null, null, usualPhase, false);
-    }
-
-    internal Task<bool> IsReadyAsync() =>
-        _health.IsServing && _host is { } host ? host.IsReadyAsync() : Task.FromResult(false);
-
-    /// <summary>Collects the reports of all members with this node's credentials; no nodes while it starts. The result
-    /// has all groups of this node, so filter it before showing it to a caller.</summary>
-    internal Task<Survey> SurveyAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
-        SurveyAsync(timeout, includeActivity: false, cancellationToken);
-
-    internal Task<Survey> SurveyAsync(TimeSpan timeout, bool includeActivity, CancellationToken cancellationToken) =>
-        new ClusterSurvey([], _peerChannels.Find, _time)
-        {
-            DialsPeers = true,
-            Local = () => _reporter.WithPlacement(_reporter.Create(_ => true, includeActivity), _ => true),
-            Request = new() { IncludeActivity = includeActivity },
-        }.RunAsync(timeout, cancellationToken);
-
-    /// <summary>Starts recording events, if it has not. Returns null while the node starts or stops.</summary>
-    internal DashboardFeed? OpenDashboard(IEnumerable<GrpcTransport> neighbors)
-    {
-        DashboardFeed? feed = _dashboard.Open(() => new(CreateSource(), _time, _logger));
-        return _reporter.Host is null ? null : feed;
-
-        NodeDashboard CreateSource() => new(
-            _reporter, id => IsConnectedTo(new(id)), (limit, token) => SurveyAsync(limit, includeActivity: true, token),
-            neighbors.Select(neighbor => neighbor.Reporter), AdmitAsync);
-
-        ValueTask<Viewer> AdmitAsync(Microsoft.AspNetCore.Http.HttpContext http) =>
-            Viewer.AdmitAsync(http, _gate, _options.UsesTls ? _certificates.Current : null, _time);
+        (_listener, _certificateMonitor) = (null, null);
+        (Services.Errors.StartPhase, Services.Health.IsServing) = (usualPhase, false);
     }
 
     private async Task ListenAsync(ServiceTable services, ConnectionFilter? peers, CancellationToken cancellationToken)
     {
-        bool needsOperator = _options.UsesTls && _gate is null;
-        HistoryService history = new(_keyValue, _forwarder, _time, _logger);
-        (LeaseService leases, LogService logs) = (new(_keyValue), new(_keyValue.Calls, _time));
-        services
-            .Add(new HealthService(_health, IsReadyAsync, _time))
-            .Add(new BackupService(() => _host?.Backups, _errors, _judge.Hello.Identity.ClusterId, needsOperator))
-            .Add(new DiagnosticsService(_reporter, _errors, needsOperator, _time))
-            .Add(new KeyValueService(_keyValue, _time, _logger) { Forwarder = _forwarder })
-            .Add(new RoutingService(_forwarder.Peers, _keyValue.Calls, _errors))
-            .Add(history).Add(leases).Add(logs).Add(new StampedWriteService(_keyValue.Calls, leases, history, logs))
-            .Add(new LinkService(_keyValue.Calls, AuthorizeChange))
-            .Add(new LinkAdminService(new LinkService(_keyValue.Calls, AuthorizeChange)))
-            .Add(new CatalogService(() => _host?.Catalog, _errors, AuthorizeChange, _membership.Placement))
-            .Add(new ImportService(_keyValue.Calls, _judge.Hello.Identity.ClusterId, needsOperator))
-            .Add(new EnrollmentService(_judge.Hello.Identity, _directory, _waiting, AuthorizeChange))
-            .Add(new StateMachineService(_keyValue.Calls, _logger))
-            .Add(new RecoveryService(_membership, _errors))
-            .Add(new ClusterService(_membership, _errors))
-            .Add(_membership);
+        Services.AddTo(services, _directory, _waiting);
         GrpcListener listener = new(
             _options.Listen,
             services,
@@ -293,9 +209,9 @@ public sealed class GrpcTransport
             _options.StopGrace,
             filter: peers,
             limiter: _connections,
-            gate: _gate,
-            forwarder: _forwarder,
-            memory: _memory,
+            gate: Services.Gate,
+            forwarder: Services.Forwarder,
+            memory: Services.Memory,
             time: _time);
         _listener = listener;
         await listener.StartAsync(cancellationToken).ConfigureAwait(false);
@@ -316,7 +232,7 @@ public sealed class GrpcTransport
     /// <returns>False if one of them is invalid. The reason is logged, and its previous content stays in use.</returns>
     public async Task<bool> ReloadAsync() =>
         await ReloadCertificatesAsync().ConfigureAwait(false)
-        & (_gate is null || await _gate.ReloadAsync().ConfigureAwait(false));
+        & (Services.Gate is null || await Services.Gate.ReloadAsync().ConfigureAwait(false));
 
     /// <summary>
     /// Answers clients with the stores of a host from now on, and reports health as serving until the host is faulted.
@@ -325,8 +241,8 @@ public sealed class GrpcTransport
     public void Serve(ReplicaHost host)
     {
         ArgumentNullException.ThrowIfNull(host);
-        (_reporter.Host, _memory.Requests) = (host, host.RequestMemory);
-        Serve(new ServedReplicaHost(host, _time, _logger), host.Faulted);
+        (Reporter.Host, Services.Memory.Requests) = (host, host.RequestMemory);
+        Services.Serve(new ServedReplicaHost(host, _time, _logger), host.Faulted);
     }
 
     /// <inheritdoc/>
@@ -363,8 +279,8 @@ public sealed class GrpcTransport
             }
         }
 
-        _addresses.Set(members.Select(member => (member.NodeId, AdvertisedAddressOf(member))));
-        _reporter.Members = [.. members];
+        Services.Addresses.Set(members.Select(member => (member.NodeId, AdvertisedAddressOf(member))));
+        Reporter.Members = [.. members];
         _links.SetMembers(dialled);
     }
 
@@ -382,9 +298,9 @@ public sealed class GrpcTransport
     PeerOutage? IPeerOutages.OutageOf(NodeId peer) => _links.Find(peer)?.Outage;
 
     bool IPlacementPolicy.AllowsPlacement(string group, NodeId peer) =>
-        _gate is null || (peer == _judge.Hello.Identity.NodeId
-            ? MemberPlacement.Allows(_gate.Access.Policy, group, _gate.Access.Region)
-            : _membership.Placement.Allows(_gate.Access.Policy, group, peer));
+        Access is not { } access || (peer == _judge.Hello.Identity.NodeId
+            ? MemberPlacement.Allows(access.Policy, group, access.Region)
+            : Services.Membership.Placement.Allows(access.Policy, group, peer));
 
     ValueTask<ReadOnlyMemory<byte>> ILinkTransport.CallAsync(
         ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken) =>
@@ -401,13 +317,8 @@ public sealed class GrpcTransport
 
     private async Task CloseAsync()
     {
-        _health.IsServing = false;
-        await _faultWatch.DisposeAsync().ConfigureAwait(false);
-        await _dashboard.DisposeAsync().ConfigureAwait(false);
-        _requests.Dispose();
-        _reporter.Files?.Dispose();
+        await Services.StopAsync().ConfigureAwait(false);
         _linkRoutes.Dispose();
-        _peerChannels.Dispose();
 
         // Peers and clients share the grace period.
         long start = Stopwatch.GetTimestamp();
@@ -425,8 +336,7 @@ public sealed class GrpcTransport
             await _listener.DisposeAsync().ConfigureAwait(false);
         }
 
-        _forwarder.Peers.Dispose();
-        await (_gate?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
+        await Services.DisposeAsync().ConfigureAwait(false);
         _loggers.Dispose();
     }
 
@@ -434,39 +344,11 @@ public sealed class GrpcTransport
 
     internal PeerLink LinkTo(NodeId peer) => _links.Find(peer)!;
 
-    internal void Serve(IServedHost host, CancellationToken faulted)
-    {
-        // The catalog may place the log on other nodes. The writer warns if it cannot reach one.
-        if (_options.Access.AuditLog is { } log && host.FindLog(log) is null
-            && _reporter.Host?.Router.MayRoute(log) != true)
-        {
-            _logger.AuditLogMissing(log);
-        }
-
-        _host = host;
-        _keyValue.Host = host;
-        _memory.FindStore = group => host.FindStore(group)?.Inner;
-        _membership.Host = host;
-        _health.IsServing = true;
-        _faultWatch = faulted.UnsafeRegister(static health => ((HealthState)health!).IsServing = false, _health);
-    }
-
     private static DirectoryJudge JudgeOf(DataDirectory directory)
     {
         ArgumentNullException.ThrowIfNull(directory);
         return new DirectoryJudge(new PeerHandshake(directory));
     }
-
-    // A policy replaces the operator's certificate, and has been applied by now. A node must still be a member.
-    private (string? Refusal, NodeId Node) AuthorizeChange(ServerCallContext context) =>
-        _gate is null ? AuthorizeByCertificate(context) : (null, AuthorizeByCertificate(context).Node);
-
-    // Plain text has no names: whoever reaches the port may write, and pose as a peer.
-    private (string? Refusal, NodeId Node) AuthorizeByCertificate(ServerCallContext context) =>
-        _options.UsesTls && !ForwardedCall.IsFromHost(context)
-        ? OperatorCertificate.Authorize(
-            context.GetHttpContext().Connection.ClientCertificate, _judge.Hello.Identity.ClusterId)
-        : (null, NodeId.None);
 
     private void ValidateCertificate(TlsCredentials credentials)
     {
@@ -475,7 +357,7 @@ public sealed class GrpcTransport
             NodeIdentity self = _judge.Hello.Identity;
             NodeId id = _waiting?.CertifiedId(credentials) ?? self.NodeId;
             OwnCertificate.ValidateNode(credentials, new(self.ClusterId, id), _time.GetUtcNow());
-            _gate?.SetCertificate(credentials.Certificate);
+            Services?.Gate?.SetCertificate(credentials.Certificate);
         }
     }
 
@@ -483,7 +365,7 @@ public sealed class GrpcTransport
         _options.AdvertisedAddresses.TryGetValue(member.NodeId, out Uri? other) ? other : member.Address;
 
     private PeerLink CreateLink(NodeId peer, Uri address) =>
-        new(_peerSettings.ToDial(peer, address, _membership.Placement.Observe), _judge, _handler!, _logger);
+        new(_peerSettings.ToDial(peer, address, Services.Membership.Placement.Observe), _judge, _handler!, _logger);
 
     private PeerListenerSettings ListenerSettings(ITransportHandler handler) =>
         _peerSettings.ToListen(handler, _links, _logger);
@@ -493,7 +375,7 @@ public sealed class GrpcTransport
         int self = _judge.Hello.Identity.NodeId.Value;
         _logger.Listening(self, Address!);
         _logger.ConnectionLimit(_connections.Budget.Clients, _connections.Budget.Source);
-        if (_gate is null)
+        if (Services.Gate is null)
         {
             _logger.NoPolicy(Address!);
         }

@@ -110,7 +110,8 @@ internal sealed class OperationsServer : IAsyncDisposable
     }
 
     private DashboardFeed? OpenDashboard() =>
-        Gateway?.OpenDashboard() ?? (Nodes is [var first, ..] ? first.Transport.OpenDashboard(Transports()) : null);
+        Gateway?.OpenDashboard()
+        ?? (Nodes is [var first, ..] ? first.Transport.Services.OpenDashboard(Transports()) : null);
 
     // Each enumeration sees the nodes that have been attached by then.
     private IEnumerable<GrpcTransport> Transports()
@@ -159,7 +160,7 @@ internal sealed class OperationsServer : IAsyncDisposable
         try
         {
             Task<bool>? check = Nodes is [var node, ..]
-                ? node.Transport.MayScrapeAsync(context)
+                ? node.Transport.Services.MayScrapeAsync(context)
                 : Gateway?.MayScrapeAsync(context);
             return check is null ? StatusCodes.Status503ServiceUnavailable
                 : await check ? StatusCodes.Status200OK
@@ -173,7 +174,7 @@ internal sealed class OperationsServer : IAsyncDisposable
 
     private async Task<bool> IsReadyAsync()
     {
-        bool[] nodes = await Task.WhenAll(Nodes.Select(node => node.Transport.IsReadyAsync()));
+        bool[] nodes = await Task.WhenAll(Nodes.Select(node => node.Transport.Services.IsReadyAsync()));
         return Gateway?.IsReady ?? (nodes.Length > 0 && !nodes.Contains(false));
     }
 

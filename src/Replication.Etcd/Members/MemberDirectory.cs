@@ -114,7 +114,7 @@ internal sealed class MemberDirectory(EtcdStore store, GrpcTransport transport, 
             await Task.Delay(SurveyPause, store.Time, stopping).ConfigureAwait(false);
         }
 
-        Survey survey = await transport.SurveyAsync(SurveyTimeout, stopping).ConfigureAwait(false);
+        Survey survey = await transport.Services.SurveyAsync(SurveyTimeout, stopping).ConfigureAwait(false);
         _surveyedAt = store.Time.GetTimestamp();
         foreach (SurveyedNode node in survey.Nodes)
         {

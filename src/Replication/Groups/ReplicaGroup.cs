@@ -35,6 +35,7 @@ internal sealed class ReplicaGroup : IDisposable
     private readonly GroupLog _log;
     private readonly LogCompactor _compactor;
     private readonly MessageOutlet _outlet;
+    private readonly OutputRouter _output;
     private readonly ICheckpointedStateMachine _machine;
     private readonly GroupApplier _applier;
     private readonly CleanupProposals _cleanup;
@@ -75,6 +76,7 @@ internal sealed class ReplicaGroup : IDisposable
         _raft = new RaftView(_core);
         _context = new GroupContext(Name, Id, settings, turn, _raft, Slot);
         _outlet = new MessageOutlet(Id, _log, turn.Messages, origin.Config.AppendBytesMax);
+        _output = new OutputRouter(this, _context, _log, _outlet, _applier);
         _appends = new PeerClaims(turn.Memory.Appends, turn.Home, _core.InflightBytesTo, ResumeSending);
         _core.LimitSending(turn.Memory.Appends.IsLimited ? new AppendLimit(_context, _log, _appends) : null);
         Presence = origin.Record is { IsPlaced: true } placed
@@ -408,85 +410,13 @@ internal sealed class ReplicaGroup : IDisposable
         _coreDeadline = output.NextDeadline;
         _raft.Refresh();
         Lease.Stepped(Raft);
-        if (!ReferenceEquals(before.Membership, Raft.Membership))
-        {
-            MembershipChanged();
-        }
-
-        UpdateLog(output, arrived);
-        _outlet.SendImmediate(output);
-        LogWriter.Persist(output);
-        _outlet.SendWhenDurable(output, LogWriter.DurableSequence);
-        Snapshots.Send(output, _log.Base.Index);
-        Reads.RoundsEnded(output);
-        if (before.CurrentTerm != Raft.CurrentTerm)
-        {
-            Repair?.Peers.TermChanged(output.PersistSequence);
-        }
-
-        if (before.Role != Raft.Role || before.Leader != Raft.Leader || before.CurrentTerm != Raft.CurrentTerm)
-        {
-            LeadershipChanged(before);
-        }
-
+        _output.Route(before, output, arrived);
         while (_outlet.TryTakeShortened(out EntriesSent? report))
         {
             Step(report!);
         }
 
         return result;
-    }
-
-    private void UpdateLog(RaftOutput output, ReadOnlySpan<LogEntry> arrived)
-    {
-        if (output.SnapshotId != LogId.Zero)
-        {
-            Proposals.Pending.Truncate(LogIndex.Zero, Raft.Leader);
-            _log.Reset(output.SnapshotId);
-            _outlet.Forget();
-            if (IsWitness)
-            {
-                _applier.PassTo(output.SnapshotId);
-            }
-        }
-
-        if (output.TruncateFrom > LogIndex.Zero)
-        {
-            _log.Truncate(output.TruncateFrom);
-            Proposals.Pending.Truncate(output.TruncateFrom, Raft.Leader);
-            _outlet.Forget();
-        }
-
-        if (output.AppendFirst > LogIndex.Zero && output.Proposal == ProposalResult.Accepted)
-        {
-            Proposals.Batch.Append(output);
-        }
-        else if (output.AppendFirst > LogIndex.Zero)
-        {
-            LogWriter.Append(output, arrived);
-        }
-    }
-
-    // Runs before any message is sent, because the transport must know a new member's address.
-    private void MembershipChanged()
-    {
-        GroupRoles.CheckWitness(_context, IsWitness);
-        _turn.MembersChanged(Id, Raft.Membership);
-        Resources.MembersAre(Raft.Membership);
-        Snapshots.MembersAre(Raft.Membership);
-        _turn.Logger.MembershipIs(Name, _raft.Self.Value, Raft.Membership, Raft.MembershipIndex.Value);
-    }
-
-    private void LeadershipChanged(in RaftStatus before)
-    {
-        Reads.LeaderChanged();
-        Proposals.Forwarder.LeadershipChanged(before);
-        if (before.Role == RaftRole.Leader && !_raft.IsLeader)
-        {
-            Snapshots.LeadershipLost();
-        }
-
-        GroupRoles.LogChange(_context, before);
     }
 
     private void SnapshotApplied()

@@ -39,32 +39,16 @@ namespace Replication.Hosting;
 /// </remarks>
 public sealed class ReplicaHost : IAsyncDisposable
 {
+    private readonly RunningHost _parts;
     private readonly ReplicaHostDefinition _definition;
     private readonly HostedGroups _groups;
     private readonly HostRuntime _runtime;
-    private readonly GroupChanges _changes;
-    private readonly CatalogAgent _catalog;
+    private readonly ControlPlane _control;
 
-    // One close for all who ask: a second that ended early would unlock the directory while the first still writes.
-    private readonly Lazy<Task> _closed;
-    private HostBackups? _backups;
-
-    private ReplicaHost(
-        ReplicaHostDefinition definition, HostedGroups groups, HostRuntime runtime, GroupChanges changes,
-        HostCatalog records)
+    private ReplicaHost(RunningHost parts)
     {
-        _definition = definition;
-        _groups = groups;
-        _runtime = runtime;
-        _changes = changes;
-        Router = new(this, definition);
-        _catalog = new(
-            new(definition, records, groups, changes, definition.LoggerFactory.CreateLogger("Replication")), runtime);
-        runtime.Router.CatalogReceived = _catalog.Received;
-        BackupSource = new HostBackupSource(groups, runtime.Dormant, definition.Directory, _catalog.Calls, Placement);
-        groups.KnownCatalog = () => Placement.View.Catalog;
-        runtime.Links.Roster = () => Placement.View.Placement.Roster;
-        _closed = new Lazy<Task>(CloseAsync);
+        _parts = parts;
+        (_definition, _groups, _runtime, _control) = (parts.Definition, parts.Groups, parts.Runtime, parts.Control);
     }
 
     /// <summary>Gets this node.</summary>
@@ -79,7 +63,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     public CancellationToken Faulted => _runtime.Faulted;
 
     /// <summary>Gets whether <see cref="DisposeAsync"/> has been called.</summary>
-    public bool IsStopping => _closed.IsValueCreated;
+    public bool IsStopping => _parts.IsStopping;
 
     /// <summary>Gets how long this host has been there, by the clock that its timeouts and leases follow. Sleep
     /// counts on Windows, macOS and 64-bit Linux. Callable from any thread.</summary>
@@ -114,48 +98,7 @@ public sealed class ReplicaHost : IAsyncDisposable
         ReplicaHostDefinition definition, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(definition);
-        HostRuntime? runtime = null;
-        try
-        {
-            HostStartup.Check(definition);
-            NodeFiles files = HostStartup.WrapFiles(definition);
-            HostEncryption? encryption = await HostEncryption.OpenAsync(
-                definition, new StorageConversion(definition, cancellationToken).RunAsync, cancellationToken)
-                .ConfigureAwait(false);
-            HostCatalog catalog = new(definition.Directory);
-            HostedGroups groups = new(definition, catalog);
-            runtime = HostStartup.CreateRuntime(definition, catalog, groups);
-            runtime.Changes = new GroupChanges(definition, catalog, groups, runtime);
-            definition.Directory.Failed = runtime.Failed;
-            runtime.Encryption = encryption;
-            ReplicaHost host = new(definition, groups, runtime, runtime.Changes, catalog);
-            runtime.Faulted.UnsafeRegister(static state => ((ReplicaHost)state!).EndSubscriptions(), host);
-            host._catalog.CheckFounders(groups.All.Where(group => !CatalogContext.HasLog(group)).Select(g => g.Record));
-            if (groups.Level.Promised != ClusterLevel.None)
-            {
-                // After the promise, no group may get a log before it has a record.
-                DeclaredGroups.Save(groups, catalog);
-            }
-
-            await runtime.StartAsync(cancellationToken).ConfigureAwait(false);
-            DeclaredGroups.Save(groups, catalog);
-            if (definition.Options.Backup.IsEnabled && !definition.Directory.Self.IsWitness)
-            {
-                host._backups = new(definition, host.NodeFor(definition.Options.Backup), runtime);
-            }
-
-            files.MayWait = () => !host.IsStopping && host.Fault is null;
-            runtime.StartScrub(files);
-            host._catalog.Start();
-            return host;
-        }
-        catch
-        {
-            IAsyncDisposable opened = runtime is null ? definition.Transport : runtime;
-            await opened.DisposeAsync().ConfigureAwait(false);
-            definition.Directory.Dispose();
-            throw;
-        }
+        return new(await RunningHost.StartAsync(definition, cancellationToken).ConfigureAwait(false));
     }
 
     /// <summary>Confirms durably that this node's clock is right after a jump of more than 30 days. Log time then
@@ -197,7 +140,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <summary>Gets a log or partition, as <see cref="OpenStore"/> gets a store.</summary>
     public IReplicatedLog OpenLog(string group) => Router.OpenLog(group);
 
-    internal GroupRouter Router { get; }
+    internal GroupRouter Router => _parts.Router;
 
     /// <summary>Opens a store that was created with partitions. It follows their moves.</summary>
     /// <exception cref="ArgumentException">Nothing of this name is partitioned.</exception>
@@ -258,7 +201,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(group);
         cancellationToken.ThrowIfCancellationRequested();
-        return _catalog.CreatePerNodeAsync(group.ToRecord()).WaitAsync(cancellationToken);
+        return _control.Agent.CreatePerNodeAsync(group.ToRecord()).WaitAsync(cancellationToken);
     }
 
     /// <summary>Removes a group from this node with all its data, for good. Calls on it end with
@@ -274,7 +217,7 @@ public sealed class ReplicaHost : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(group);
         cancellationToken.ThrowIfCancellationRequested();
         Placement.RefuseRemoval(group);
-        return _changes.RemoveAsync(group).WaitAsync(cancellationToken);
+        return _parts.Changes.RemoveAsync(group).WaitAsync(cancellationToken);
     }
 
     /// <summary>Creates a store or log on every node, including those that are down or join later. Safe to
@@ -348,17 +291,17 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <summary>Gets the calls that add, drain and remove nodes, and balance the placed replicas.</summary>
     public ClusterAdmin Cluster => field ??= new(ClusterCalls, Enrollment, _definition.TimeProvider);
 
-    internal NodeEnrollment Enrollment => field ??= new(_definition, _catalog.Placement, ClusterCalls);
+    internal NodeEnrollment Enrollment => field ??= new(_definition, _control.Placement, ClusterCalls);
 
-    internal ClusterCalls ClusterCalls => _catalog.Cluster;
+    internal ClusterCalls ClusterCalls => _control.Cluster;
 
-    internal RecoveryCalls Recovery => _catalog.Recovery;
+    internal RecoveryCalls Recovery => _control.Recovery;
 
-    internal CatalogCalls Catalog => _catalog.Calls;
+    internal CatalogCalls Catalog => _control.Calls;
 
-    internal RecordStatus Record => _catalog.Record;
+    internal RecordStatus Record => _control.Agent.Record;
 
-    internal HostPlacement Placement => _catalog.Placement;
+    internal HostPlacement Placement => _control.Placement;
 
     /// <summary>Gets the replicated catalog's own group; null if this node has none.</summary>
     internal HostedGroup? CatalogGroup => _groups.Catalog;
@@ -374,7 +317,8 @@ public sealed class ReplicaHost : IAsyncDisposable
         IBackupStorage storage, BackupOptions? options = null, CancellationToken cancellationToken = default)
     {
         BackupInfo backup = await BackupWriter.CreateAsync(
-            AllGroups, storage, options ?? new(), _definition.TimeProvider, cancellationToken).ConfigureAwait(false);
+            _parts.AllGroups, storage, options ?? new(), _definition.TimeProvider, cancellationToken)
+            .ConfigureAwait(false);
         foreach (string warning in backup.Warnings)
         {
             _definition.LoggerFactory.CreateLogger("Replication").BackupWarning(backup.Number, warning);
@@ -384,16 +328,13 @@ public sealed class ReplicaHost : IAsyncDisposable
     }
 
     /// <summary>Gets what this node knows about the backup schedule; null without one, and on a witness.</summary>
-    public BackupScheduleStatus? BackupStatus => _backups?.Status;
+    public BackupScheduleStatus? BackupStatus => _parts.Backups?.Status;
 
-    internal ScheduledNode NodeFor(BackupScheduleOptions schedule) =>
-        new(_definition, _groups, Placement, AllGroups, schedule.GroupNames) { Keys = _runtime.Encryption?.Keys };
+    internal ScheduledNode NodeFor(BackupScheduleOptions schedule) => _parts.NodeFor(schedule);
 
-    private ClusterBackupSource AllGroups => new(BackupSource, Router, Placement, _definition.Options);
+    internal IBackupSource BackupSource => _parts.BackupSource;
 
-    internal IBackupSource BackupSource { get; }
-
-    internal GroupChanges Changes => _changes;
+    internal GroupChanges Changes => _parts.Changes;
 
     internal ReplicaHostDefinition Definition => _definition;
 
@@ -448,7 +389,7 @@ public sealed class ReplicaHost : IAsyncDisposable
             .ConfigureAwait(false);
         if (!leader.IsNone && leader == target && found.Record.IsPlaced)
         {
-            _catalog.LeaderChosen(found, leader);
+            _control.LeaderChosen(found, leader);
         }
 
         return !leader.IsNone;
@@ -480,30 +421,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <returns>Completes when everything is closed, within 10 s; called again it is the same stop.</returns>
     /// <exception cref="StorageFailedException">The disk hangs: files and lock stay open until the process
     /// ends.</exception>
-    public ValueTask DisposeAsync() => new(_closed.Value);
-
-    private async Task CloseAsync()
-    {
-        try
-        {
-            await _definition.Producers.StopAsync().ConfigureAwait(false);
-            if (_backups is not null)
-            {
-                await _backups.DisposeAsync().ConfigureAwait(false);
-            }
-
-            await _catalog.DisposeAsync().ConfigureAwait(false);
-            await _runtime.DisposeAsync().ConfigureAwait(false);
-        }
-        finally
-        {
-            _groups.End(new ObjectDisposedException(nameof(ReplicaHost), "The host is stopped."));
-        }
-
-        _definition.Directory.Dispose();
-    }
-
-    private void EndSubscriptions() => _groups.End(HostErrors.For(_runtime.Fault!));
+    public ValueTask DisposeAsync() => _parts.DisposeAsync();
 
     private HostedGroup Find(string group)
     {

@@ -124,7 +124,11 @@ internal sealed class HostClock(
     {
         lock (_fileGate)
         {
-            ObjectDisposedException.ThrowIf(_isClosed, typeof(ReplicaHost));
+            if (_isClosed)
+            {
+                throw new ObjectDisposedException(nameof(ReplicaHost), "The host is stopped.");
+            }
+
             if (Jump is not { WallClock: var wall })
             {
                 return false;

@@ -37,13 +37,10 @@ internal sealed class HostRuntime : IAsyncDisposable
     private readonly StepLoop _backgroundLoop;
     private readonly ExecutorLoop[] _executors;
     private readonly ConcurrentDictionary<GroupId, GroupPlace> _places = [];
-    private readonly int _bootId = RandomNumberGenerator.GetInt32(1, int.MaxValue);
-    private readonly ulong _seed;
     private readonly CancellationTokenSource _faulted = new();
     private readonly QueuedLogger _logger;
     private readonly WorkerPool _workers = new();
-    private readonly IInbox _transfers;
-    private readonly HostPrefetch _prefetch;
+    private readonly GroupOpener _opener;
     private readonly ThreadPoolWatch _threadPool;
     private readonly HostLinks _links;
     private readonly DiskHealth _disk = new();
@@ -54,8 +51,6 @@ internal sealed class HostRuntime : IAsyncDisposable
     private readonly Lock _membersGate = new();
     private readonly ClusterMembers _members;
     private Exception? _fault;
-    private long _groupsPlaced;
-    private GroupId _recoveredCatalog;
     private volatile bool _isClosed;
 
     /// <summary>Recovers everything from disk; nothing runs yet.</summary>
@@ -65,15 +60,16 @@ internal sealed class HostRuntime : IAsyncDisposable
         _parts = parts;
         _memory = parts.Memory.CreateAccount();
         _logger = new QueuedLogger(parts.LoggerFactory.CreateLogger("Replication"));
-        _transfers = _workers.CreateQueue();
-        _prefetch = new HostPrefetch(_workers, parts);
         _threadPool = new ThreadPoolWatch(_logger);
         _links = new HostLinks(parts, _logger, () => _places.Values.Select(place => place.Hosted));
         _clock = new MonotonicClock(parts.TimeProvider);
         _startedAt = _clock.Now;
         _members = new ClusterMembers(parts.Transport);
         WallClock = new HostClock(parts, _clock, Memberships, Failed, _logger);
-        _seed = parts.Options.Seed != 0 ? parts.Options.Seed : (ulong)RandomNumberGenerator.GetInt32(1, int.MaxValue);
+        int bootId = RandomNumberGenerator.GetInt32(1, int.MaxValue);
+        ulong seed = parts.Options.Seed is not 0 and ulong given
+            ? given
+            : (ulong)RandomNumberGenerator.GetInt32(1, int.MaxValue);
         parts.Directory.RequireLogOfLastStart(DirectoryLayout.Log);
         _log = WriteAheadLog.Open(parts.Records, parts.LogFiles, parts.LogOptions, parts.Catalog.Removed);
         try
@@ -83,16 +79,17 @@ internal sealed class HostRuntime : IAsyncDisposable
                 _logger.TornTailCut(cutFile, report.CutOffset, report.CutBytes);
             }
 
-            parts.Directory.Begin(new Boot(_log.Report.BootCount, _bootId));
+            parts.Directory.Begin(new Boot(_log.Report.BootCount, bootId));
             FreeCommand.FinishInterrupted(_log, parts.Files, parts.Catalog.Freed.Concat(parts.Catalog.Groups));
             Dormant = new DormantGroups(parts, _log, _logger, Faulted);
             _logLoop = new WalLoop(_log, parts.LogOptions, _clock, Failed);
             _backgroundInbox = new LoopInbox(_clock);
             _backgroundLoop = new StepLoop("replication background", _backgroundInbox, RunBackground, Failed);
             _executors = CreateExecutors();
+            _opener = new(parts, (seed, bootId), _clock, _workers, _links, _executors, _log, FindPlace, Refusal);
             Router = new PeerMessageRouter(parts, _places, _executors, WallClock, _logger);
             Router.IsDormant = Dormant.Contains;
-            _logger.HostStarted(parts.NodeId.Value, parts.Groups.Count, _seed);
+            _logger.HostStarted(parts.NodeId.Value, parts.Groups.Count, seed);
             _logger.MemoryLimitIs(parts.Memory.LimitBytes, parts.Memory.CacheBytes);
             if (parts.Groups.Count(group => !group.Record.IsCatalog) is var count
                 && count > parts.Memory.Groups.MaxGroups)
@@ -213,13 +210,13 @@ internal sealed class HostRuntime : IAsyncDisposable
     public void Add(HostedGroup group)
     {
         RecoveredGroup? kept = Dormant.Resume(group.Id);
-        GroupOrigin origin = Origin(group, kept ?? new RecoveredGroup());
+        GroupOrigin origin = _opener.Origin(group, kept ?? new RecoveredGroup());
         if (kept is not null)
         {
             origin.FinishInstallation(Dormant.Write);
         }
 
-        GroupPlace place = Place(origin, group);
+        GroupPlace place = _opener.Place(origin, group);
         kept?.ReleaseEntries();
 
         // Before anybody can find the group: what comes for it then comes behind this.
@@ -417,55 +414,19 @@ internal sealed class HostRuntime : IAsyncDisposable
 
     private void RecoverGroup(HostedGroup group)
     {
-        GroupOrigin origin = Origin(group, _log.Recovered.GetValueOrDefault(group.Id) ?? new RecoveredGroup());
-        _recoveredCatalog = group.Record.IsCatalog ? group.Id : _recoveredCatalog;
+        GroupOrigin origin =
+            _opener.Origin(group, _log.Recovered.GetValueOrDefault(group.Id) ?? new RecoveredGroup());
+        _opener.RecoveredCatalog = group.Record.IsCatalog ? group.Id : _opener.RecoveredCatalog;
         origin.FinishInstallation(_log);
         if (_parts.Directory.IsRecoveryDue)
         {
             origin.BecomeOnlyVoter(_log);
         }
 
-        GroupPlace place = Place(origin, group);
+        GroupPlace place = _opener.Place(origin, group);
         origin.Recovered.ReleaseEntries();
         place.Loop.Executor.Add(place.Group);
         _places[group.Id] = place;
-    }
-
-    // A restored share has one voter, so a node that its peers refuse could otherwise serve it alone.
-    private bool HasMetCatalogLeader() =>
-        FindPlace(_recoveredCatalog)?.Group.Status.Raft.LastLogId.Index > CatalogRestore.SeedIndex;
-
-    private GroupOrigin Origin(HostedGroup group, RecoveredGroup recovered) => new()
-    {
-        Name = group.Name,
-        Id = group.Id,
-        Record = group.Record,
-        IsAccepted = _parts.Directory.RestorePlan is null ? null : HasMetCatalogLeader,
-        StartsAt = _clock.Now,
-        Config = _parts.Config(group.Record, _seed, _bootId),
-        Machine = group.Machine,
-        Duties = (IGroupDuties?)group.Duties ?? group.LogDuties,
-        Guard = group.Guard,
-        MachineQueue = _workers.CreateQueue(),
-        Prefetcher = _prefetch.For(group),
-        IsUserCode = group.IsUserCode,
-        Background = group.IsUserCode ? _workers.CreateQueue() : null,
-        Transfers = group.IsUserCode ? null : _transfers,
-        IsWitness = _parts.Directory.Self.IsWitness,
-        Files = _parts.Files,
-        Recovered = recovered,
-    };
-
-    private GroupPlace Place(GroupOrigin origin, HostedGroup hosted)
-    {
-        long placed = Interlocked.Increment(ref _groupsPlaced);
-        ExecutorLoop loop = _executors[(placed - 1) % _executors.Length];
-        GroupSettings settings = _parts.Settings(hosted.Record, _bootId, Math.Max(placed, _parts.Groups.Count));
-        ReplicaGroup group = new(origin, settings, loop.Executor.Turn, _log.Read);
-
-        HostedGroupClient client = new(group, loop.Inbox, _clock, loop.Completions, loop.CallersStep, Refusal);
-        hosted.Attach(client, _parts.Options, _links, _parts.Metrics);
-        return new GroupPlace(group, loop, hosted);
     }
 
     private Exception? Refusal() => Fault is { } fault ? HostErrors.For(fault)

@@ -124,7 +124,7 @@ internal sealed class PeerMessageRouter(
     /// <inheritdoc/>
     public void Received(NodeId from, ReadOnlySpan<PeerMessage> messages)
     {
-        using HeldCalls held = ReplicaHost.HoldCalls();
+        using HeldCalls held = new(isHolding: true);
         foreach (PeerMessage message in messages)
         {
             Received(from, message);

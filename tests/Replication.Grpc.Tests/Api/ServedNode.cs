@@ -38,7 +38,7 @@ internal sealed class ServedNode : IAsyncDisposable
         return this;
     }
 
-    public void Serve() => _node.Transport.Serve(Host, Faulted.Token);
+    public void Serve() => _node.Transport.Services.Serve(Host, Faulted.Token);
 
     public async ValueTask DisposeAsync()
     {

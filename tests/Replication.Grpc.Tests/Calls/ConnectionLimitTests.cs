@@ -39,7 +39,7 @@ public class ConnectionLimitTests
     {
         ClusterMember[] members = TestNode.Members(2);
         await using TestNode node = await new TestNode(1, members, o => o.MaxClientConnections = 1).StartAsync();
-        node.Transport.Serve(new MemoryHost(1, 1), CancellationToken.None);
+        node.Transport.Services.Serve(new MemoryHost(1, 1), CancellationToken.None);
         DnsEndPoint address = new("127.0.0.1", members[0].Address.Port);
         using NodeChannel first = new(address, new NodeChannelOptions());
         using NodeChannel second = new(address, new NodeChannelOptions());

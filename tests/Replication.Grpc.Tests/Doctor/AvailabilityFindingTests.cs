@@ -116,7 +116,7 @@ public sealed class AvailabilityFindingTests : DoctorTest
 
         // The dashboard's survey uses the peers' own addresses.
         var transport = (GrpcTransport)Cluster[2].Definition.Transport;
-        Surveys.Survey survey = await transport.SurveyAsync(LoopbackCluster.Patience, default);
+        Surveys.Survey survey = await transport.Services.SurveyAsync(LoopbackCluster.Patience, default);
         Assert.Equal([1, 2, 3], survey.Nodes.Select(node => node.Report?.NodeId));
 
         await Cluster[3].DisposeAsync();

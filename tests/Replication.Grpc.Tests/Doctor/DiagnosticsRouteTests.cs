@@ -31,7 +31,7 @@ public sealed class DiagnosticsRouteTests() : GuardedNodeTest("eu")
     [Fact]
     public async Task A_node_certificate_reads_reports_only_while_it_is_a_member_and_never_hashes()
     {
-        Survey survey = await Transport.SurveyAsync(LoopbackCluster.Patience, default);
+        Survey survey = await Transport.Services.SurveyAsync(LoopbackCluster.Patience, default);
         Assert.Equal([3, 3], survey.Nodes.Select(node => node.Report?.Groups.Count));
 
         ReplicationClient member = Holding(TestAuthority.NodeUri(MemoryJudge.Cluster, 2));

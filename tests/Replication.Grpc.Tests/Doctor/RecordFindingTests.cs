@@ -23,7 +23,7 @@ public sealed class RecordFindingTests : DoctorTest
 
         await ToggleAsync(3);
         await Client.ExpectAsync([NoLeader, DormantGroup], d => d.Has(DormantGroup, Severity.Warning, 1, 2));
-        await UntilAsync(Cluster.Transports[3].IsReadyAsync);
+        await UntilAsync(Cluster.Transports[3].Services.IsReadyAsync);
         await ToggleAsync(2);
         await ToggleAsync(1);
         await Client.ExpectHealthyAsync();
@@ -47,7 +47,7 @@ public sealed class RecordFindingTests : DoctorTest
             updated.SymmetricExceptWith([node]);
             await Cluster[node].DisposeAsync();
             await Cluster.StartAsync(node);
-            await UntilAsync(Cluster.Transports[node].IsReadyAsync);
+            await UntilAsync(Cluster.Transports[node].Services.IsReadyAsync);
         }
     }
 

@@ -29,7 +29,7 @@ public sealed class PinnedElsewhereTests : IDisposable
         await GrowingCluster.RepeatAsync(() => cluster[1].DeleteStoreAsync("all"));
         await UntilAsync(() => Task.FromResult(cluster[3].Groups is [Store]));
 
-        await UntilAsync(cluster.Transports[3].IsReadyAsync);
+        await UntilAsync(cluster.Transports[3].Services.IsReadyAsync);
 
         DirectoryBackupStorage backups = new(_folder);
         using ReplicationClient client = new(new ReplicationClientOptions { Endpoints = { members[2].Address } });

@@ -82,7 +82,7 @@ public sealed class LinkAddressTests
     {
         LoopbackCluster cluster = new(members) { ClusterId = Guid.NewGuid(), Founders = founders };
         await cluster.StartAsync([.. Enumerable.Range(1, founders)]);
-        await UntilAsync(cluster.Transports[founders].IsReadyAsync);
+        await UntilAsync(cluster.Transports[founders].Services.IsReadyAsync);
         return cluster;
     }
 

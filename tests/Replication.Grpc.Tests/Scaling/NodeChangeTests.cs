@@ -18,7 +18,7 @@ public sealed class NodeChangeTests
             await StartAsync(6, hasUnplacedStore ? null : node => node.KeyValueStores.Clear());
         await cluster.CreateAsync(partitions: 1);
 
-        Assert.False(await cluster.Nodes.Transports[6].IsReadyAsync());
+        Assert.False(await cluster.Nodes.Transports[6].Services.IsReadyAsync());
         await Task.WhenAll(cluster.AddAsync(4), cluster.AddAsync(5), cluster.AddAsync(6));
 
         // A node that pauses is passed over, until a repeated call promotes it.
@@ -31,7 +31,7 @@ public sealed class NodeChangeTests
         ClusterNode learner = Assert.Single(grown.Nodes, node => node.Role == MemberRole.Learner);
         Assert.Equal([1, 1, 1, 0, 0, 0], grown.Nodes.Select(node => node.Replicas));
         Assert.Equal(hasUnplacedStore ? 1 : 0, cluster.Nodes[6].Groups.Count);
-        await LoopbackCluster.UntilAsync(cluster.Nodes.Transports[6].IsReadyAsync);
+        await LoopbackCluster.UntilAsync(cluster.Nodes.Transports[6].Services.IsReadyAsync);
 
         await RepeatAsync(() => cluster.Nodes[learner.Id.Value].Cluster.DrainNodeAsync(new(1)));
         await RepeatAsync(() => cluster.Admin.RemoveNodeAsync(new(1)));

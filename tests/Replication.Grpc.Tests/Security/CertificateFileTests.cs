@@ -48,7 +48,7 @@ public sealed class CertificateFileTests : IDisposable
         }).StartAsync();
         await Task.WhenAll(one.ConnectedTo(2), two.ConnectedTo(1));
 
-        one.Transport.Serve(new MemoryHost(1, 1), CancellationToken.None);
+        one.Transport.Services.Serve(new MemoryHost(1, 1), CancellationToken.None);
         using ReplicationClient client = new(ClientOptions(one, Save("client", _issuer.Issue([]), format)));
         Assert.Equal([MemoryHost.Group], await client.GetGroupsAsync());
     }

@@ -27,7 +27,7 @@ public sealed class OperatorTests : IDisposable
             options.Certificate = _authority.IssueNode(MemoryJudge.Cluster, 1);
             options.Authorities.Add(_authority.Certificate);
         }).StartAsync();
-        node.Transport.Serve(host, CancellationToken.None);
+        node.Transport.Services.Serve(host, CancellationToken.None);
 
         await IsRefusedAsync(null, "no certificate");
         await IsRefusedAsync(_authority.Issue(["urn:some:client"]), "names no node");

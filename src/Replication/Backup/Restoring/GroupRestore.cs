@@ -36,7 +36,7 @@ internal sealed class GroupRestore(
 
     public static ReadOnlyMemory<byte> AttachmentOf(Membership members, HybridTimestamp timestamp) =>
         SessionedStateMachine.WithSessions(
-            GroupApplier.Attachment(members, timestamp), new ClientSessionTable(SessionLimits.Default));
+            AttachmentCodec.Write(members, timestamp), new ClientSessionTable(SessionLimits.Default));
 
     public StorePosition Run(RestorePlan plan, string folder, out LogId last, out bool isEtcd)
     {

@@ -79,7 +79,7 @@ internal sealed class ApplyScheduler(GroupContext group, GroupLog log, GroupAppl
         }
 
         _timer.Stop(group.Turn.Metrics, group.Name);
-        applier.Publish(group.Turn.Now, group.Turn.Metrics, acknowledgements);
+        applier.Answers.Publish(group.Turn.Now, group.Turn.Metrics, acknowledgements);
         return true;
     }
 

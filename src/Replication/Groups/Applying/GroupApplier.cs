@@ -18,9 +18,6 @@ namespace Replication.Groups.Applying;
 /// <summary>Feeds committed entries to a group's state machine, in order, and has checkpoints made of it.</summary>
 internal sealed class GroupApplier
 {
-    // An attachment: a format version, then the log time of the last applied entry, then the membership there.
-    private const byte AttachmentVersion = 1;
-    private const int AttachmentHeadBytes = 9;
     private const int DeferredCheckpointsMax = 4;
     private const int EntryOverheadBytes = 32;
     private const int MaxBatchResultBytes = 1 << 20;
@@ -29,7 +26,6 @@ internal sealed class GroupApplier
     private readonly ICheckpointedStateMachine _machine;
     private readonly bool _isWitness;
     private readonly ResultBuffer _results = new();
-    private readonly List<Answer> _answers = [];
     private readonly ApplyBatch _batch = new();
     private Action? _runBatch;
     private bool _isNextReadingDisk;
@@ -67,6 +63,8 @@ internal sealed class GroupApplier
 
     /// <summary>Gets the entries that the worker applies.</summary>
     public ApplyBatch Batch => _batch;
+
+    public AppliedAnswers Answers { get; } = new();
 
     /// <summary>Gets the engine if the group repairs it; otherwise damage stops the node.</summary>
     public LsmEngine? Repairable { get; private set; }
@@ -144,7 +142,7 @@ internal sealed class GroupApplier
     }
 
     /// <summary>Takes the results of the worker's batch, or applies entries that cannot block. Answers to their
-    /// proposers wait for <see cref="Publish"/>.</summary>
+    /// proposers wait in <see cref="Answers"/>.</summary>
     /// <param name="log">The group's log.</param>
     /// <param name="upTo">The last entry that is committed, and durable here.</param>
     /// <param name="pending">The proposals that wait.</param>
@@ -227,7 +225,7 @@ internal sealed class GroupApplier
 
     public void TrimExcess()
     {
-        _answers.TrimExcess();
+        Answers.TrimExcess();
         _batch.TrimExcess();
         Prefetcher?.TrimExcess();
     }
@@ -239,33 +237,6 @@ internal sealed class GroupApplier
         Invariant.Check(_isWitness, "only who has no state passes over entries");
         AppliedId = id;
         CheckpointId = id;
-    }
-
-    /// <summary>Answers the proposers of what was applied, which readers can already see.</summary>
-    /// <param name="now">The current moment.</param>
-    /// <param name="metrics">Where durations go.</param>
-    /// <param name="acknowledgements">Where answers go.</param>
-    public void Publish(Instant now, ReplicationMetrics metrics, Acknowledgements acknowledgements)
-    {
-        bool isMeasured = metrics.IsCommitDurationEnabled;
-        foreach (ref readonly Answer answer in CollectionsMarshal.AsSpan(_answers))
-        {
-            if (isMeasured)
-            {
-                answer.Proposal.MeasureCommit(now, answer.Id, metrics);
-            }
-
-            acknowledgements.Give(answer.Proposal, new ProposalCompletion
-            {
-                Outcome = answer.Outcome,
-                Id = answer.Id,
-                Timestamp = answer.Timestamp,
-                DataCopies = acknowledgements.DataCopies(answer.Id),
-                Result = answer.Result,
-            });
-        }
-
-        _answers.Clear();
     }
 
     /// <summary>Ends the answers that a failure kept from being published: what happened to them is not known for
@@ -283,12 +254,7 @@ internal sealed class GroupApplier
         IsHalted = true;
         Prefetcher?.Clear();
         _batch.Interrupt();
-        foreach (Answer answer in _answers)
-        {
-            answer.Proposal.Complete(new ProposalCompletion { Outcome = WriteOutcome.Indeterminate, Id = answer.Id });
-        }
-
-        _answers.Clear();
+        Answers.Abandon();
     }
 
     /// <summary>Computes by how many bytes a checkpoint is late: enough log was applied since the last one, or what was
@@ -421,11 +387,7 @@ internal sealed class GroupApplier
         Proposal? proposal = pending.Take(entry.Id, out bool isSame);
         if (proposal is not null)
         {
-            // Another entry at the proposal's index: it was overwritten here, but it did enter a log, so it is not
-            // Rejected.
-            _answers.AddSlot() = isSame
-                ? new Answer(proposal, WriteOutcome.Committed, entry.Id, entry.Timestamp, result)
-                : new Answer { Proposal = proposal, Outcome = WriteOutcome.Indeterminate };
+            Answers.Add(proposal, isSame, entry, result);
         }
 
         return proposal;
@@ -461,34 +423,14 @@ internal sealed class GroupApplier
         }
     }
 
-    private byte[] Attachment(Membership membership) => Attachment(membership, AppliedTimestamp);
-
-    /// <summary>Encodes what a checkpoint stores beside the state.</summary>
-    public static byte[] Attachment(Membership membership, HybridTimestamp timestamp)
-    {
-        byte[] head = new byte[AttachmentHeadBytes];
-        head[0] = AttachmentVersion;
-        BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(1), timestamp.Value);
-        return [.. head, .. MembershipCodec.Write(membership)];
-    }
+    private byte[] Attachment(Membership membership) => AttachmentCodec.Write(membership, AppliedTimestamp);
 
     private void ReadAttachment()
     {
-        ReadOnlyMemory<byte> attachment = _machine.CheckpointAttachment;
-        if (attachment.IsEmpty)
+        if (_machine.CheckpointAttachment is { IsEmpty: false } attachment)
         {
-            return;
+            (CheckpointMembership, AppliedTimestamp) = AttachmentCodec.Read(attachment, _group, CheckpointId);
         }
-
-        if (attachment.Length < AttachmentHeadBytes || attachment.Span[0] != AttachmentVersion)
-        {
-            throw new ReplicationException(
-                $"Group {_group}: the checkpoint at {CheckpointId} has an attachment of {attachment.Length} "
-                    + $"bytes, version {attachment.Span[0]}; this release reads version {AttachmentVersion}.");
-        }
-
-        AppliedTimestamp = new HybridTimestamp(BinaryPrimitives.ReadInt64LittleEndian(attachment.Span[1..]));
-        CheckpointMembership = MembershipCodec.Read(attachment[AttachmentHeadBytes..]);
     }
 
     private sealed class Export(GroupApplier applier, IBackgroundWork work) : IBackgroundWork
@@ -501,7 +443,4 @@ internal sealed class GroupApplier
             applier.HasDiskWork = false;
         }
     }
-
-    private readonly record struct Answer(
-        Proposal Proposal, WriteOutcome Outcome, LogId Id, HybridTimestamp Timestamp, ReadOnlyMemory<byte> Result);
 }

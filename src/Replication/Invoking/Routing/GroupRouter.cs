@@ -17,12 +17,19 @@ internal sealed class GroupRouter : IGroupAccess
 {
     private static readonly TimeSpan RefreshTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly ReplicaHost _host;
     private readonly ReplicaHostDefinition _definition;
+    private readonly HostedGroups _groups;
+    private readonly DormantGroups _dormant;
+    private readonly HostPlacement _placement;
+    private readonly IBackupSource _backups;
+    private readonly Func<bool> _isStopping;
 
-    public GroupRouter(ReplicaHost host, ReplicaHostDefinition definition)
+    public GroupRouter(
+        ReplicaHostDefinition definition, HostedGroups groups, DormantGroups dormant, HostPlacement placement,
+        IBackupSource backups, Func<bool> isStopping)
     {
-        (_host, _definition) = (host, definition);
+        (_definition, _groups, _dormant, _placement) = (definition, groups, dormant, placement);
+        (_backups, _isStopping) = (backups, isStopping);
         (definition.Transport as InMemoryTransport)?.Owner = this;
     }
 
@@ -31,14 +38,14 @@ internal sealed class GroupRouter : IGroupAccess
     /// <summary>Gets how long a call looks for a replica.</summary>
     public TimeSpan CallTimeout => _definition.Options.WriteTimeout;
 
-    public ClusterView View => _host.Placement.View;
+    public ClusterView View => _placement.View;
 
     /// <summary>Gets the names that a policy can use. A name may appear twice.</summary>
     public IEnumerable<string> StoreNames
     {
         get
         {
-            foreach (string group in _host.Groups)
+            foreach (string group in _groups.Names)
             {
                 yield return IsUnplaced(group) ? group : PartitionName.StoreOf(group);
             }
@@ -50,35 +57,37 @@ internal sealed class GroupRouter : IGroupAccess
         }
     }
 
-    IBackupSource IGroupAccess.Backups => _host.BackupSource;
+    IBackupSource IGroupAccess.Backups => _backups;
+
+    private NodeId Self => _definition.Options.NodeId;
 
     private bool IsFounder => _definition.Directory.Founders.Count > 0;
 
     // Clients may already call its address, which was that of the node that it replaces.
     private bool IsJoining => !IsFounder
-        && !_host.Groups.Any(group => _host.FindGroup(group)?.Client.Status.Raft.Membership.Find(_host.NodeId) != null);
+        && !_groups.Names.Any(group => _groups.Find(group)?.Client.Status.Raft.Membership.Find(Self) != null);
 
-    public bool IsPlaced(string group) => _host.FindGroup(group)?.Record.IsPlaced ?? _host.Placement.IsPlaced(group);
+    public bool IsPlaced(string group) => _groups.Find(group)?.Record.IsPlaced ?? _placement.IsPlaced(group);
 
     /// <summary>Tells whether this node hosts a group that is not placed.</summary>
-    public bool IsUnplaced(string group) => _host.FindGroup(group) is { Record.IsPlaced: false };
+    public bool IsUnplaced(string group) => _groups.Find(group) is { Record.IsPlaced: false };
 
     /// <summary>Tells whether another node may have to serve a name.</summary>
     public bool MayRoute(string name) =>
-        (_host.CatalogGroup is not null || !IsFounder) && name.Length > 0 && !IsUnplaced(name);
+        (_groups.Catalog is not null || !IsFounder) && name.Length > 0 && !IsUnplaced(name);
 
-    public bool Serves(string group) => _host.FindGroup(group) is { Client.Presence: null or { IsServingVoter: true } };
+    public bool Serves(string group) => _groups.Find(group) is { Client.Presence: null or { IsServingVoter: true } };
 
-    public NodeId LeaderOf(string group) => _host.FindGroup(group)?.Client.Status.Raft.Leader ?? NodeId.None;
+    public NodeId LeaderOf(string group) => _groups.Find(group)?.Client.Status.Raft.Leader ?? NodeId.None;
 
-    public bool Knows(string name) => _host.FindGroup(name) is not null || IsPlaced(name)
+    public bool Knows(string name) => _groups.Find(name) is not null || IsPlaced(name)
         || View.FindStore(name) is not null || PartitionCountOf(name) is not null;
 
     // After a restart, the node's replicas may know a store before its copy of the catalog does.
     public int? PartitionCountOf(string name) =>
         IsUnplaced(name) || IsPlaced(name) ? null
         : View.FindStore(name) is { } store ? store.Info.Partitions
-        : _host.Groups.Where(group => group.StartsWith(name, StringComparison.Ordinal) && IsPlaced(group))
+        : _groups.Names.Where(group => group.StartsWith(name, StringComparison.Ordinal) && IsPlaced(group))
             .Max(group => PartitionName.TryParse(group, out var own) && own.Store == name ? own.Count : (int?)null);
 
     public GroupKind? KindOf(string name) => View.FindStore(name)?.Info.Kind;
@@ -105,7 +114,7 @@ internal sealed class GroupRouter : IGroupAccess
     /// <exception cref="QuorumUnavailableException">The name may be that of a placed group.</exception>
     public async Task RefreshIfUnknownAsync(string name, CancellationToken token)
     {
-        bool hasCatalog = _host.CatalogGroup is not null;
+        bool hasCatalog = _groups.Catalog is not null;
         if ((!hasCatalog && IsFounder) || Knows(name))
         {
             return;
@@ -115,7 +124,7 @@ internal sealed class GroupRouter : IGroupAccess
         {
             if (IsJoining)
             {
-                throw Unavailable($"Node {_host.NodeId} has not joined its cluster, so it cannot look for '{name}'.");
+                throw Unavailable($"Node {Self} has not joined its cluster, so it cannot look for '{name}'.");
             }
 
             return;
@@ -125,15 +134,15 @@ internal sealed class GroupRouter : IGroupAccess
         using CancellationTokenRegistration link = token.Register(limit.Cancel);
         try
         {
-            await _host.Placement.ReadAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            await _placement.ReadAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
         catch (Exception e) when (e is QuorumUnavailableException or OperationCanceledException)
         {
             token.ThrowIfCancellationRequested();
             if (!Knows(name) && (View.Catalog.HasPlaced || PartitionName.TryParse(name, out _)
-                || _host.Groups.Any(IsPlaced) || IsJoining))
+                || _groups.Names.Any(IsPlaced) || IsJoining))
             {
-                throw Unavailable($"Node {_host.NodeId} cannot read the catalog to look for '{name}'.");
+                throw Unavailable($"Node {Self} cannot read the catalog to look for '{name}'.");
             }
         }
     }
@@ -171,7 +180,11 @@ internal sealed class GroupRouter : IGroupAccess
         }
 
         // A stopping node still routes calls while its producers send their last records.
-        ObjectDisposedException.ThrowIf(_definition.Producers.Aborted.IsCancellationRequested, _host);
+        if (_definition.Producers.Aborted.IsCancellationRequested)
+        {
+            throw new ObjectDisposedException(nameof(ReplicaHost), "The host is stopped.");
+        }
+
         if (View.FindGroup(group) is { IsLost: true })
         {
             throw new QuorumUnavailableException(View.DescribeLoss(group), RejectReason.NoQuorum, NodeId.None);
@@ -182,15 +195,15 @@ internal sealed class GroupRouter : IGroupAccess
             return _definition.Transport is IRoutingTransport network
                 ? network.Peers
                 : throw new NotSupportedException(
-                    $"Node {_host.NodeId} does not serve '{group}', and its transport cannot carry calls to other "
+                    $"Node {Self} does not serve '{group}', and its transport cannot carry calls to other "
                     + "nodes. Use GrpcTransport, or a ReplicationClient.");
         }
 
         GroupRouter[] replicas =
         [
             .. (View.FindGroup(group)?.Members ?? []).Select(member => memory.OwnerOf(member.Id)).OfType<GroupRouter>()
-                .Where(peer => !peer._host.IsStopping && peer.Serves(group))
-                .OrderBy(peer => peer.LeaderOf(group) != peer._host.NodeId),
+                .Where(peer => !peer._isStopping() && peer.Serves(group))
+                .OrderBy(peer => peer.LeaderOf(group) != peer.Self),
         ];
         return replicas is [] ? null : replicas[attempt % replicas.Length];
     }
@@ -200,17 +213,17 @@ internal sealed class GroupRouter : IGroupAccess
         PartitionCountOf(group) is int count
             ? new PartitionedNameException(group, count)
             : new ArgumentException(
-                _host.FindGroup(group) is null && IsPlaced(group)
+                _groups.Find(group) is null && IsPlaced(group)
                     ? $"Group '{group}' is placed on other nodes. Use OpenStore or OpenLog, which work on any node."
-                    : _host.Dormant.Find(group) is not null ? DormantGroups.Explain(group)
+                    : _dormant.Find(group) is not null ? DormantGroups.Explain(group)
                     : View.Catalog.WasDeleted(group) && View.Catalog.Find(group) is null
                         ? $"There is no {kind} '{group}': it was deleted, and a declaration does not bring it back. "
                             + "Create it again with 'replication store create'."
-                    : $"There is no {kind} '{group}' on this host; its groups are: {string.Join(", ", _host.Groups)}.",
+                    : $"There is no {kind} '{group}' on this host; its groups are: {string.Join(", ", _groups.Names)}.",
                 nameof(group));
 
     public QuorumUnavailableException Unreachable(string group) =>
-        Unavailable($"Node {_host.NodeId} cannot reach a replica of '{group}'.");
+        Unavailable($"Node {Self} cannot reach a replica of '{group}'.");
 
     IKeyValueStore IGroupAccess.Store(string group) => Hosted(group)?.Store ?? throw Missing("key-value store", group);
 
@@ -223,12 +236,12 @@ internal sealed class GroupRouter : IGroupAccess
         new(problem + " Check that the other nodes are running, and retry.", RejectReason.NoQuorum, NodeId.None);
 
     private HostedGroup? Hosted(string group) =>
-        _host.FindGroup(group) ?? (IsPlaced(group) ? throw GroupRemovedException.Moved(group) : null);
+        _groups.Find(group) ?? (IsPlaced(group) ? throw GroupRemovedException.Moved(group) : null);
 
     private HostedGroup? FindUnplaced(string group)
     {
         ArgumentException.ThrowIfNullOrEmpty(group);
-        return _host.FindGroup(group) is { Record.IsPlaced: false } own ? own : null;
+        return _groups.Find(group) is { Record.IsPlaced: false } own ? own : null;
     }
 
     private InvokedStore RouteStore(string group, OwnGroup? own = null) =>

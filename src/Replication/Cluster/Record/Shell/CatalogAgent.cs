@@ -13,22 +13,17 @@ using Replication.Transport;
 
 namespace Replication.Cluster.Record.Shell;
 
-/// <summary>Owns the parts and the background loops of the replicated catalog. Until a cluster uses the catalog, the
-/// loops have no timer, send nothing and write nothing. Thread-safe.</summary>
-internal sealed class CatalogAgent : IAsyncDisposable
+/// <summary>Runs a node's part of the catalog: its messages, its founding and its saved copy. Until a cluster uses the
+/// catalog, the loops have no timer, send nothing and write nothing. Thread-safe.</summary>
+internal sealed class CatalogAgent
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     private readonly CatalogContext _host;
-    private readonly CatalogReplica _replica;
     private readonly CatalogFounder _founder;
-    private readonly StoreSurvey _survey;
     private readonly HostRuntime _runtime;
     private readonly RecordLoop _recording;
-    private readonly PlacementLoop _placing;
-    private readonly RecoveryLoop _recovering;
-    private readonly CancellationTokenSource _stop = new();
     private readonly CancellationToken _stopping;
 
     // Senders repeat themselves, so a full queue may drop packets.
@@ -36,64 +31,39 @@ internal sealed class CatalogAgent : IAsyncDisposable
         Channel.CreateBounded<(NodeId, CatalogMessage)>(256);
 
     private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(1);
-    private Task _loops = Task.CompletedTask;
     private long _warnedAt;
     private int _appliedChanges;
 
-    public CatalogAgent(CatalogContext host, HostRuntime runtime)
+    public CatalogAgent(CatalogContext host, HostRuntime runtime, CancellationToken stopping)
     {
-        (_host, _stopping) = (host, _stop.Token);
-        _replica = new CatalogReplica(host, Wake);
-        _founder = new CatalogFounder(host, _replica, Wake, _stopping);
-        _survey = new StoreSurvey(host, runtime);
-        CatalogClient client = new(host, _founder, _stopping);
-        _runtime = runtime;
-        _recording = new RecordLoop(host, runtime, _replica, _founder, client, TryAsync);
-        _founder.Absent = () => Record.Absent;
-        PlacementGate gate = new(host, _survey);
-        _placing = new PlacementLoop(host, runtime, _replica, client, TryAsync);
-        CatalogWaits waits = new(host, _placing);
-        PlacedStores placed = new(host, _replica, client, waits, _survey, gate);
-        Calls = new CatalogCalls(host, _replica, client, waits, placed, _survey);
-        Placement = new HostPlacement(host, _replica, client, gate, _placing.Agent);
-        PlacementDescription description = new(host, Placement);
-        NodeChanges nodes = new(
-            host, _replica, waits, description.IsReachable, id => Placement.View.Placement.Draining.Contains(id));
-        NodeIntents intents = new(host, client, _placing, waits);
-        DormantCheck dormant = new(Placement, _survey);
-        Cluster = new ClusterCalls(host, Placement, description, nodes, intents, dormant, waits, client);
-        Calls.Counts = new ReplicaCounts(host, client, Placement, _survey, Cluster, () => Record);
-        runtime.MembersObserver = _placing.MembersChanged;
-        runtime.Router.Observer = host.Definition.Options.SelfHealing == SelfHealingMode.Off ? null : _placing.Heard;
-        runtime.Router.PlacementReceived = _placing.Received;
-        runtime.Router.IsPlaced = group => _placing.Agent.State.Find(group) is not null;
-        runtime.Router.NameOf = group => _replica.State.Changes.Find(change => change.Group.Id == group)?.Group.Name;
+        (_host, _runtime, _stopping) = (host, runtime, stopping);
+        Replica = new CatalogReplica(host, Wake);
+        _founder = new CatalogFounder(host, Replica, Wake, stopping) { Absent = () => Record.Absent };
+        Survey = new StoreSurvey(host, runtime);
+        Client = new CatalogClient(host, _founder, stopping);
+        _recording = new RecordLoop(host, runtime, Replica, _founder, Client, TryAsync);
         host.Groups.CatalogMachine.Changed = Applied;
-        _recovering = new RecoveryLoop(host, runtime, Placement, TryAsync);
-        _placing.IsPaused = () => _recovering.Progress.IsUnfinished;
-        Recovery = new RecoveryCalls(host, _recovering, client);
     }
 
-    public CatalogCalls Calls { get; }
+    /// <summary>Gets or sets what is told that the catalog may have changed. It must not block.</summary>
+    public Action? Changed { get; set; }
 
-    public HostPlacement Placement { get; }
+    public CatalogReplica Replica { get; }
 
-    public ClusterCalls Cluster { get; }
+    public CatalogClient Client { get; }
 
-    public RecoveryCalls Recovery { get; }
+    public StoreSurvey Survey { get; }
 
     public RecordStatus Record => _recording.Status;
 
     private bool IsInUse => _host.Groups.Catalog is not null || _founder.IsUnfinished;
 
-    public void Start() => _loops = Task.WhenAll(
-        Task.Run(() => _recording.RunAsync(_stopping)), Task.Run(() => _recovering.RunAsync(_stopping)),
-        Task.Run(ReceiveAllAsync), Task.Run(MaintainAsync), Task.Run(() => _placing.RunAsync(_stopping)));
+    /// <summary>Runs until the host stops.</summary>
+    public Task RunAsync(CatalogCalls calls, HostPlacement placement) => Task.WhenAll(
+        Task.Run(() => _recording.RunAsync(_stopping)), Task.Run(ReceiveAllAsync),
+        Task.Run(() => MaintainAsync(calls, placement)));
 
     public void Received(NodeId from, CatalogMessage message) => _inbox.Writer.TryWrite((from, message));
-
-    /// <inheritdoc cref="PlacementLoop.LeaderChosen"/>
-    public void LeaderChosen(HostedGroup group, NodeId leader) => _placing.LeaderChosen(group.Id, leader);
 
     /// <summary>Creates a per-node group. Once the founders are no longer the members, it waits for the catalog, where
     /// a declaration may have given its name other first members.</summary>
@@ -102,7 +72,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
         bool waits = record.Founders is null && _host.HasPromised && _host.Groups.Catalog is { } catalog
             && _host.Founders.Members.Count > 0
             && (!CatalogContext.MembersOf(catalog).Members.SequenceEqual(_host.Founders.Members)
-                || _replica.State.Find(record.Name) is { Group.IsSeeded: true });
+                || Replica.State.Find(record.Name) is { Group.IsSeeded: true });
         if ((waits || _host.Groups.Catalog is null) && _host.Groups.Find(record.Name) is null)
         {
             CheckFounders([record]);
@@ -126,7 +96,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
         }
 
         foreach (GroupRecord group in groups.Where(group =>
-            group is { Founders: null, IsSeeded: false } && !_replica.State.Groups.ContainsKey(group.Name)))
+            group is { Founders: null, IsSeeded: false } && !Replica.State.Groups.ContainsKey(group.Name)))
         {
             _host.Logger.FoundedOnOldMembers(group.Name, founders, members);
         }
@@ -135,19 +105,11 @@ internal sealed class CatalogAgent : IAsyncDisposable
             .SequenceEqual(founders.Members.Select(member => member.Id));
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        await _stop.CancelAsync().ConfigureAwait(false);
-        await _loops.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await Recovery.StopAsync().ConfigureAwait(false);
-        _stop.Dispose();
-    }
-
     private void Wake()
     {
         _wake.Writer.TryWrite(true);
         _recording.Wake();
-        _placing.Wake();
+        Changed?.Invoke();
     }
 
     private void Applied()
@@ -160,7 +122,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
             _recording.Wake();
         }
 
-        _placing.Wake();
+        Changed?.Invoke();
     }
 
     private async Task ReceiveAllAsync()
@@ -187,7 +149,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
         switch (packet)
         {
             case CatalogSync sync:
-                await _replica.ReceiveAsync(from, sync, _stopping).ConfigureAwait(false);
+                await Replica.ReceiveAsync(from, sync, _stopping).ConfigureAwait(false);
                 break;
             case FoundingRequest request:
                 _host.Send(from, await _founder.VoteAsync(request, _stopping).ConfigureAwait(false));
@@ -199,15 +161,15 @@ internal sealed class CatalogAgent : IAsyncDisposable
                 _recording.Received(from, report);
                 break;
             case StoreQuery query:
-                _host.Send(from, _survey.Answer(query));
+                _host.Send(from, Survey.Answer(query));
                 break;
             case StoreReport report:
-                _survey.Receive(from, report);
+                Survey.Receive(from, report);
                 break;
         }
     }
 
-    private async Task MaintainAsync()
+    private async Task MaintainAsync(CatalogCalls calls, HostPlacement placement)
     {
         while (!IsInUse)
         {
@@ -215,17 +177,17 @@ internal sealed class CatalogAgent : IAsyncDisposable
         }
 
         // Work that waits for a quorum must not delay the reconciling.
-        Task slow = Task.WhenAll(MaintainGroupAsync(), SaveRecordAsync());
+        Task slow = Task.WhenAll(MaintainGroupAsync(calls), SaveRecordAsync(placement));
         using ITimer timer = _host.Time.CreateTimer(_ => Wake(), null, Interval, Interval);
         try
         {
             while (true)
             {
-                if (!_replica.IsCatchingUp())
+                if (!Replica.IsCatchingUp())
                 {
-                    _replica.Announce(_runtime.Memberships().Where(members => members.Find(_host.Self) is not null)
+                    Replica.Announce(_runtime.Memberships().Where(members => members.Find(_host.Self) is not null)
                         .SelectMany(members => members.Members.Concat(members.Outgoing)).Select(m => m.Id).Distinct());
-                    await TryAsync("create or remove a group of the catalog", _replica.ReconcileChangesAsync)
+                    await TryAsync("create or remove a group of the catalog", Replica.ReconcileChangesAsync)
                         .ConfigureAwait(false);
                     _recording.Wake();
                 }
@@ -239,7 +201,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
         }
     }
 
-    private async Task MaintainGroupAsync()
+    private async Task MaintainGroupAsync(CatalogCalls calls)
     {
         while (true)
         {
@@ -250,11 +212,11 @@ internal sealed class CatalogAgent : IAsyncDisposable
                     .ConfigureAwait(false);
             }
 
-            await TryAsync("record epoch floors in the catalog", Calls.ShareFloorsAsync).ConfigureAwait(false);
+            await TryAsync("record epoch floors in the catalog", calls.ShareFloorsAsync).ConfigureAwait(false);
         }
     }
 
-    private async Task SaveRecordAsync()
+    private async Task SaveRecordAsync(HostPlacement placement)
     {
         do
         {
@@ -262,14 +224,15 @@ internal sealed class CatalogAgent : IAsyncDisposable
             await Task.Delay(Interval / 4, _host.Time, _stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!_runtime.IsDiskFull)
             {
-                await TryAsync("save the catalog", token => _replica.SaveAsync(Placement.View.Placement, token))
+                await TryAsync("save the catalog", token => Replica.SaveAsync(placement.View.Placement, token))
                     .ConfigureAwait(false);
             }
         }
         while (!_stopping.IsCancellationRequested);
     }
 
-    private async Task TryAsync(string work, Func<CancellationToken, Task> run)
+    /// <summary>Runs named background work, and logs its failure.</summary>
+    public async Task TryAsync(string work, Func<CancellationToken, Task> run)
     {
         try
         {

@@ -1,0 +1,86 @@
+using System.Threading.Channels;
+using Replication.Cluster.Levels.Legacy.Shell;
+using Replication.Cluster.Nodes.Shell;
+using Replication.Cluster.Placement.Shell;
+using Replication.Cluster.Record.Shell;
+using Replication.Cluster.Recovery.Shell;
+using Replication.Diagnostics;
+using Replication.Hosting;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Runtime;
+using Replication.Storage.Identity;
+using Replication.Transport;
+
+namespace Replication.Hosting;
+
+/// <summary>Builds, starts and stops the parts that keep a cluster's record, nodes and placement, and that recover it.
+/// </summary>
+internal sealed class ControlPlane : IAsyncDisposable
+{
+    private readonly CancellationTokenSource _stop = new();
+    private readonly PlacementLoop _placing;
+    private readonly RecoveryLoop _recovering;
+    private Task _loops = Task.CompletedTask;
+
+    public ControlPlane(CatalogContext host, HostRuntime runtime)
+    {
+        Agent = new CatalogAgent(host, runtime, _stop.Token);
+        (CatalogReplica replica, CatalogClient client) = (Agent.Replica, Agent.Client);
+        PlacementGate gate = new(host, Agent.Survey);
+        _placing = new PlacementLoop(host, runtime, replica, client, Agent.TryAsync);
+        Agent.Changed = _placing.Wake;
+        CatalogWaits waits = new(host, _placing);
+        PlacedStores placed = new(host, replica, client, waits, Agent.Survey, gate);
+        Calls = new CatalogCalls(host, replica, client, waits, placed, Agent.Survey);
+        Placement = new HostPlacement(host, replica, client, gate, _placing.Agent);
+        PlacementDescription description = new(host, Placement);
+        NodeChanges nodes = new(
+            host, replica, waits, description.IsReachable, id => Placement.View.Placement.Draining.Contains(id));
+        NodeIntents intents = new(host, client, _placing, waits);
+        DormantCheck dormant = new(Placement, Agent.Survey);
+        Cluster = new ClusterCalls(host, Placement, description, nodes, intents, dormant, waits, client);
+        Calls.Counts = new ReplicaCounts(host, client, Placement, Agent.Survey, Cluster, () => Agent.Record);
+        _recovering = new RecoveryLoop(host, runtime, Placement, Agent.TryAsync);
+        _placing.IsPaused = () => _recovering.Progress.IsUnfinished;
+        Recovery = new RecoveryCalls(host, _recovering, client);
+
+        runtime.MembersObserver = _placing.MembersChanged;
+        runtime.Router.Observer = host.Definition.Options.SelfHealing == SelfHealingMode.Off ? null : _placing.Heard;
+        runtime.Router.CatalogReceived = Agent.Received;
+        runtime.Router.PlacementReceived = _placing.Received;
+        runtime.Router.IsPlaced = group => _placing.Agent.State.Find(group) is not null;
+        runtime.Router.NameOf = group => replica.State.Changes.Find(change => change.Group.Id == group)?.Group.Name;
+        runtime.Links.Roster = () => Placement.View.Placement.Roster;
+        host.Groups.KnownCatalog = () => Placement.View.Catalog;
+    }
+
+    public CatalogAgent Agent { get; }
+
+    public CatalogCalls Calls { get; }
+
+    public HostPlacement Placement { get; }
+
+    public ClusterCalls Cluster { get; }
+
+    public RecoveryCalls Recovery { get; }
+
+    public void Start()
+    {
+        CancellationToken stopping = _stop.Token;
+        _loops = Task.WhenAll(
+            Agent.RunAsync(Calls, Placement), Task.Run(() => _recovering.RunAsync(stopping)),
+            Task.Run(() => _placing.RunAsync(stopping)));
+    }
+
+    /// <inheritdoc cref="PlacementLoop.LeaderChosen"/>
+    public void LeaderChosen(HostedGroup group, NodeId leader) => _placing.LeaderChosen(group.Id, leader);
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync().ConfigureAwait(false);
+        await _loops.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Recovery.StopAsync().ConfigureAwait(false);
+        _stop.Dispose();
+    }
+}
