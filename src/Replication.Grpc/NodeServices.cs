@@ -1,15 +1,7 @@
-using System.Diagnostics;
-using System.Net;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
-using Replication.Access;
-using Replication.Cluster.Levels;
-using Replication.Cluster.Nodes.Shell;
 using Replication.Diagnostics;
-using Replication.Geo;
-using Replication.Geo.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Budgeting;
@@ -18,16 +10,11 @@ using Replication.Grpc.Forwarding;
 using Replication.Grpc.Founding;
 using Replication.Grpc.Health;
 using Replication.Grpc.Linking;
-using Replication.Grpc.Peers;
 using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Surveys;
-using Replication.Hosting;
-using Replication.Invoking.Routing;
 using Replication.Raft.Primitives;
-using Replication.Runtime;
 using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Grpc;
 

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Reflection;
-using Replication.Cluster.Levels;
 using Replication.Geo;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;

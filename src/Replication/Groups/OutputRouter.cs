@@ -1,23 +1,9 @@
 using Replication.Diagnostics;
 using Replication.Groups.Applying;
-using Replication.Groups.Clocks;
-using Replication.Groups.Moving;
 using Replication.Groups.Persistence;
-using Replication.Groups.Proposals;
-using Replication.Groups.Reads;
-using Replication.Groups.Recovering;
-using Replication.Groups.Repair;
-using Replication.Groups.Resources;
-using Replication.Groups.Scheduling;
-using Replication.Groups.Snapshots;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Inputs;
 using Replication.Raft.Primitives;
-using Replication.StateMachines;
-using Replication.Storage.Identity;
-using Replication.Storage.Wal;
-using Replication.Transport;
 
 namespace Replication.Groups;
 

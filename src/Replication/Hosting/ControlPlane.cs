@@ -1,16 +1,10 @@
-using System.Threading.Channels;
 using Replication.Cluster.Levels.Legacy.Shell;
 using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record.Shell;
 using Replication.Cluster.Recovery.Shell;
-using Replication.Diagnostics;
-using Replication.Hosting;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
-using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Hosting;
 

@@ -1,7 +1,6 @@
 using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Backup.Shell;
-using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record;
@@ -14,7 +13,6 @@ using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Groups.Resources;
-using Replication.Groups.Shell;
 using Replication.Invoking.Routing;
 using Replication.Kv;
 using Replication.Log;

@@ -1,4 +1,3 @@
-using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
 using Replication.Cluster.Record;

@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
 using Replication.Groups;

@@ -1,4 +1,3 @@
-using Replication.Cluster.Placement;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Replication.Cluster.Levels;
-using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;

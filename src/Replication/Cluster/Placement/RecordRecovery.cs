@@ -1,5 +1,4 @@
 using MessagePack;
-using Replication.Cluster.Nodes;
 using Replication.Codecs;
 using Replication.Primitives;
 using Replication.Raft.Primitives;

@@ -1,17 +1,8 @@
-using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 using Replication.Diagnostics;
-using Replication.Errors;
-using Replication.Groups.Persistence;
-using Replication.Groups.Prefetching;
 using Replication.Groups.Proposals;
-using Replication.Groups.Scheduling;
 using Replication.Primitives;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.StateMachines;
-using Replication.Storage.Engine;
-using Replication.Storage.Engine.Spilling;
 
 namespace Replication.Groups.Applying;
 

@@ -1,6 +1,3 @@
-using System.Buffers.Binary;
-using System.Runtime.InteropServices;
-using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups.Persistence;
 using Replication.Groups.Prefetching;

@@ -1,5 +1,4 @@
 using Replication.Cluster.Levels;
-using Replication.Cluster.Levels.Gates;
 using Replication.Diagnostics;
 using Replication.Groups.Proposals;
 using Replication.Primitives;

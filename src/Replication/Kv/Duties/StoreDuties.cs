@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels.Gates;
 using Replication.Groups;
 using Replication.Groups.Scheduling;
 using Replication.Kv.Machine;

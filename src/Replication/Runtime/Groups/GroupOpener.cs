@@ -1,20 +1,8 @@
-using System.Collections.Concurrent;
-using System.Security.Cryptography;
 using Replication.Backup.Restoring;
-using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups;
-using Replication.Groups.Moving;
-using Replication.Groups.Repair;
-using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
-using Replication.Hosting;
 using Replication.Primitives;
-using Replication.Raft.Members;
-using Replication.Raft.Primitives;
-using Replication.Runtime.Scrubbing;
-using Replication.Storage.Identity;
 using Replication.Storage.Wal;
 
 namespace Replication.Runtime;

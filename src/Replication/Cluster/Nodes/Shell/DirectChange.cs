@@ -1,6 +1,5 @@
 using Replication.Errors;
 using Replication.Groups;
-using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Primitives;

@@ -2,7 +2,6 @@ using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
 using Replication.Errors;
-using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 

@@ -3,7 +3,6 @@ using Replication.Cluster.Placement.Planning;
 using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record.Shell;
 using Replication.Errors;
-using Replication.Groups.Proposals;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;

@@ -1,5 +1,4 @@
 using Replication.Cluster.Levels.Legacy.Shell;
-using Replication.Cluster.Nodes;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
 using Replication.Errors;

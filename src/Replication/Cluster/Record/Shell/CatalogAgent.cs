@@ -1,10 +1,6 @@
 using System.Threading.Channels;
-using Replication.Cluster.Levels.Legacy.Shell;
-using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Placement.Shell;
-using Replication.Cluster.Recovery.Shell;
 using Replication.Diagnostics;
-using Replication.Hosting;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Replication.Cluster.Levels;
 using Replication.Groups;
 using Replication.Hosting;
 using Replication.Primitives;

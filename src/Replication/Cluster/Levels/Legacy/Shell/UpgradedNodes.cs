@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Replication.Cluster.Levels;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
 using Replication.Transport;
