@@ -1,12 +1,10 @@
 using System.Collections.Concurrent;
-using System.Threading.Channels;
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
-using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -21,7 +19,6 @@ namespace Replication.Cluster.Placement.Shell;
 internal sealed class PlacementLoop : IPlacementNode
 {
     private const int MaxProposals = 64;
-    private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan RecoveryDelay = TimeSpan.FromMilliseconds(50);
 
     private readonly CatalogContext _host;
@@ -29,19 +26,14 @@ internal sealed class PlacementLoop : IPlacementNode
     private readonly CatalogReplica _replica;
     private readonly CatalogClient _client;
     private readonly Func<string, Func<CancellationToken, Task>, Task> _try;
-    private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(1);
-
-    // Senders repeat themselves, so a full queue may drop messages.
-    private readonly Channel<(NodeId From, PlacementMessage Message)> _inbox =
-        Channel.CreateBounded<(NodeId, PlacementMessage)>(1024);
+    private readonly AgentLoop<PlacementMessage> _loop;
 
     // What other threads have seen since the last step.
     private readonly ConcurrentDictionary<NodeId, HealthReport?> _heard = [];
     private readonly ConcurrentDictionary<GroupId, bool> _changed = [];
     private readonly ConcurrentDictionary<GroupId, NodeId> _chosen = [];
 
-    // Only the loop uses these.
-    private readonly Dictionary<GroupId, Task> _changes = [];
+    // Only the loop uses this.
     private readonly List<Task> _proposals = [];
 
     /// <summary>Creates the loop. <paramref name="tryAsync"/> runs named work, and logs its failure.</summary>
@@ -50,6 +42,7 @@ internal sealed class PlacementLoop : IPlacementNode
         Func<string, Func<CancellationToken, Task>, Task> tryAsync)
     {
         (_host, _runtime, _replica, _client, _try) = (host, runtime, replica, client, tryAsync);
+        _loop = new(host.Time, runtime, maxMessages: 1024);
         ReplicaHostOptions options = host.Definition.Options;
         PlacementSettings settings = new(options.ElectionTimeoutMax, options.ReplaceVoterAfter, options.MoveLeaderAfter)
         {
@@ -99,14 +92,10 @@ internal sealed class PlacementLoop : IPlacementNode
     public IEnumerable<GroupId> ReferenceGroups => _host.ReferenceGroups().Select(group => group.Id);
 
     /// <summary>Asks for a step. Thread-safe.</summary>
-    public void Wake() => _wake.Writer.TryWrite(true);
+    public void Wake() => _loop.Wake();
 
     /// <summary>Queues a message. Thread-safe.</summary>
-    public void Received(NodeId from, PlacementMessage message)
-    {
-        _inbox.Writer.TryWrite((from, message));
-        Wake();
-    }
+    public void Received(NodeId from, PlacementMessage message) => _loop.Received(from, message);
 
     /// <summary>Sees every peer message. Thread-safe.</summary>
     public void Heard(NodeId from, PeerMessage message)
@@ -141,44 +130,15 @@ internal sealed class PlacementLoop : IPlacementNode
     /// <summary>Runs until the host stops. An error of the agent is a broken invariant, and faults the host.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
+        bool heals = _host.Definition.Options.SelfHealing != SelfHealingMode.Off;
+        await _loop.IdleAsync(() => heals || _host.Groups.Catalog is not null, stopping).ConfigureAwait(false);
         try
         {
-            while (_host.Groups.Catalog is null && _inbox.Reader.Count == 0
-                && _host.Definition.Options.SelfHealing == SelfHealingMode.Off)
-            {
-                await _wake.Reader.ReadAsync(stopping).ConfigureAwait(false);
-            }
-
-            MonotonicClock clock = new(_host.Time);
-            TimeSpan never = Timeout.InfiniteTimeSpan;
-            using ITimer timer = _host.Time.CreateTimer(_ => Wake(), null, never, never);
-            while (_runtime.Fault is null)
-            {
-                if (IsPaused())
-                {
-                    timer.Change(RecoveryDelay, never);
-                }
-                else if (_host.IsRecovering())
-                {
-                    await _try("record the quorum recovery", token => _host.RecoverAsync(_client, token))
-                        .ConfigureAwait(false);
-                    timer.Change(RecoveryDelay, never);
-                }
-                else
-                {
-                    timer.Change(clock.Until(Step(clock.Now)) + MinDelay, never);
-                }
-
-                await _wake.Reader.ReadAsync(stopping).ConfigureAwait(false);
-            }
-        }
-        catch (Exception error) when (!stopping.IsCancellationRequested)
-        {
-            _runtime.Failed(error);
+            await _loop.RunAsync(StepAsync, stopping).ConfigureAwait(false);
         }
         finally
         {
-            await Task.WhenAll(_changes.Values.Concat(_proposals)).ConfigureAwait(false);
+            await Task.WhenAll(_proposals).ConfigureAwait(false);
         }
     }
 
@@ -274,19 +234,22 @@ internal sealed class PlacementLoop : IPlacementNode
         }
     }
 
-    private Instant Step(Instant now)
+    private async ValueTask<Instant> StepAsync(Instant now)
     {
+        if (IsPaused())
+        {
+            return now + RecoveryDelay;
+        }
+
+        if (_host.IsRecovering())
+        {
+            long start = _host.Time.GetTimestamp();
+            await _try("record the quorum recovery", token => _host.RecoverAsync(_client, token)).ConfigureAwait(false);
+            return now + _host.Time.GetElapsedTime(start) + RecoveryDelay;
+        }
+
         _proposals.RemoveAll(proposal => proposal.IsCompleted);
-        foreach (GroupId done in _changes.Where(change => change.Value.IsCompleted).Select(change => change.Key))
-        {
-            _changes.Remove(done);
-        }
-
-        for (int left = _inbox.Reader.Count; left > 0 && _inbox.Reader.TryRead(out var arrival); left--)
-        {
-            Agent.Received(arrival.From, arrival.Message);
-        }
-
+        _loop.Deliver(Agent.Received);
         Drain(_heard, Agent.Heard);
         Drain(_changed, (group, _) => Agent.MembersChanged(group));
         Drain(_chosen, Agent.LeaderChosen);
@@ -307,19 +270,14 @@ internal sealed class PlacementLoop : IPlacementNode
         return await _host.Changes.PlaceAsync(record).WaitAsync(token).ConfigureAwait(false);
     }
 
-    private void Change(PlacedGroup group, string verb, Func<CancellationToken, Task<bool>> change)
-    {
-        if (!_changes.ContainsKey(group.Id))
+    private void Change(PlacedGroup group, string verb, Func<CancellationToken, Task<bool>> change) =>
+        _loop.Start(group.Id, () => _try($"{verb} its replica of '{group.Name}'", async token =>
         {
-            _changes[group.Id] = _try($"{verb} its replica of '{group.Name}'", async token =>
+            // A change that had no effect waits for the timer, so that repeating it does not spin.
+            ReplicaRecord before = RecordOf(group.Id);
+            if (await change(token).ConfigureAwait(false) && RecordOf(group.Id) != before)
             {
-                // A change that had no effect waits for the timer, so that repeating it does not spin.
-                ReplicaRecord before = RecordOf(group.Id);
-                if (await change(token).ConfigureAwait(false) && RecordOf(group.Id) != before)
-                {
-                    Wake();
-                }
-            });
-        }
-    }
+                Wake();
+            }
+        }));
 }

@@ -1,8 +1,6 @@
-using System.Threading.Channels;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Levels.Gates;
 using Replication.Groups;
-using Replication.Groups.Shell;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
@@ -14,7 +12,6 @@ namespace Replication.Cluster.Record.Shell;
 /// <summary>Steps a host's <see cref="RecordAgent"/>, and carries out its actions in the background.</summary>
 internal sealed class RecordLoop : IRecordNode
 {
-    private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan WarnAfter = TimeSpan.FromSeconds(15);
 
     private readonly CatalogContext _host;
@@ -25,14 +22,9 @@ internal sealed class RecordLoop : IRecordNode
     private readonly Func<string, Func<CancellationToken, Task>, Task> _try;
     private readonly RecordAgent _agent;
     private readonly HashSet<string> _declared;
-    private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(1);
-
-    // Senders repeat themselves, so a full queue may drop reports.
-    private readonly Channel<(NodeId From, RecordReport Report)> _inbox =
-        Channel.CreateBounded<(NodeId, RecordReport)>(256);
+    private readonly AgentLoop<RecordReport> _loop;
 
     // Only the loop uses these.
-    private readonly Dictionary<string, Task> _work = new(StringComparer.Ordinal);
     private (ClusterLevel Promised, ClusterLevel Recorded, bool IsFounding) _announced;
     private bool _hasWarned;
 
@@ -46,6 +38,7 @@ internal sealed class RecordLoop : IRecordNode
         Func<string, Func<CancellationToken, Task>, Task> tryAsync)
     {
         (_host, _runtime, _replica, _founder, _client, _try) = (host, runtime, replica, founder, client, tryAsync);
+        _loop = new(host.Time, runtime, maxMessages: 256);
         _declared = new(DeclaredGroups.List(host.Definition).Select(group => group.Name), StringComparer.Ordinal);
         RecordSettings settings = HostLevel.SettingsOf(
             host.Definition, host.Records.Vote, host.Groups.WithCatalog.Any(CatalogContext.HasLog));
@@ -73,14 +66,10 @@ internal sealed class RecordLoop : IRecordNode
     public int GroupsVersion => _host.Groups.Version;
 
     /// <summary>Asks for a step. Thread-safe.</summary>
-    public void Wake() => _wake.Writer.TryWrite(true);
+    public void Wake() => _loop.Wake();
 
     /// <summary>Queues a report. Thread-safe.</summary>
-    public void Received(NodeId from, RecordReport report)
-    {
-        _inbox.Writer.TryWrite((from, report));
-        Wake();
-    }
+    public void Received(NodeId from, RecordReport report) => _loop.Received(from, report);
 
     /// <summary>Runs until the host stops. An error of the agent is a broken invariant, and faults the host.</summary>
     public async Task RunAsync(CancellationToken stopping)
@@ -91,25 +80,7 @@ internal sealed class RecordLoop : IRecordNode
             return;
         }
 
-        try
-        {
-            MonotonicClock clock = new(_host.Time);
-            TimeSpan never = Timeout.InfiniteTimeSpan;
-            using ITimer timer = _host.Time.CreateTimer(_ => Wake(), null, never, never);
-            while (_runtime.Fault is null)
-            {
-                timer.Change(clock.Until(Step(clock.Now)) + MinDelay, never);
-                await _wake.Reader.ReadAsync(stopping).ConfigureAwait(false);
-            }
-        }
-        catch (Exception error) when (!stopping.IsCancellationRequested)
-        {
-            _runtime.Failed(error);
-        }
-        finally
-        {
-            await Task.WhenAll(_work.Values).ConfigureAwait(false);
-        }
+        await _loop.RunAsync(now => new(Step(now)), stopping).ConfigureAwait(false);
     }
 
     public IReadOnlyList<HeldGroup> ListGroups() =>
@@ -163,16 +134,7 @@ internal sealed class RecordLoop : IRecordNode
 
     private Instant Step(Instant now)
     {
-        foreach (string done in _work.Where(work => work.Value.IsCompleted).Select(work => work.Key))
-        {
-            _work.Remove(done);
-        }
-
-        for (int left = _inbox.Reader.Count; left > 0 && _inbox.Reader.TryRead(out var arrival); left--)
-        {
-            _agent.Received(arrival.From, arrival.Report);
-        }
-
+        _loop.Deliver(_agent.Received);
         Instant next = _agent.Step(now);
         AnnounceLevel();
         if (!_hasWarned && _runtime.Uptime >= WarnAfter)
@@ -213,18 +175,13 @@ internal sealed class RecordLoop : IRecordNode
         }
     }
 
-    private void Run(string name, Func<CancellationToken, Task> work, bool wakes = true)
-    {
-        if (!_work.ContainsKey(name))
+    private void Run(string name, Func<CancellationToken, Task> work, bool wakes = true) =>
+        _loop.Start(name, () => _try(name, async token =>
         {
-            _work[name] = _try(name, async token =>
+            await work(token).ConfigureAwait(false);
+            if (wakes)
             {
-                await work(token).ConfigureAwait(false);
-                if (wakes)
-                {
-                    Wake();
-                }
-            });
-        }
-    }
+                Wake();
+            }
+        }));
 }

@@ -6,7 +6,6 @@ using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
 using Replication.Errors;
 using Replication.Groups.Recovering;
-using Replication.Groups.Shell;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
@@ -19,25 +18,19 @@ namespace Replication.Cluster.Recovery.Shell;
 internal sealed class RecoveryLoop : IRecoveryNode, IHandshakeObserver
 {
     private const int MaxContacts = 256;
-    private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(1);
 
     private readonly CatalogContext _host;
     private readonly HostRuntime _runtime;
     private readonly HostPlacement _placement;
     private readonly Func<string, Func<CancellationToken, Task>, Task> _try;
     private readonly RecoveryAgent _agent;
-    private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(1);
+    private readonly AgentLoop<RecoveryMessage> _loop;
     private readonly Channel<Order> _orders = Channel.CreateBounded<Order>(1);
-
-    // Senders repeat themselves, so a full queue may drop messages.
-    private readonly Channel<(NodeId From, RecoveryMessage Message)> _inbox =
-        Channel.CreateBounded<(NodeId, RecoveryMessage)>(256);
 
     // A refused node may send many messages, so its contacts must not share that queue.
     private readonly ConcurrentDictionary<PeerContact, bool> _contacts = [];
 
-    // Only the loop uses these.
-    private readonly Dictionary<GroupId, Task> _freeing = [];
+    // Only the loop uses this.
     private (Order Order, RecoveryRun Run)? _running;
 
     private volatile RecoveryProgress _progress;
@@ -48,11 +41,12 @@ internal sealed class RecoveryLoop : IRecoveryNode, IHandshakeObserver
         Func<string, Func<CancellationToken, Task>, Task> tryAsync)
     {
         (_host, _runtime, _placement, _try) = (host, runtime, placement, tryAsync);
+        _loop = new(host.Time, runtime, maxMessages: 256);
         _progress = RecoveryProgress.Read(Directory.View, host.Incarnation);
         Directory.Refuse(_progress.Refused);
         _agent = new RecoveryAgent(this, host.Definition.Options.ElectionTimeoutMax, host.Logger);
         Loss = DeclaredLoss.Read(Directory.View, host.Incarnation);
-        runtime.Router.RecoveryReceived = Received;
+        runtime.Router.RecoveryReceived = _loop.Received;
         Directory.Observer = this;
     }
 
@@ -104,28 +98,7 @@ internal sealed class RecoveryLoop : IRecoveryNode, IHandshakeObserver
     public Task<RecoveryRun> CancelAsync(CancellationToken token) => ExecuteAsync(new Order(_agent.StartCancel, token));
 
     /// <summary>Runs until the host stops. An error is a failed disk or a broken invariant, and faults it.</summary>
-    public async Task RunAsync(CancellationToken stopping)
-    {
-        try
-        {
-            MonotonicClock clock = new(_host.Time);
-            TimeSpan never = Timeout.InfiniteTimeSpan;
-            using ITimer timer = _host.Time.CreateTimer(_ => Wake(), null, never, never);
-            while (_runtime.Fault is null)
-            {
-                timer.Change(clock.Until(Step(clock.Now)) + MinDelay, never);
-                await _wake.Reader.ReadAsync(stopping).ConfigureAwait(false);
-            }
-        }
-        catch (Exception error) when (!stopping.IsCancellationRequested)
-        {
-            _runtime.Failed(error);
-        }
-        finally
-        {
-            await Task.WhenAll(_freeing.Values).ConfigureAwait(false);
-        }
-    }
+    public Task RunAsync(CancellationToken stopping) => _loop.RunAsync(now => new(Step(now)), stopping);
 
     public void Save(RecoveryProgress progress)
     {
@@ -154,7 +127,7 @@ internal sealed class RecoveryLoop : IRecoveryNode, IHandshakeObserver
     public byte[]? NoticeFor(NodeId peer, Guid directory) =>
         LossNotice.For(peer, directory, this) is { } notice ? RecoveryCodec.Write(notice) : null;
 
-    public void Notified(NodeId sender, byte[] notice) => Received(sender, new(notice));
+    public void Notified(NodeId sender, byte[] notice) => _loop.Received(sender, new(notice));
 
     public void Post(GroupId group, ReplicaCall call)
     {
@@ -162,37 +135,24 @@ internal sealed class RecoveryLoop : IRecoveryNode, IHandshakeObserver
         call.Post(place?.Group, place?.Loop.Inbox);
     }
 
-    public void Free(string name, RecoveredPlace place)
-    {
-        if (_freeing.GetValueOrDefault(place.Group) is not { IsCompleted: false })
+    public void Free(string name, RecoveredPlace place) =>
+        _loop.Start(place.Group, () => _try($"free its replica of '{name}'", async token =>
         {
-            _freeing[place.Group] = _try($"free its replica of '{name}'", async token =>
+            // The nodes may have been lost while an unplaced group was being placed.
+            if (_host.Groups.Find(name) is { Record: { IsPlaced: false } record } && record.Id == place.Group)
             {
-                // The nodes may have been lost while an unplaced group was being placed.
-                if (_host.Groups.Find(name) is { Record: { IsPlaced: false } record } && record.Id == place.Group)
-                {
-                    await _host.Changes.AdoptAsync(record).WaitAsync(token).ConfigureAwait(false);
-                }
+                await _host.Changes.AdoptAsync(record).WaitAsync(token).ConfigureAwait(false);
+            }
 
-                await _host.Changes.FreeAsync(name, place.Group, place.Generation, place.SettledAt).WaitAsync(token)
-                    .ConfigureAwait(false);
-            });
-        }
-    }
+            await _host.Changes.FreeAsync(name, place.Group, place.Generation, place.SettledAt).WaitAsync(token)
+                .ConfigureAwait(false);
+        }));
 
     private async Task<RecoveryRun> ExecuteAsync(Order order)
     {
         await _orders.Writer.WriteAsync(order, order.Token).ConfigureAwait(false);
-        Wake();
+        _loop.Wake();
         return await order.Ended.Task.WaitAsync(order.Token).ConfigureAwait(false);
-    }
-
-    private void Wake() => _wake.Writer.TryWrite(true);
-
-    private void Received(NodeId from, RecoveryMessage message)
-    {
-        _inbox.Writer.TryWrite((from, message));
-        Wake();
     }
 
     private Instant Step(Instant now)
@@ -203,11 +163,7 @@ internal sealed class RecoveryLoop : IRecoveryNode, IHandshakeObserver
             _agent.Contacts.Add(contact, _agent.Clock);
         }
 
-        for (int left = _inbox.Reader.Count; left > 0 && _inbox.Reader.TryRead(out var arrival); left--)
-        {
-            _agent.Received(arrival.From, arrival.Message);
-        }
-
+        _loop.Deliver(_agent.Received);
         if (_running is null && _orders.Reader.TryRead(out Order? order) && !order.Token.IsCancellationRequested)
         {
             _running = (order, order.Start(Random.Shared.NextInt64()));
