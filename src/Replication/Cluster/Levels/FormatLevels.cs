@@ -43,8 +43,10 @@ internal static class FormatLevels
 
     public static FormatLevel RowOf(Feature feature) => ByFeature[(int)feature];
 
-    /// <summary>Tells whether a cluster at a level may use a feature whose row has a level.</summary>
-    public static bool Allows(this ClusterLevel level, Feature feature) => level >= RowOf(feature).Level;
+    /// <summary>Tells whether a cluster at a level may use a feature.</summary>
+    public static bool Allows(this ClusterLevel level, Feature feature) => RowOf(feature).Level is { } needed
+        ? level >= needed
+        : throw new ArgumentException($"{feature} comes with no level. Ask each peer for it.", nameof(feature));
 
     /// <summary>Tells whether a store or log in a format has a feature.</summary>
     public static bool HasFeature(int groupFormat, Feature feature) => groupFormat >= RowOf(feature).GroupFormat;

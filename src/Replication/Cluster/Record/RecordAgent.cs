@@ -62,7 +62,7 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
             _held.Step();
         }
 
-        bool isRising = !catalog.HasRecord || catalog.Level < node.LevelOf(node.Id);
+        bool isRising = IsRising(catalog);
         if (isRising || _held.Open.Count > 0)
         {
             Report(catalog);
@@ -105,6 +105,8 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
 
         return limit >= NextLevel(catalog) ? limit : catalog.Level;
     }
+
+    private bool IsRising(CatalogState catalog) => !catalog.HasRecord || catalog.Level < node.LevelOf(node.Id);
 
     // A node that has promised has seen that all were willing. That reaches the nodes that know only some others.
     private bool IsAgreed(ClusterLevel target) => _gate.HaveAllReached(GateStage.Willing, target)
@@ -207,7 +209,7 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
 
     // The leader may share no group with some node, and then cannot hear from all.
     private bool IsProposer(CatalogState catalog, in RaftStatus raft) => raft.Role == RaftRole.Leader
-        || (!catalog.HasRecord && _gate.ReportOf(raft.Leader)?.Nodes.Count < _gate.ReportOf(node.Id)?.Nodes.Count);
+        || (IsRising(catalog) && _gate.ReportOf(raft.Leader)?.Nodes.Count < _gate.ReportOf(node.Id)?.Nodes.Count);
 }
 
 /// <summary>What a <see cref="RecordAgent"/> shows to other threads.</summary>

@@ -77,7 +77,7 @@ internal sealed class RecordGate(IRecordNode node, RecordSettings settings)
     private bool IsOlder(NodeId peer)
     {
         ITransport network = node.Transport;
-        return network.IsConnectedTo(peer) && !network.Supports(peer, Feature.Record) && network.IsConnectedTo(peer);
+        return network.IsConnectedTo(peer) && node.LevelOf(peer) < settings.Allowed && network.IsConnectedTo(peer);
     }
 }
 

@@ -34,7 +34,8 @@ internal sealed class RevisionGate(
         {
             GroupFormat.Recorded => StoreCommandKind.UpgradeToRecorded,
             GroupFormat.Upgraded => StoreCommandKind.Upgrade,
-            _ => StoreCommandKind.Begin,
+            GroupFormat.Revisions or GroupFormat.Links => StoreCommandKind.Begin,
+            _ => throw new ArgumentOutOfRangeException(nameof(format), format, "No entry migrates to this format."),
         };
         long incarnation = environment.IncarnationIn(group.Raft.CurrentTerm);
         return StoreCommand.Of(kind, [environment.Entropy, incarnation, chunkBytes, .. limits]).ToPayload();

@@ -47,12 +47,15 @@ internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> 
 
     public (HybridTimestamp After, bool IsTentative) Inspect(ReadOnlyMemory<byte> payload) => default;
 
-    protected override byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format) =>
-        new LogUpkeep(IncarnationIn(group.Raft.CurrentTerm), entropy)
+    protected override byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format)
+    {
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(format, GroupFormat.Recorded);
+        return new LogUpkeep(IncarnationIn(group.Raft.CurrentTerm), entropy)
         {
             Upgrades = format >= GroupFormat.Upgraded,
             IsRecorded = format == GroupFormat.Recorded,
         }.ToPayload();
+    }
 
     private long IncarnationIn(Term term) => incarnation() + RecoveryTerms.NumberOf(term);
 

@@ -3,7 +3,6 @@ using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
@@ -48,7 +47,7 @@ internal abstract class FormatGate(NodeId self)
     /// <summary>Gets whether the group has never applied a command.</summary>
     protected abstract bool IsNew { get; }
 
-    private int LevelFormat => FormatLevels.GroupFormatOf(IsNew ? Level.Promised : Level.Recorded);
+    private int LevelFormat => FormatLevels.GroupFormatOf(IsNew ? Level.OfNewGroups : Level.Recorded);
 
     /// <summary>Tells whether the group was recovered since the current epoch began, or ever if there is none.
     /// </summary>

@@ -12,7 +12,7 @@ internal sealed class NodeLevel
     /// <summary>Gets or sets the level in the catalog. Every group may take its format without asking.</summary>
     public ClusterLevel Recorded { get => _recorded; set => _recorded = value; }
 
-    /// <summary>Gets or sets the level that this node has durably agreed to. New groups start in its format.</summary>
+    /// <summary>Gets or sets the level that this node has durably agreed to.</summary>
     public ClusterLevel Promised { get => _promised; set => _promised = value; }
 
     /// <summary>Gets or sets whether a new cluster is about to agree on its level.</summary>
@@ -20,6 +20,12 @@ internal sealed class NodeLevel
 
     /// <summary>Gets or sets whether nothing holds the gate, so that the record is worth a short wait.</summary>
     public bool IsOpening { get => _isOpening; set => _isOpening = value; }
+
+    /// <summary>Gets the level whose format a new group starts in.</summary>
+    /// <remarks>Above the record, a promise is not enough: a member that was only willing may have been rolled back.
+    /// </remarks>
+    public ClusterLevel OfNewGroups =>
+        _recorded.Allows(Feature.Record) && _recorded < _promised ? _recorded : _promised;
 
     /// <summary>Gets whether release 0.2 is ruled out, so that holding the upgrade keeps the formats of 0.3.</summary>
     public bool IsPastRevisions => _hasUpgradedGroup || _promised > ClusterLevel.Revisions;

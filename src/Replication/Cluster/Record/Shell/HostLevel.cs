@@ -26,7 +26,7 @@ internal static class HostLevel
         ClusterLevel founded = FoundingLevel.Read(definition.Directory.View);
         bool isNew = founded == ClusterLevel.None
             ? vote.IsFounding || !hasLog || definition.Directory.Boots.Count == 1
-            : founded.Allows(Feature.Record);
+            : founded >= allowed;
         TimeSpan wait = founded == ClusterLevel.None ? FounderWait : TimeSpan.Zero;
         return new(allowed, allowed.Allows(Feature.Record) && isNew, wait);
     }
