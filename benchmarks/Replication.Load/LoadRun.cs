@@ -1,8 +1,8 @@
 using System.Globalization;
-using KvProcesses.Processes;
 using Replication.Load.Measuring;
 using Replication.Load.Scenarios;
 using Replication.Load.Systems;
+using Replication.TestSupport;
 
 namespace Replication.Load;
 

@@ -1,8 +1,8 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.InteropServices;
-using KvProcesses.Processes;
 using Microsoft.Win32.SafeHandles;
+using Replication.TestSupport;
 
 namespace Replication.Load;
 

@@ -4,6 +4,7 @@ using System.Globalization;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
 using Replication.Errors;
+using Replication.TestSupport;
 using Replication.Tooling;
 
 namespace Replication.Recovery;

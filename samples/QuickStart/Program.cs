@@ -3,6 +3,7 @@ using Grpc.Core;
 using KvProcesses.Processes;
 using QuickStart;
 using Replication.Errors;
+using Replication.TestSupport;
 using Replication.Tooling;
 
 RootCommand command = QuickStartOptions.Define();

@@ -1,5 +1,6 @@
 using KvProcesses.Processes;
 using Replication.Errors;
+using Replication.TestSupport;
 using ScaleOut;
 
 if (args is not ([] or ["--sabotage"]))

@@ -45,27 +45,27 @@ public sealed class AuditTests
     [Fact]
     public async Task A_denial_needs_no_quorum_and_reaches_the_log_later()
     {
-        await using TestCluster cluster = new(size: 2);
-        ReplicaHost host = await cluster.StartNodeAsync();
+        await using TestCluster cluster = NewCluster(nodes: 2);
+        ReplicaHost host = await cluster.StartNodeAsync(1);
         await using AuditTrail audit = new(_log, "1");
         await using AccessController access = new(PolicyOf("allow: write"), audit);
         audit.AttachLog("audit", () => host.ReplicatedLog("audit"));
 
         await DeniedAsync(() => new AuthorizedStore(host.KeyValueStore("kv"), access, Ana).GetAsync(Bytes("k")));
         Assert.Throws<AccessDeniedException>(() => access.DemandAll(Ana, AccessRights.Write, "audit", default, "Trim"));
-        await cluster.StartNodeAsync();
+        await cluster.StartNodeAsync(2);
 
         AuditEvent read = await host.ReplicatedLog("audit").SubscribeAsync(1)
             .Select(record => AuditEvent.FromJson(record.Value.Span)!).FirstAsync(e => e.Kind == AuditKind.Denied)
-            .AsTask().WaitAsync(TestCluster.Patience);
+            .AsTask().WaitAsync(Wait.Patience);
         Assert.Equal(("1", "subject:ana", "kv", "key 'k'"), (read.Node, read.Principal, read.Store, read.Target));
     }
 
     [Fact]
     public async Task The_log_keeps_only_the_newest_records()
     {
-        await using TestCluster cluster = new();
-        ReplicatedLog log = (await cluster.StartNodeAsync()).ReplicatedLog("audit");
+        await using TestCluster cluster = NewCluster();
+        ReplicatedLog log = (await cluster.StartOnlyNodeAsync()).ReplicatedLog("audit");
         await using AuditTrail audit = new(_log);
         audit.AttachLog("audit", () => log, maxRecords: 10);
         for (int i = 0; i < 31; i++)
@@ -73,7 +73,7 @@ public sealed class AuditTests
             audit.Record(new(AuditKind.Admin));
         }
 
-        await log.SubscribeAsync(31).AnyAsync().AsTask().WaitAsync(TestCluster.Patience);
+        await log.SubscribeAsync(31).AnyAsync().AsTask().WaitAsync(Wait.Patience);
 
         var trimmed = await Assert.ThrowsAsync<LogTrimmedException>(async () => await log.ReadAsync(1).AnyAsync());
         Assert.Equal(21, trimmed.FirstPosition);

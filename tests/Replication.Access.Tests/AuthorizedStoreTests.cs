@@ -5,7 +5,7 @@ namespace Replication.Access.Tests;
 
 public sealed class AuthorizedStoreTests : IAsyncLifetime
 {
-    private TestCluster Cluster { get; } = new();
+    private TestCluster Cluster { get; } = NewCluster();
 
     private AccessController Access { get; } = new(PolicyOf(
         "prefixes: own/, allow: [read, write]", "prefixes: drop/, allow: write",
@@ -15,7 +15,7 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
 
     private AuthorizedStore Store => new(Real, Access, Ana);
 
-    public async Task InitializeAsync() => Real = (await Cluster.StartNodeAsync()).KeyValueStore("kv");
+    public async Task InitializeAsync() => Real = (await Cluster.StartOnlyNodeAsync()).KeyValueStore("kv");
 
     public async Task DisposeAsync()
     {
@@ -162,7 +162,7 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
             await Real.PutAsync(Bytes(hidden), Bytes("{}"));
             Task<bool> next = watch.MoveNextAsync().AsTask();
             await Real.PutAsync(Bytes(visible), Bytes("""{"pin":1}"""));
-            await next.WaitAsync(TestCluster.Patience);
+            await next.WaitAsync(Wait.Patience);
             KeyValueItem item = Assert.Single(watch.Current.Changes).Item;
             return $"{Text(item.Key)} {Text(item.Value)}";
         }

@@ -14,8 +14,8 @@ public sealed class NonInterferenceTests
     [Fact]
     public async Task Hidden_keys_and_masked_fields_do_not_affect_results()
     {
-        await using TestCluster cluster = new();
-        ReplicaHost host = await cluster.StartNodeAsync();
+        await using TestCluster cluster = NewCluster();
+        ReplicaHost host = await cluster.StartOnlyNodeAsync();
         (IKeyValueStore real, IKeyValueStore twin) = (host.KeyValueStore("kv"), host.KeyValueStore("twin"));
         int seeds = int.TryParse(Environment.GetEnvironmentVariable("ACCESS_SEEDS"), out int given) ? given : 30;
         int denials = 0;

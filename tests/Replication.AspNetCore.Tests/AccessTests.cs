@@ -53,7 +53,7 @@ public sealed class AccessTests : Applications
 
         await numbers.AddAsync("a", 1);
         await numbers.UpdateAsync("a", number => number + 1, number => [OutboxEvent.Create("raised", number)]);
-        await Waiting.UntilAsync(async () => await Store(app).CountAsync("_outbox/") == 0);
+        await Wait.UntilAsync(async () => await Store(app).CountAsync("_outbox/") == 0);
         Assert.Equal(2, (await numbers.Outbox!.ReadAsync(1).FirstAsync()).ReadJson<int>());
 
         // Writing a masked item back would delete its hidden field, also if it is too large to compare.

@@ -1,4 +1,3 @@
-using KvProcesses.Processes;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -10,7 +9,6 @@ namespace Replication.AspNetCore.Tests;
 /// <summary>Runs applications with real directories and loopback ports, and stops them after the test.</summary>
 public abstract class Applications : IAsyncLifetime
 {
-    protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
     private readonly IReadOnlyList<int> _ports = FreePorts.Take(4);
     private readonly List<IHost> _applications = [];
 
@@ -38,17 +36,8 @@ public abstract class Applications : IAsyncLifetime
         return Assert.Single(report.Entries).Value.Status == HealthStatus.Healthy;
     }
 
-    protected static async Task ReadyAsync(params IHost[] applications)
-    {
-        using CancellationTokenSource limit = new(Patience);
-        foreach (IHost application in applications)
-        {
-            while (!await IsAsync(application, "ready"))
-            {
-                await Task.Delay(20, limit.Token);
-            }
-        }
-    }
+    protected static Task ReadyAsync(params IHost[] applications) =>
+        Task.WhenAll(applications.Select(application => UntilAsync(() => IsAsync(application, "ready"))));
 
     protected static Task CancelledAsync(CancellationToken token) =>
         Assert.ThrowsAsync<TaskCanceledException>(() => Task.Delay(Patience, token));

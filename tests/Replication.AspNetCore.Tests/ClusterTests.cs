@@ -56,7 +56,7 @@ public sealed class ClusterTests : Applications
         LockHandle held = await store.AcquireLockAsync("a", Waiting.Hour);
         InterceptedStore remote = new(client.KeyValueStore("orders"));
         Task<LockHandle> turn = remote.AcquireLockAsync("a", Waiting.Hour);
-        await Waiting.UntilAsync(() => !remote.Watches.IsEmpty);
+        await Wait.UntilAsync(() => !remote.Watches.IsEmpty);
 
         await StopAsync(apps[0]);
         await (await store.AcquireLockAsync("b").WaitAsync(Patience)).DisposeAsync();

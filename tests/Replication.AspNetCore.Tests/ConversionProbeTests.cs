@@ -1,7 +1,6 @@
 using System.Net;
 using Grpc.Health.V1;
 using Grpc.Net.Client;
-using KvProcesses.Processes;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;

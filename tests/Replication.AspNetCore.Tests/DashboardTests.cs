@@ -1,7 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
-using System.Net.Http.Json;
 using System.Security.Cryptography.X509Certificates;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -135,7 +135,7 @@ public sealed class DashboardTests : Applications, IAsyncLifetime
         Assert.Equal(1, json["events"]!.AsArray().Max(item => (int)item!["groupCount"]!));
 
         await File.WriteAllTextAsync(PathOf("policy.yaml"), Policy.Replace("[ann]", "[root]", StringComparison.Ordinal));
-        await Waiting.UntilAsync(async () => await StatusAsync(app, Token("ann")) == HttpStatusCode.Forbidden);
+        await Wait.UntilAsync(async () => await StatusAsync(app, Token("ann")) == HttpStatusCode.Forbidden);
     }
 
     [Fact]
@@ -231,18 +231,16 @@ public sealed class DashboardTests : Applications, IAsyncLifetime
     private async Task<DashboardState> UntilAsync(
         WebApplication app, Func<DashboardState, Task<bool>> condition, string? token = null)
     {
-        using CancellationTokenSource limit = new(Patience);
-        while (true)
+        (DashboardState? state, string json) = (null, "");
+        await Wait.UntilAsync(IsMetAsync, () => json);
+        return state!;
+
+        async Task<bool> IsMetAsync()
         {
             using HttpResponseMessage response = (await GetAsync(app, token)).EnsureSuccessStatusCode();
-            DashboardState state = (await response.Content.ReadFromJsonAsync(DashboardJson.Web.DashboardState))!;
-            if (await condition(state))
-            {
-                return state;
-            }
-
-            Assert.False(limit.IsCancellationRequested, await response.Content.ReadAsStringAsync());
-            await Task.Delay(100);
+            json = await response.Content.ReadAsStringAsync();
+            state = JsonSerializer.Deserialize(json, DashboardJson.Web.DashboardState)!;
+            return await condition(state);
         }
     }
 }

@@ -67,7 +67,7 @@ public sealed class EnrollmentTests : Applications
         await client.BootstrapAsync();
         using CancellationTokenSource interrupt = new();
         Task first = Node(founder).Host.Cluster.AddNodeAsync(Address(2), cancellationToken: interrupt.Token);
-        await Waiting.UntilAsync(() => File.Exists(Path.Combine(Root.Path, "data2", "identity")));
+        await Wait.UntilAsync(() => File.Exists(Path.Combine(Root.Path, "data2", "identity")));
         await interrupt.CancelAsync();
         await Task.WhenAny(first);
         await StopAsync(founder, second);
@@ -116,7 +116,7 @@ public sealed class EnrollmentTests : Applications
         NewNode request = new(Address(2), default, null, null);
 
         await UnfinishedAsync("has not started yet", AttemptAsync(founder, request));
-        await Waiting.UntilAsync(() => Node(second).IsStarted);
+        await Wait.UntilAsync(() => Node(second).IsStarted);
         await StopAsync(second);
         await UnfinishedAsync("If it is starting", AttemptAsync(founder, request));
         await RefusedAsync("has given id 2", client.Cluster.AddNodeAsync(new ClusterMember(new(2), Address(3))));
@@ -129,7 +129,7 @@ public sealed class EnrollmentTests : Applications
         await UnfinishedAsync("has not started yet", hasty.Cluster.AddNodeAsync(Address(2)));
 
         second = await StartSharedAsync(2);
-        await Waiting.UntilAsync(() => Node(founder).Host.Status("orders").Raft.Membership.Find(new(2)) is not null);
+        await Wait.UntilAsync(() => Node(founder).Host.Status("orders").Raft.Membership.Find(new(2)) is not null);
         await ReadyAsync(second);
     }
 
@@ -143,7 +143,7 @@ public sealed class EnrollmentTests : Applications
         using CancellationTokenSource interrupt = new();
         Task first = Node(apps[0]).Host.Enrollment.EnrollAsync(
             new(Address(3), new(3), null, null), (_, _, _) => StopAsync(empty), TimeSpan.MaxValue, interrupt.Token);
-        await Waiting.UntilAsync(async () => first.IsCompleted || (await client.Cluster.ListNodesAsync()).Count == 4);
+        await Wait.UntilAsync(async () => first.IsCompleted || (await client.Cluster.ListNodesAsync()).Count == 4);
         await interrupt.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => first);
         await WipeAsync(empty, 3);

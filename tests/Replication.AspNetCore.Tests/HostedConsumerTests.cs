@@ -33,7 +33,7 @@ public sealed class HostedConsumerTests : Applications
         await producer.EnqueueAsync("c"u8.ToArray());
         await producer.FlushAsync();
 
-        await Waiting.UntilAsync(async () => (await log.GetInfoAsync()).Consumers is [{ Name: "Handler", Lag: 0 }]);
+        await Wait.UntilAsync(async () => (await log.GetInfoAsync()).Consumers is [{ Name: "Handler", Lag: 0 }]);
         Assert.Equal(seen, string.Join(' ', _handled));
         LogInfo dead = await app.Services.GetRequiredKeyedService<IReplicatedLog>("dead").GetInfoAsync();
         Assert.Equal(deadLetters is null ? 0 : 1, dead.Count);
@@ -64,7 +64,7 @@ public sealed class HostedConsumerTests : Applications
         await producer.EnqueueAsync("users/ada", "1"u8.ToArray());
         await producer.FlushAsync();
 
-        await Waiting.UntilAsync(() => Task.FromResult(_handled.Distinct().Count() == 2));
+        await Wait.UntilAsync(() => _handled.Distinct().Count() == 2);
         await app.StopAsync();
     }
 

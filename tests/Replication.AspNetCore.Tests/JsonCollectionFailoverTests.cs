@@ -141,12 +141,12 @@ public sealed class JsonCollectionFailoverTests : Applications
         using LoggedEvents logged = new();
         using CancellationTokenSource stop = new(2 * Patience);
         Task relay = numbers.RunOutboxRelayAsync(logged, stop.Token);
-        await Waiting.UntilAsync(() => logged.With(3790).Length >= 2);
+        await Wait.UntilAsync(() => logged.With(3790).Length >= 2);
 
         Assert.InRange((await log.GetInfoAsync()).Count, 1, 2);
         Assert.Equal(1, await Store(sites[0]).CountAsync("_outbox/"));
         await StartSiteAsync(2);
-        await Waiting.UntilAsync(async () => await Store(sites[0]).CountAsync("_outbox/") == 0);
+        await Wait.UntilAsync(async () => await Store(sites[0]).CountAsync("_outbox/") == 0);
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => relay);
     }

@@ -118,7 +118,7 @@ public sealed class OutboxTests : Applications
 
         using CancellationTokenSource stop = new();
         Task relay = numbers.RunOutboxRelayAsync(null, stop.Token);
-        await Waiting.UntilAsync(async () => await store.CountAsync(KeyRange.All) == 1);
+        await Wait.UntilAsync(async () => await store.CountAsync(KeyRange.All) == 1);
         await stop.CancelAsync();
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => relay);
@@ -139,10 +139,10 @@ public sealed class OutboxTests : Applications
 
         using CancellationTokenSource stop = new();
         Task relay = numbers.RunOutboxRelayAsync(null, stop.Token);
-        await Waiting.UntilAsync(async () => (await log.GetInfoAsync()).Count == 2);
+        await Wait.UntilAsync(async () => (await log.GetInfoAsync()).Count == 2);
         await numbers.ReplaceAsync("a", 0, "*", Events(-2));
         await numbers.ReplaceAsync("b", 0, "*", Events(3));
-        await Waiting.UntilAsync(async () => await store.CountAsync(KeyRange.Prefix("_outbox/")) == 6);
+        await Wait.UntilAsync(async () => await store.CountAsync(KeyRange.Prefix("_outbox/")) == 6);
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => relay);
 
@@ -191,7 +191,7 @@ public sealed class OutboxTests : Applications
         Assert.All(ids, id => Assert.Equal([1, 2], changes.Where(each => each.Key == id).Select(each => each.Value)));
 
         PartitionedStore shop = await client.OpenPartitionedStoreAsync("shop");
-        await Waiting.UntilAsync(async () => await shop.CountAsync(KeyRange.Prefix("_outbox/")) == 0);
+        await Wait.UntilAsync(async () => await shop.CountAsync(KeyRange.Prefix("_outbox/")) == 0);
         ILookup<string, int> events = await numbers.Outbox!.ReadAsync(1)
             .DistinctBy(record => record.Headers[OutboxEvent.IdHeader])
             .ToLookupAsync(record => record.Headers[OutboxEvent.KeyHeader], record => record.ReadJson<int>());

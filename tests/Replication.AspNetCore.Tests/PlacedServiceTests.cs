@@ -37,8 +37,8 @@ public sealed class PlacedServiceTests : Applications
             Assert.Equal(WriteOutcome.Committed, (await LogOf(node).AppendAsync("r"u8.ToArray())).Outcome);
         }
 
-        await Waiting.UntilAsync(() => Task.FromResult(
-            nodes.Count(node => !Node(node).GetLeadershipToken("placed").IsCancellationRequested) == 1));
+        await Wait.UntilAsync(() =>
+            nodes.Count(node => !Node(node).GetLeadershipToken("placed").IsCancellationRequested) == 1);
     }
 
     [Fact]
@@ -53,7 +53,7 @@ public sealed class PlacedServiceTests : Applications
         await RetryAsync(() => stores[0].PutAsync("k", "v"));
 
         await RetryAsync(() => client.UpdateStoreAsync("orders", 1));
-        await Waiting.UntilAsync(() => Task.FromResult(nodes.Sum(node => Node(node).Host.Groups.Count) == 1));
+        await Wait.UntilAsync(() => nodes.Sum(node => Node(node).Host.Groups.Count) == 1);
         int empty = Array.FindIndex(nodes, node => Node(node).Host.Groups.Count == 0);
         Assert.Equal("v", await stores[empty].GetStringAsync("k"));
         await nodes[empty].StopAsync();
@@ -72,13 +72,5 @@ public sealed class PlacedServiceTests : Applications
 
     private static IReplicatedLog LogOf(IHost node) => node.Services.GetRequiredService<IReplicatedLog>();
 
-    private static async Task RetryAsync(Func<Task> call)
-    {
-        using CancellationTokenSource limit = new(Patience);
-        while (await Record.ExceptionAsync(call) is { } error)
-        {
-            Assert.True(error is ReplicationException && !limit.IsCancellationRequested, error.ToString());
-            await Task.Delay(20);
-        }
-    }
+    private static Task RetryAsync(Func<Task> call) => Wait.RetryAsync(call, error => error is ReplicationException);
 }

@@ -78,7 +78,7 @@ public sealed class SessionMiddlewareTests(SharedCluster.Nodes cluster) : Applic
         string? written = (await SendAsync(app, "put/1")).Token;
         await store.PutAsync("a", "2");
 
-        await Waiting.UntilAsync(async () => (await SendAsync(app, "get")).Body == "Session 2");
+        await Wait.UntilAsync(async () => (await SendAsync(app, "get")).Body == "Session 2");
         Assert.Equal(500, (await SendAsync(app, "future")).Status);
 
         Assert.Equal(written, _cookies.GetAllCookies()["replication-session"]!.Value);

@@ -26,7 +26,7 @@ public sealed class SingletonJobTests : Applications
 
         foreach (Func<Task> end in ends)
         {
-            await Waiting.UntilAsync(async () => await Store(node).CountAsync("_locks/") == 2);
+            await Wait.UntilAsync(async () => await Store(node).CountAsync("_locks/") == 2);
             Assert.Equal(0, _runs.Reader.Count);
             await end();
             Run next = await NextAsync();

@@ -4,7 +4,6 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Primitives;
 using Replication.Errors;
 using Replication.Kv;
-using static Replication.AspNetCore.Tests.Waiting;
 
 namespace Replication.AspNetCore.Tests;
 

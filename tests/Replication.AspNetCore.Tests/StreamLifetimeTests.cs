@@ -67,7 +67,7 @@ public sealed class StreamLifetimeTests : Applications
         for (int round = 0; round < 3; round++)
         {
             await LogOf(app).AppendStringAsync("a");
-            await Waiting.UntilAsync(async () => (await LogOf(app).GetInfoAsync()).Consumers is [{ Lag: 0 }]);
+            await Wait.UntilAsync(async () => (await LogOf(app).GetInfoAsync()).Consumers is [{ Lag: 0 }]);
             time.Advance(TimeSpan.FromMinutes(5));
         }
 

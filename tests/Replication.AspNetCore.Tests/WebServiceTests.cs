@@ -24,7 +24,7 @@ public sealed class WebServiceTests
         string? shipped = await ExpectAsync(HttpStatusCode.OK, "POST", "/1/ship");
         await ExpectAsync(HttpStatusCode.NoContent, "DELETE", "/1", shipped);
 
-        await Waiting.UntilAsync(async () => (await http.GetStringAsync("/events")).Contains("canceled"));
+        await Wait.UntilAsync(async () => (await http.GetStringAsync("/events")).Contains("canceled"));
         Assert.Matches("placed.*changed.*shipped.*canceled", await http.GetStringAsync("/events"));
 
         async Task<string?> ExpectAsync(HttpStatusCode status, string method, string path, string? etag = null)

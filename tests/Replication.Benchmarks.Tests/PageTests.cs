@@ -1,6 +1,6 @@
-using KvProcesses.Processes;
 using Replication.Load.Page;
 using Replication.Load.Systems;
+using Replication.TestSupport;
 
 namespace Replication.Benchmarks.Tests;
 

@@ -39,7 +39,7 @@ public sealed class ReleasedClusterTests
 
         await using FixtureNodes restarted = fixture.Nodes("cluster", minute: 15);
         await restarted.StartAsync(1, 2, 3, 4);
-        await FixtureNodes.UntilAsync(() => restarted[2].Groups.Count == 3);
+        await Wait.UntilAsync(() => restarted[2].Groups.Count == 3);
         Assert.All(
             (await restarted[1].Cluster.WaitForMovesAsync().WaitAsync(FixtureNodes.Patience)).Groups,
             group => Assert.Equal([1, 3, 4], group.Nodes.Select(node => node.Value).Order()));

@@ -42,7 +42,7 @@ public sealed class ReleasedCopyTests
         await using FixtureNodes nodes = fixture.Nodes("restored");
         await nodes.StartAsync(1, 2, 3);
 
-        await FixtureNodes.UntilAsync(() => nodes.Hosts.All(host => host.Groups.Count == 9));
+        await Wait.UntilAsync(() => nodes.Hosts.All(host => host.Groups.Count == 9));
         await nodes[1].Cluster.WaitForMovesAsync().WaitAsync(FixtureNodes.Patience);
 
         await Assert.AllAsync(nodes.Hosts, host => AssertRestoredAsync(host, fixture.Manifest.Rounds[^1]));

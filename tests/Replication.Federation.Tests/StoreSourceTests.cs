@@ -160,13 +160,9 @@ public sealed class StoreSourceTests : IAsyncLifetime
         await cache.LoadAsync();
         access.Update(AccessPolicy.Parse(Policy + "residency: [{stores: [kv], prefixes: [c/a], placement: [eu]}]"));
         await _eu.PutAsync("a", "new");
-        using CancellationTokenSource patience = new(TimeSpan.FromSeconds(60));
         await Assert.ThrowsAsync<KeyValueStoreException>(async () =>
         {
-            while (await cache.GetStringAsync("a", ReadConsistency.Eventual) == "old")
-            {
-                await Task.Delay(5, patience.Token);
-            }
+            await Wait.UntilAsync(async () => await cache.GetStringAsync("a", ReadConsistency.Eventual) != "old");
         });
     }
 

@@ -71,7 +71,7 @@ public class GrpcTransportOptionsBindingTests
     public void A_bad_value_gives_an_error_with_its_key(string key, string value)
     {
         Exception error = Assert.ThrowsAny<Exception>(
-            () => new TestNode(1, TestNode.Members(1), options => Section(key, value).Bind(options)));
+            () => new TestNode(1, TestCluster.OnLoopback(1), options => Section(key, value).Bind(options)));
         Assert.Contains($"'Grpc:{key}'", error.GetBaseException().Message, StringComparison.Ordinal);
     }
 

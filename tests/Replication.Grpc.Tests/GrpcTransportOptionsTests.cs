@@ -34,7 +34,7 @@ public class GrpcTransportOptionsTests
             o.PeerAddresses[new NodeId(2)] = new Uri("http://10.0.0.7:5"),
             "http://10.0.0.7:5/ of node 2 isn't a loopback address");
         Refused(o => o.PeerAddresses[new NodeId(2)] = new Uri("https://127.0.0.1:5"), "must be http://");
-        _ = new TestNode(1, TestNode.Members(2), o =>
+        _ = new TestNode(1, TestCluster.OnLoopback(2), o =>
         {
             o.Listen = new IPEndPoint(IPAddress.Any, 0);
             o.PeerAddresses[new NodeId(2)] = new Uri("http://10.0.0.7:5");
@@ -45,7 +45,7 @@ public class GrpcTransportOptionsTests
     [Fact]
     public async Task Plain_text_beyond_the_loopback_is_warned_of_at_each_start()
     {
-        await using TestNode node = await new TestNode(1, TestNode.Members(1), o =>
+        await using TestNode node = await new TestNode(1, TestCluster.OnLoopback(1), o =>
         {
             o.Listen = new IPEndPoint(IPAddress.Any, 0);
             o.AllowPlaintextBeyondLoopback = true;
@@ -60,7 +60,7 @@ public class GrpcTransportOptionsTests
         using X509Certificate2 other = authority.IssueNode(MemoryJudge.Cluster, 2);
         using X509Certificate2 own = authority.IssueNode(MemoryJudge.Cluster, 1);
         using X509Certificate2 withoutKey = X509CertificateLoader.LoadCertificate(own.RawData);
-        ClusterMember[] members = TestNode.Members(2, "https");
+        ClusterMember[] members = TestCluster.OnLoopback(2, "https");
         Refused(o => o.Certificate = other, "must name replication://", members);
         Refused(o => o.Certificate = withoutKey, "has no private key", members);
         Refused(o => o.Certificate = own, "Authorities is empty", members);
@@ -69,7 +69,7 @@ public class GrpcTransportOptionsTests
     private static void Refused(Action<GrpcTransportOptions> change, string message, ClusterMember[]? members = null)
     {
         ArgumentException e =
-            Assert.Throws<ArgumentException>(() => new TestNode(1, members ?? TestNode.Members(2), change));
+            Assert.Throws<ArgumentException>(() => new TestNode(1, members ?? TestCluster.OnLoopback(2), change));
         Assert.Contains(message, e.Message, StringComparison.Ordinal);
     }
 }

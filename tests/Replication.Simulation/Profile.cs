@@ -4,7 +4,6 @@ using Replication.Simulation.Repair;
 using Replication.Simulation.Revisions;
 using Replication.Simulation.Streams;
 using Replication.Testing.Simulation;
-using Replication.Testing.Simulation.Encrypting;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Healing;
 using Replication.Testing.Simulation.Networks;

@@ -1,7 +1,5 @@
-using Replication.Sessions;
 using Replication.Simulation.Revisions;
 using Replication.Testing.Simulation;
-using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Revisions;
 
 namespace Replication.Simulation;

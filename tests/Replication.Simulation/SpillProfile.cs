@@ -2,7 +2,6 @@ using Replication.Simulation.Links;
 using Replication.Simulation.Repair;
 using Replication.Simulation.Revisions;
 using Replication.Testing.Simulation;
-using Replication.Testing.Simulation.Encrypting;
 using Replication.Testing.Simulation.Randomness;
 
 namespace Replication.Simulation;

@@ -4,6 +4,7 @@ using Replication.Cli.Runtime;
 using Replication.Hosting;
 using Replication.Log;
 using Replication.Primitives;
+using Replication.TestSupport;
 using static Replication.Embedded.Scale.ScaleData;
 
 namespace Replication.Embedded.Scale;

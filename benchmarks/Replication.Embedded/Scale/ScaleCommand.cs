@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvProcesses.Processes;
+using Replication.TestSupport;
 using Replication.Tooling;
 
 namespace Replication.Embedded.Scale;

@@ -1,10 +1,10 @@
 using System.Diagnostics;
 using Google.Protobuf;
-using KvProcesses.Processes;
 using Replication.Load.Delays;
 using Replication.Load.Etcd.Api;
 using Replication.Load.Measuring;
 using Replication.Load.Systems;
+using Replication.TestSupport;
 
 namespace Replication.Load.Etcd;
 

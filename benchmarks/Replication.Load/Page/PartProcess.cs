@@ -1,9 +1,9 @@
 using System.CommandLine;
 using System.Diagnostics;
 using System.Text.Json;
-using KvProcesses.Processes;
 using KvProcesses.Workloads;
 using Replication.Load.Parts;
+using Replication.TestSupport;
 
 namespace Replication.Load.Page;
 

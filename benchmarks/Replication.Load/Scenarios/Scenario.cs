@@ -6,6 +6,7 @@ using KvProcesses.Processes;
 using Replication.Load.Etcd;
 using Replication.Load.Measuring;
 using Replication.Load.Systems;
+using Replication.TestSupport;
 
 namespace Replication.Load.Scenarios;
 

@@ -1,10 +1,10 @@
 using System.Diagnostics;
 using System.Globalization;
-using KvProcesses.Processes;
 using NATS.Client.Core;
 using NATS.Client.JetStream;
 using NATS.Client.JetStream.Models;
 using Replication.Load.Systems;
+using Replication.TestSupport;
 
 namespace Replication.Load.Streams;
 

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
-using KvProcesses.Processes;
+using Replication.TestSupport;
 
 namespace Replication.Load.Systems;
 

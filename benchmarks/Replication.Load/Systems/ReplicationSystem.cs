@@ -4,6 +4,7 @@ using Replication.Kv;
 using Replication.Load.Delays;
 using Replication.Load.Measuring;
 using Replication.Primitives;
+using Replication.TestSupport;
 
 namespace Replication.Load.Systems;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
-using KvProcesses.Processes;
 using Replication.Simulation;
 using Replication.Simulation.Bugs;
+using Replication.TestSupport;
 using Replication.Tooling;
 using Command = System.CommandLine.Command;
 

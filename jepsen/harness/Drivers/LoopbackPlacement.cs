@@ -1,6 +1,6 @@
 using System.Globalization;
 using Harness.Proxies;
-using KvProcesses.Processes;
+using Replication.TestSupport;
 
 namespace Harness.Drivers;
 

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text;
 using Harness.Proxies;
-using KvProcesses.Processes;
+using Replication.TestSupport;
 
 namespace Harness.Federation;
 

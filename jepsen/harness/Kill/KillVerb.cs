@@ -1,4 +1,4 @@
-using KvProcesses.Processes;
+using Replication.TestSupport;
 
 namespace Harness.Kill;
 

@@ -1,8 +1,8 @@
 using System.Text.Json;
-using KvProcesses.Processes;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Raft.Members;
+using Replication.TestSupport;
 
 namespace Harness.Operations;
 

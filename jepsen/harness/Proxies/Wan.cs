@@ -1,5 +1,5 @@
 using System.Net.Sockets;
-using KvProcesses.Processes;
+using Replication.TestSupport;
 
 namespace Harness.Proxies;
 

@@ -1,7 +1,7 @@
 using Harness.Proxies;
-using KvProcesses.Processes;
 using Replication.Grpc;
 using Replication.Kv;
+using Replication.TestSupport;
 using static Harness.Workloads.Keys;
 
 namespace Harness.Workloads;

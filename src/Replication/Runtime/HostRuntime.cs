@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
-using Replication.Backup.Restoring;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups;
@@ -293,7 +292,7 @@ internal sealed class HostRuntime : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         HostDrain drain = new(_places, _executors, _clock, _parts.TimeProvider);
-        if (Fault is null && !await drain.RunAsync().ConfigureAwait(false))
+        if (Fault is null && !_parts.Options.StopsAtOnce && !await drain.RunAsync().ConfigureAwait(false))
         {
             _logger.StopCutShort(_parts.NodeId.Value);
         }

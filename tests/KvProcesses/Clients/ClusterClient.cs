@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using KvProcesses.Processes;
+using Replication.Geo;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Kv;
@@ -47,6 +48,8 @@ public sealed class ClusterClient : IStoreClient, IDisposable
     /// <inheritdoc/>
     public ValueTask<KeyValueReadResult> GetAsync(ReadOnlyMemory<byte> key, CancellationToken cancellationToken) =>
         Store.GetAsync(key, cancellationToken: cancellationToken);
+
+    public GroupLinks LinksOf(string group) => _client.Links(group);
 
     /// <summary>Asks one node what it is.</summary>
     /// <param name="node">The node.</param>

@@ -1,16 +1,25 @@
+using KvProcesses.Clients;
+using Replication.Geo;
+using Replication.TestSupport;
+
 namespace KvProcesses.Processes;
 
 /// <summary>A cluster of KvNode processes on loopback. Not thread-safe.</summary>
-public sealed class NodeCluster : IAsyncDisposable
+public sealed class NodeCluster : ILinkableCluster
 {
     private static readonly TimeSpan InitTimeout = TimeSpan.FromSeconds(60);
     private readonly NodeClusterOptions _options;
     private readonly SortedDictionary<int, NodeProcess> _running = [];
+    private readonly TemporaryDirectory? _ownDirectory;
+    private readonly string _directory;
+    private ClusterClient? _client;
     private int _lastId;
 
     private NodeCluster(NodeClusterOptions options, IReadOnlyList<int> ports)
     {
         _options = options;
+        _ownDirectory = options.Directory is null ? new("replication-nodes") : null;
+        _directory = options.Directory ?? _ownDirectory!.Path;
         ClusterId = Guid.NewGuid();
         _lastId = options.Nodes;
         Addresses = Enumerable.Range(1, options.Nodes).ToDictionary(id => id, id => AddressAt(ports[id - 1]));
@@ -25,11 +34,37 @@ public sealed class NodeCluster : IAsyncDisposable
     /// <summary>Gets where each node listens.</summary>
     public IReadOnlyDictionary<int, Uri> Addresses { get; private set; }
 
+    public ClusterAddress Address => new([.. NodeIds.Select(id => _options.Advertise(Addresses[id]))]);
+
+    /// <summary>Gets a client in plain text, which ends with the cluster.</summary>
+    public ClusterClient Client => _client ??= new(this);
+
     /// <summary>Gets the running process of a node.</summary>
     /// <param name="nodeId">The node.</param>
     public NodeProcess this[int nodeId] => _running.TryGetValue(nodeId, out NodeProcess? node)
         ? node
         : throw new InvalidOperationException($"Node {nodeId} was not started.");
+
+    /// <summary>Starts three nodes in a temporary directory, and waits for a leader.</summary>
+    public static Task<NodeCluster> StartAsync(params string[] options) =>
+        StartAsync(new NodeClusterOptions { Options = options });
+
+    /// <summary>Starts all nodes, and waits for a leader.</summary>
+    public static async Task<NodeCluster> StartAsync(NodeClusterOptions options)
+    {
+        NodeCluster cluster = await InitializeAsync(options).ConfigureAwait(false);
+        try
+        {
+            await cluster.StartAllAsync().ConfigureAwait(false);
+            await cluster.LeaderAsync().ConfigureAwait(false);
+            return cluster;
+        }
+        catch
+        {
+            await cluster.DisposeAsync().ConfigureAwait(false);
+            throw;
+        }
+    }
 
     /// <summary>Initializes the data directory of every node; starts none.</summary>
     /// <param name="options">What the cluster is made of.</param>
@@ -38,7 +73,7 @@ public sealed class NodeCluster : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(options);
         NodeCluster cluster = new(options, FreePorts.Take(options.Nodes));
-        Directory.CreateDirectory(options.Directory);
+        Directory.CreateDirectory(cluster._directory);
         await Task.WhenAll(cluster.NodeIds.Select(id => cluster.InitializeNodeAsync(id, joins: false)))
             .ConfigureAwait(false);
         return cluster;
@@ -78,12 +113,12 @@ public sealed class NodeCluster : IAsyncDisposable
     /// <summary>Gets the data directory of a node.</summary>
     /// <param name="nodeId">The node.</param>
     /// <returns>Its path.</returns>
-    public string DataDirectory(int nodeId) => Path.Combine(_options.Directory, $"node{nodeId}");
+    public string DataDirectory(int nodeId) => Path.Combine(_directory, $"node{nodeId}");
 
     /// <summary>Gets the file with what a node printed.</summary>
     /// <param name="nodeId">The node.</param>
     /// <returns>Its path.</returns>
-    public string LogFile(int nodeId) => Path.Combine(_options.Directory, $"node{nodeId}.log");
+    public string LogFile(int nodeId) => Path.Combine(_directory, $"node{nodeId}.log");
 
     /// <summary>Gets what a node is started with.</summary>
     /// <param name="nodeId">The node.</param>
@@ -132,6 +167,10 @@ public sealed class NodeCluster : IAsyncDisposable
         return node;
     }
 
+    public Task<int> LeaderAsync() => Client.WaitForLeaderAsync(Wait.Patience);
+
+    public GroupLinks LinksOf(string group) => Client.LinksOf(group);
+
     /// <summary>Gets whether a node runs, paused or not.</summary>
     /// <param name="nodeId">The node.</param>
     /// <returns>Whether it does.</returns>
@@ -173,12 +212,14 @@ public sealed class NodeCluster : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
+        _client?.Dispose();
         foreach (NodeProcess node in _running.Values)
         {
             await node.DisposeAsync().ConfigureAwait(false);
         }
 
         _running.Clear();
+        _ownDirectory?.Dispose();
     }
 
     private Uri AddressAt(int port) => new($"{_options.Scheme}://127.0.0.1:{port}");

@@ -5,8 +5,8 @@ namespace KvProcesses.Processes;
 /// <summary>What a cluster of node processes is made of.</summary>
 public sealed record NodeClusterOptions
 {
-    /// <summary>Gets the directory for data and logs; created if needed.</summary>
-    public required string Directory { get; init; }
+    /// <summary>Gets the folder of the data directories and logs; null for one that ends with the cluster.</summary>
+    public string? Directory { get; init; }
 
     /// <summary>Gets the number of nodes.</summary>
     /// <value>The default value is 3.</value>

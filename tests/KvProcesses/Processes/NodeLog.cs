@@ -1,4 +1,5 @@
 using System.Text;
+using Replication.TestSupport;
 
 namespace KvProcesses.Processes;
 
@@ -33,20 +34,10 @@ public sealed class NodeLog : IDisposable
 
     /// <summary>Waits for a recent line that contains a text. A node logs in the background, so a line can arrive
     /// after its event has become visible.</summary>
-    /// <exception cref="TimeoutException">No such line arrived within a minute.</exception>
-    public async Task WaitForAsync(string text)
-    {
-        using CancellationTokenSource limit = new(TimeSpan.FromMinutes(1));
-        while (!Recent(RecentLinesMax).Any(line => line.Contains(text, StringComparison.Ordinal)))
-        {
-            if (limit.IsCancellationRequested)
-            {
-                throw new TimeoutException($"'{text}' was not logged:\n{string.Join('\n', Recent(RecentLinesMax))}");
-            }
-
-            await Task.Delay(20).ConfigureAwait(false);
-        }
-    }
+    /// <exception cref="TimeoutException">No such line arrived in time.</exception>
+    public Task WaitForAsync(string text) => Wait.UntilAsync(
+        () => Recent(RecentLinesMax).Any(line => line.Contains(text, StringComparison.Ordinal)),
+        () => string.Join('\n', Recent(RecentLinesMax)), $"'{text}' is logged");
 
     internal void Add(string line)
     {

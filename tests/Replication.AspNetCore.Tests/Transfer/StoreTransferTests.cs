@@ -42,9 +42,9 @@ public sealed class StoreTransferTests : TransferTestBase
         FakeTimeProvider time = new();
         using SlowOutput file = new(async () =>
         {
-            await Waiting.UntilAsync(() => store.Holds.Count == 1);
+            await Wait.UntilAsync(() => store.Holds.Count == 1);
             time.Advance(Waiting.Minute);
-            await Waiting.UntilAsync(() => store.Holds.Count == 2);
+            await Wait.UntilAsync(() => store.Holds.Count == 2);
             await store.DeleteInStepsAsync(KeyRange.All);
             await store.PutAsync("k02050", "new");
         });
@@ -52,7 +52,7 @@ public sealed class StoreTransferTests : TransferTestBase
         await store.ExportAsync(file, new() { Time = time });
 
         Assert.Equal(before.Split('\n')[..^1], TextOf(file).Split('\n')[1..^2]);
-        await Waiting.UntilAsync(() => store.Holds.Count(duration => duration == TimeSpan.Zero) == 2);
+        await Wait.UntilAsync(() => store.Holds.Count(duration => duration == TimeSpan.Zero) == 2);
     }
 
     [Fact]

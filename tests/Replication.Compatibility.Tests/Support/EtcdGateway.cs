@@ -10,20 +10,11 @@ internal sealed class EtcdGateway(Uri address)
 {
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false });
 
-    public async Task WaitForHealthAsync()
+    public Task WaitForHealthAsync() => Wait.UntilAsync(async () =>
     {
-        using CancellationTokenSource limit = new(FixtureNodes.Patience);
-        while (true)
-        {
-            using HttpResponseMessage response = await Http.GetAsync(new Uri(address, "health"), limit.Token);
-            if (response.IsSuccessStatusCode)
-            {
-                return;
-            }
-
-            await Task.Delay(20, limit.Token);
-        }
-    }
+        using HttpResponseMessage response = await Http.GetAsync(new Uri(address, "health"));
+        return response.IsSuccessStatusCode;
+    });
 
     /// <summary>Grants a chosen lease id, commits a transaction and compacts, which only etcd mode can do.</summary>
     public async Task WriteAsync(int round)

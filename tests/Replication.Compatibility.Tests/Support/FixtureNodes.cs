@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Net;
-using KvProcesses.Processes;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Etcd;
@@ -36,15 +35,6 @@ internal sealed class FixtureNodes(string root, int minute) : IAsyncDisposable
     public ICollection<ReplicaHost> Hosts => _hosts.Values;
 
     public ReplicaHost this[int node] => _hosts[node];
-
-    public static async Task UntilAsync(Func<bool> condition)
-    {
-        using CancellationTokenSource limit = new(Patience);
-        while (!condition())
-        {
-            await Task.Delay(10, limit.Token);
-        }
-    }
 
     public ClusterMember Member(int node) => new(new(node), new Uri($"http://127.0.0.1:{_ports[node - 1]}"));
 

@@ -44,11 +44,7 @@ public sealed class EncryptedDataTests : IDisposable
         await using (FixtureCluster cluster = new(_root, day) { Configure = Configure })
         {
             await cluster.StartAsync();
-            using CancellationTokenSource limit = new(TimeSpan.FromMinutes(1));
-            while (cluster.Hosts[0] is { Encryption.HasPlainText: true, Fault: null })
-            {
-                await Task.Delay(10, limit.Token);
-            }
+            await Wait.UntilAsync(() => !(cluster.Hosts[0] is { Encryption.HasPlainText: true, Fault: null }));
 
             Assert.Equal(manifest!.Contents, await ReadAllAsync(cluster.Hosts[0]));
         }

@@ -57,11 +57,8 @@ internal sealed class FixtureCluster(string root, double day) : IAsyncDisposable
             Directories.Add(definition.Directory);
         }
 
-        using CancellationTokenSource limit = new(TimeSpan.FromMinutes(1));
-        while (Hosts.Any(host => host.ListGroups().Any(group => group.Status.Raft.Leader.IsNone)))
-        {
-            await Task.Delay(10, limit.Token);
-        }
+        await Wait.UntilAsync(
+            () => !Hosts.Any(host => host.ListGroups().Any(group => group.Status.Raft.Leader.IsNone)));
     }
 
     /// <summary>Makes a write that is not idempotent, and returns its result as text.</summary>

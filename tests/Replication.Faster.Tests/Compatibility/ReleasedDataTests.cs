@@ -190,7 +190,7 @@ public sealed class ReleasedDataTests : IDisposable
         foreach (KeyValueStore store in FixtureHistory.StoresOf(cluster.Hosts[0]))
         {
             KeyValueReadResult start = default;
-            await UntilAsync(async () => (start = await store.GetAsync(Key(200))).Revision > 0);
+            await Wait.UntilAsync(async () => (start = await store.GetAsync(Key(200))).Revision > 0);
 
             // Revisions start at the index of the upgrade entry. The entry for a later format may follow at once.
             Assert.InRange(start.Revision, start.Version.Value + 1, start.AppliedId.Index.Value);
@@ -229,7 +229,7 @@ public sealed class ReleasedDataTests : IDisposable
         await using FixtureCluster later = new(_root, day: 0.5);
         await later.StartAsync();
         KeyValueStore store = later.Hosts[0].KeyValueStore("store");
-        await UntilAsync(async () => await OldestAsync(store) > FixtureHistory.Oldest);
+        await Wait.UntilAsync(async () => await OldestAsync(store) > FixtureHistory.Oldest);
         Assert.InRange(await OldestAsync(store), FixtureHistory.Oldest, FixtureHistory.Held);
         foreach (string key in (string[])["leased-0", "ttl-0", "leased-6", "ttl-6"])
         {
@@ -261,24 +261,11 @@ public sealed class ReleasedDataTests : IDisposable
         (await Assert.ThrowsAsync<KeyValueStoreException>(
             () => store.GetAsync(Key(0), ReadConsistency.Snapshot(1)).AsTask())).AvailableRevision;
 
-    private static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        using CancellationTokenSource limit = new(TimeSpan.FromMinutes(1));
-        while (!await condition())
-        {
-            await Task.Delay(10, limit.Token);
-        }
-    }
-
     private static async Task WriteUntilCheckpointAsync(FixtureCluster cluster, string group)
     {
         LogIndex applied = cluster.Hosts[0].Status(group).AppliedId.Index;
         await cluster.WriteAsync(group, 1000, bytes: 100_000);
-        using CancellationTokenSource limit = new(TimeSpan.FromMinutes(1));
-        while (cluster.Hosts.Any(host => host.Status(group).CheckpointId.Index <= applied))
-        {
-            await Task.Delay(10, limit.Token);
-        }
+        await Wait.UntilAsync(() => !cluster.Hosts.Any(host => host.Status(group).CheckpointId.Index <= applied));
     }
 
     private static async Task AssertContentsAsync(FixtureCluster cluster, List<string> expected)

@@ -3,7 +3,6 @@ using Grpc.Core;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
-using Replication.Grpc.Tests.Peers;
 
 namespace Replication.Grpc.Tests.Api;
 
@@ -14,7 +13,7 @@ public sealed class ApiErrorTests
     [Fact]
     public async Task An_internal_argument_exception_is_neither_an_invalid_argument_nor_a_rejection()
     {
-        await using ServedNode node = await new ServedNode(1, TestNode.Members(1)).StartAsync();
+        await using ServedNode node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync();
         node.Host.OnRead = () => new ArgumentException("A bug.");
         node.Host.AfterWrite = _ => throw new ArgumentException("A bug.");
         node.Host.OnChange = (_, _) => throw new ArgumentException("A bug.");
@@ -38,7 +37,7 @@ public sealed class ApiErrorTests
     [Fact]
     public async Task A_session_whose_opening_has_an_unknown_outcome_is_not_reported_as_rejected()
     {
-        await using ServedNode node = await new ServedNode(1, TestNode.Members(1)).StartAsync();
+        await using ServedNode node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync();
         node.Host.OnWrite = () => throw new Errors.SessionRefusedException("Unknown outcome.", default, default);
 
         CallException error = await Assert.ThrowsAsync<CallException>(
@@ -54,7 +53,7 @@ public sealed class ApiErrorTests
     [InlineData(RejectReason.Overloaded, "65536 waiting writes.*backoff")]
     internal async Task An_exhausted_resource_is_reported_with_limit_and_remedy(RejectReason reason, string pattern)
     {
-        await using ServedNode node = await new ServedNode(1, TestNode.Members(1)).StartAsync();
+        await using ServedNode node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync();
         node.Host.OnWrite = () => MemoryHost.Rejected((Primitives.RejectReason)reason, leader: 1);
 
         CallException error =

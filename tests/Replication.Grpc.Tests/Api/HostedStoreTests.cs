@@ -1,13 +1,9 @@
-using System.Net;
 using Replication.Errors;
-using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Sessions;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 
 namespace Replication.Grpc.Tests.Api;
 
@@ -26,29 +22,13 @@ public sealed class HostedStoreTests : IAsyncLifetime, IDisposable
 
     public async Task InitializeAsync()
     {
-        ClusterMember self = TestNode.Members(1)[0];
-        InMemoryFileSystem files = new();
-        DataDirectory.Initialize(files, MemoryJudge.Cluster, self.NodeId, [self], Guid.NewGuid());
-        DataDirectory directory = DataDirectory.Open(files, MemoryJudge.Cluster, self.NodeId);
-        GrpcTransport transport = new(
-            new() { Listen = new IPEndPoint(IPAddress.Loopback, self.Address.Port), StopGrace = TimeSpan.Zero },
-            directory);
-        _host = await ReplicaHost.StartAsync(new ReplicaHostDefinition
+        ClusterMember self = TestCluster.OnLoopback(1)[0];
+        _host = await new TestCluster([self])
         {
-            Options = new()
-            {
-                ClusterId = MemoryJudge.Cluster,
-                NodeId = self.NodeId,
-                AllowSynchronousContinuations = true,
-            },
-            Directory = directory,
-            Records = new SegmentRecordLogFactory(),
+            Configure = options => options.AllowSynchronousContinuations = true,
+            Define = node => node.ReplicatedLogs.Add("log"),
             Engines = new ObservedEngines(() => _onRead()),
-            Transport = transport,
-            KeyValueStores = { "kv" },
-            ReplicatedLogs = { "log" },
-        });
-        transport.Serve(_host);
+        }.StartNodeAsync(1);
         _client = new(new() { Endpoints = { self.Address }, CallTimeout = Patience, AttemptTimeout = Patience });
     }
 
@@ -190,6 +170,6 @@ public sealed class HostedStoreTests : IAsyncLifetime, IDisposable
         await Assert.ThrowsAsync<ArgumentException>(
             () => _client.ChangeMembershipAsync("kv", new() { Removed = [_host.NodeId] }));
         await Assert.ThrowsAsync<ArgumentException>(
-            () => _client.ChangeMembershipAsync("kv", new() { Learners = TestNode.Members(1) }));
+            () => _client.ChangeMembershipAsync("kv", new() { Learners = TestCluster.OnLoopback(1) }));
     }
 }

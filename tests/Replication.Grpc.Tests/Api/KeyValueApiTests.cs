@@ -5,7 +5,6 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
-using Replication.Grpc.Tests.Peers;
 using Replication.Kv;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
@@ -18,7 +17,7 @@ namespace Replication.Grpc.Tests.Api;
 
 public class KeyValueApiTests
 {
-    private readonly ClusterMember[] _members = TestNode.Members(3);
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(3);
 
     [Fact]
     public async Task Every_operation_reaches_the_store_and_answers_with_what_was_served()

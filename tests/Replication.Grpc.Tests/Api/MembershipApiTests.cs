@@ -5,7 +5,6 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
-using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -18,7 +17,7 @@ namespace Replication.Grpc.Tests.Api;
 public sealed class MembershipApiTests
 {
     private static readonly Membership Three = new([Raft(1), Raft(2), Raft(3)]);
-    private readonly ClusterMember[] _members = TestNode.Members(3);
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(3);
 
     [Fact]
     public async Task Members_are_told_with_roles_and_the_change_under_way()

@@ -12,7 +12,7 @@ namespace Replication.Grpc.Tests.Api;
 public class PipelineTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
-    private readonly ClusterMember[] _members = TestNode.Members(3);
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(3);
     private readonly List<PipelinedAnswer> _answers = [];
 
     [Theory]

@@ -9,8 +9,6 @@ using Replication.Primitives;
 using Replication.Sessions;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
-using Replication.Transport.InMemory;
 
 namespace Replication.Grpc.Tests.Authorization;
 
@@ -101,31 +99,20 @@ public sealed class BindingContinuityTests : IAsyncLifetime
         Assert.Matches("^_locks/a/[0-9a-f]{32}$", held.Key);
     }
 
-    private static async Task<ReplicaHost> StartAsync(InMemoryFileSystem disk, bool holdsUpgrade = false)
-    {
-        if (!DataDirectory.IsInitialized(disk))
+    private static Task<ReplicaHost> StartAsync(InMemoryFileSystem disk, bool holdsUpgrade = false) =>
+        new TestCluster(TestCluster.InMemory(1))
         {
-            DataDirectory.Initialize(disk, Cluster, Member.NodeId, [Member], Guid.NewGuid());
-        }
-
-        return await ReplicaHost.StartAsync(new()
-        {
-            Options = new()
+            Id = Cluster,
+            NewDisk = _ => disk,
+            Define = node =>
             {
-                ClusterId = Cluster,
-                NodeId = Member.NodeId,
-                HoldUpgrade = holdsUpgrade,
-                CheckpointLogBytes = 64 << 10,
-                ReadTimeout = LoopbackCluster.Patience,
-                WriteTimeout = LoopbackCluster.Patience,
+                TestCluster.DefineNothing(node);
+                node.KeyValueStores.Add("kv");
+                node.StateMachines["counter"] = new Recipes.Counter();
+                (node.Options.HoldUpgrade, node.Options.CheckpointLogBytes) = (holdsUpgrade, 64 << 10);
+                node.Options.ReadTimeout = node.Options.WriteTimeout = Patience;
             },
-            Directory = DataDirectory.Open(disk, Cluster, Member.NodeId),
-            Records = new SegmentRecordLogFactory(),
-            Transport = new InMemoryNetwork().CreateTransport(Member.NodeId),
-            KeyValueStores = { "kv" },
-            StateMachines = { ["counter"] = new Recipes.Counter() },
-        });
-    }
+        }.StartNodeAsync(1);
 
     private AuthorizedStore As(string subject, ReplicaHost host) =>
         new(host.KeyValueStore("kv"), Access, new() { Subject = subject });

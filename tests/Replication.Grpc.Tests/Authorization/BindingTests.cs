@@ -61,7 +61,7 @@ public sealed class BindingTests : GuardedNodeTest
 
         TxnOperation outside = TxnOperation.Put(held.Key, "").StampedAt("_locks/job".Length);
         await DeniedAsync(() => store.CommitAsync(new KeyValueTransaction().Then(outside)).AsTask());
-        await LoopbackCluster.UntilAsync(async () => await store.GetLeaseAsync(brief) is null);
+        await Wait.UntilAsync(async () => await store.GetLeaseAsync(brief) is null);
     }
 
     [Theory, InlineData("kv"), InlineData("log"), InlineData("counter")]

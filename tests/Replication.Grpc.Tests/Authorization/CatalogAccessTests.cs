@@ -42,7 +42,7 @@ public sealed class CatalogAccessTests() : GuardedNodeTest("eu", "us")
     {
         WeakReference store = await UseAndDeleteAsync();
 
-        await LoopbackCluster.UntilAsync(() =>
+        await Wait.UntilAsync(() =>
         {
             GC.Collect();
             return Task.FromResult(!store.IsAlive);

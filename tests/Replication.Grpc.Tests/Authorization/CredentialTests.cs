@@ -60,7 +60,7 @@ public sealed class CredentialTests : GuardedNodeTest
         Assert.Equal(Masked, await ReadAsync("groups", new List<string> { "staff", "support" }));
         await DeniedAsync(() => ReadAsync("groups", "no support"));
         await DeniedAsync(() => As("urn:app").GetGroupsAsync());
-        await DeniedAsync(() => Holding($"replication://{Cluster.ClusterId}/operator").GetGroupsAsync());
+        await DeniedAsync(() => Holding($"replication://{Cluster.Id}/operator").GetGroupsAsync());
 
         Task<string?> ReadAsync(string claim, object value) =>
             Connect(options => options.Token = Issuer.Issue("ann", token => token.Claims[claim] = value))
@@ -116,7 +116,7 @@ public sealed class CredentialTests : GuardedNodeTest
 
         await DeniedAsync(() => store.GetStringAsync("app/1"), "trusted key");
         await File.WriteAllTextAsync(PathOf("token"), next.Issue("app"));
-        await LoopbackCluster.UntilAsync(
+        await Wait.UntilAsync(
             async () => await Record.ExceptionAsync(() => store.GetStringAsync("app/1")) is null);
     }
 

@@ -55,7 +55,7 @@ public sealed class FramedPutTests : GuardedNodeTest
     [Fact]
     public async Task A_resent_put_gets_its_first_result_and_only_for_its_principal()
     {
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(!Local.WriteBasis.IsNone));
+        await Wait.UntilAsync(() => !Local.WriteBasis.IsNone);
         PipelinedCall[] puts = [Put("app/a"), Put("app/b"), Put("app/c")];
         foreach ((int index, PipelinedCall call) in puts.Index())
         {
@@ -78,7 +78,7 @@ public sealed class FramedPutTests : GuardedNodeTest
     [InlineData(false)]
     public async Task Only_a_client_that_asks_gets_a_run_for_each_entry(bool acceptsRuns)
     {
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(!Local.WriteBasis.IsNone));
+        await Wait.UntilAsync(() => !Local.WriteBasis.IsNone);
         PipelinedCall[] puts = [Put("a"), Put("b"), Put("c"), Put("a"), Put("d")];
         Array.ForEach(puts, put => put.OmitSessionToken = true);
 

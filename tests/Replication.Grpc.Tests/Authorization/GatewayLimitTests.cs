@@ -11,7 +11,7 @@ public sealed class GatewayLimitTests
         Reader reader = new() { Value = new byte[5 << 20] };
         await using GatewayServer gateway = new(new() { StopGrace = default }, "kv");
         await gateway.StartAsync(reader);
-        using ReplicationClient client = Connect(gateway, LoopbackCluster.Patience);
+        using ReplicationClient client = Connect(gateway, Wait.Patience);
         RemoteKeyValueStore store = client.KeyValueStore("kv");
         Assert.Equal(5 << 20, (await store.GetAsync("row")).Value.Length);
         Assert.Equal(5 << 20, (await store.ReadRangeAsync(new(KeyRange.All))).Items[0].Value.Length);
@@ -40,8 +40,8 @@ public sealed class GatewayLimitTests
         new(new ReplicationClientOptions
         {
             Endpoints = { gateway.Address! },
-            CallTimeout = LoopbackCluster.Patience,
-            ConnectTimeout = LoopbackCluster.Patience,
+            CallTimeout = Wait.Patience,
+            ConnectTimeout = Wait.Patience,
             AttemptTimeout = attemptTimeout,
         });
 

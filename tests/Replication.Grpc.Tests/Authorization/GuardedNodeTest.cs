@@ -36,14 +36,14 @@ public abstract class GuardedNodeTest : IAsyncLifetime
     protected GuardedNodeTest(params string[] otherRegions)
     {
         string[] regions = ["eu", .. otherRegions];
-        _members = TestNode.Members(regions.Length, "https");
+        _members = TestCluster.OnLoopback(regions.Length, "https");
         File.WriteAllText(PathOf("policy.yaml"), Policy);
         File.WriteAllText(PathOf("keys"), Issuer.Pem);
         Cluster = new(_members)
         {
             TransportTime = Issuer,
             Define = Define,
-            Configure = (node, options) => Secure(options, node, regions[node - 1]).Access.AuditLog = "audit",
+            ConfigureTransport = (node, options) => Secure(options, node, regions[node - 1]).Access.AuditLog = "audit",
         };
     }
 
@@ -55,13 +55,13 @@ public abstract class GuardedNodeTest : IAsyncLifetime
 
     private protected TestAuthority Authority { get; } = new();
 
-    private protected LoopbackCluster Cluster { get; }
+    private protected TestCluster Cluster { get; }
 
     private string Folder { get; } = Directory.CreateTempSubdirectory("replication-access-").FullName;
 
     public async Task InitializeAsync()
     {
-        await Cluster.StartAsync([.. _members.Select(member => member.NodeId.Value)]);
+        await Cluster.StartNodesAsync([.. _members.Select(member => member.NodeId.Value)]);
         await Local.FillAsync("secret");
     }
 
@@ -121,9 +121,9 @@ public abstract class GuardedNodeTest : IAsyncLifetime
             DiscoverMembers = false,
             ClusterId = MemoryJudge.Cluster,
             Authorities = { Authority.Certificate },
-            CallTimeout = LoopbackCluster.Patience,
-            AttemptTimeout = LoopbackCluster.Patience,
-            ConnectTimeout = LoopbackCluster.Patience,
+            CallTimeout = Wait.Patience,
+            AttemptTimeout = Wait.Patience,
+            ConnectTimeout = Wait.Patience,
         };
         configure(options);
         _owned.Add(new ReplicationClient(options));
@@ -140,7 +140,7 @@ public abstract class GuardedNodeTest : IAsyncLifetime
         return (GrpcChannel)_owned[^1];
     }
 
-    protected Task AuditedAsync(Func<AuditEvent, bool> matches) => LoopbackCluster.UntilAsync(
+    protected Task AuditedAsync(Func<AuditEvent, bool> matches) => Wait.UntilAsync(
         () => Cluster[1].ReplicatedLog("audit").ReadAsync(1, ReadConsistency.ConsistentPrefix)
             .AnyAsync(record => matches(AuditEvent.FromJson(record.Value.Span)!)).AsTask());
 }

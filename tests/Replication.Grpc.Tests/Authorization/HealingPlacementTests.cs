@@ -12,7 +12,7 @@ public sealed class HealingPlacementTests() : GuardedNodeTest("eu", "us")
     {
         IPlacementPolicy placement = Transport;
         await Task.WhenAll(Transport.WhenConnectedTo(new NodeId(2)), Transport.WhenConnectedTo(new NodeId(3)))
-            .WaitAsync(LoopbackCluster.Patience);
+            .WaitAsync(Wait.Patience);
         Assert.True(placement.AllowsPlacement("kv", new NodeId(3)));
 
         Assert.True(await ReloadAsync(Policy + $"residency: [{{stores: [kv], {rule}}}]"));

@@ -18,7 +18,7 @@ public sealed class PlacedBackupAccessTests() : GuardedNodeTest("eu", "us")
             node.Access!.Update(AccessPolicy.Parse(text));
         }
 
-        await new PlacedCluster(Cluster).CreateAsync("orders", replicas: 1, partitions: 2);
+        await Cluster.CreateAsync("orders", replicas: 1, partitions: 2);
         DirectoryInfo folder = Directory.CreateTempSubdirectory("replication-backup-");
         try
         {
@@ -51,12 +51,12 @@ public sealed class PlacedBackupAccessTests() : GuardedNodeTest("eu", "us")
             node.Access!.Update(AccessPolicy.Parse(text));
         }
 
-        PlacedCluster cluster = new(Cluster);
+        TestCluster cluster = Cluster;
         await cluster.CreateAsync("orders", replicas: 2);
         DirectoryBackupStorage storage = new(PathOf("backups"));
         ReplicationClient root = From("eu", node: 3);
         await root.BackupAsync(storage, new() { Groups = ["orders"] });
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(Cluster[3].Router.View.Catalog.HasRecord));
+        await Wait.UntilAsync(() => Cluster[3].Router.View.Catalog.HasRecord);
 
         await DeniedAsync(() => RestoreAsync(Holding("urn:app"), "open", allows: true), "in 'orders'");
         await DeniedAsync(() => RestoreAsync(From("us", node: 1), "same", allows: true), "residency");
@@ -64,8 +64,8 @@ public sealed class PlacedBackupAccessTests() : GuardedNodeTest("eu", "us")
         await DeniedAsync(() => RestoreAsync(root, "wide", allows: true), "escape the residency");
         await DeniedAsync(() => RestoreAsync(root, "open", allows: false), "lines 9, 10, 11 of the policy");
         Assert.DoesNotContain(await root.ListStoresAsync(), store => store.Origin is not null);
-        await PlacedCluster.RetryAsync(() => RestoreAsync(root, "same", allows: false));
-        await PlacedCluster.RetryAsync(() => RestoreAsync(root, "open", allows: true));
+        await PlacedGroups.RetryAsync(() => RestoreAsync(root, "same", allows: false));
+        await PlacedGroups.RetryAsync(() => RestoreAsync(root, "open", allows: true));
 
         Assert.Equal([1, 2], cluster.NodesOf("open").Order());
 

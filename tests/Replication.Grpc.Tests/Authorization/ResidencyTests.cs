@@ -100,7 +100,7 @@ public sealed class ResidencyTests : GuardedNodeTest
         Update(eu, Open + "residency: [{stores: [kv], placement: [eu]}]");
         await eu.Store.FillAsync("shared/2");
 
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
             (await us.Links.GetStatusAsync()).Links[0].Error?.Contains("placement", StringComparison.Ordinal) == true);
         Assert.Equal(1, await us.Store.CountAsync("shared/", ReadConsistency.Eventual));
     }
@@ -115,7 +115,7 @@ public sealed class ResidencyTests : GuardedNodeTest
         await Site.RetryAsync(() => two.Links.CreateActiveActiveAsync(new("m", one.Address, [new("eu/", default)])));
         await one.Store.PutAsync("eu/1", "1");
 
-        await LoopbackCluster.UntilAsync(
+        await Wait.UntilAsync(
             async () => await two.Store.GetStringAsync("eu/1", ReadConsistency.Eventual) == "1");
         Assert.Equal(GeoRole.Primary, (await two.Client.Links("log").GetStatusAsync()).Role);
     }

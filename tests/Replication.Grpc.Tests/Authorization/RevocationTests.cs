@@ -60,7 +60,7 @@ public sealed class RevocationTests : GuardedNodeTest
         (current, Issuer.Shift) = (renewed, TimeSpan.FromDays(2));
 
         await EtcdCluster.FailsAsync(StatusCode.Unavailable, "the client certificate has expired", watch.NextAsync);
-        await LoopbackCluster.UntilAsync(async () => await Record.ExceptionAsync(
+        await Wait.UntilAsync(async () => await Record.ExceptionAsync(
             async () => await new KV.KVClient(channel).PutAsync(new() { Key = EtcdCluster.Bytes("app/k") })) is null);
     }
 
@@ -71,7 +71,7 @@ public sealed class RevocationTests : GuardedNodeTest
     private async Task<EtcdServer> StartEtcdAsync()
     {
         EtcdServer server = await EtcdServer.StartAsync(Cluster[1], new() { Listen = EtcdCluster.AnyPort });
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(Local.Replica.Head is { IsEtcd: true }));
+        await Wait.UntilAsync(() => Local.Replica.Head is { IsEtcd: true });
         return server;
     }
 }

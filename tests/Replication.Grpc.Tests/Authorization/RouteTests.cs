@@ -36,7 +36,7 @@ public sealed class RouteTests : GuardedNodeTest
         await CheckAsync(Transport.Address!, Transport.Routes);
         await CheckAsync(gateway.Address!, gateway.Routes);
 
-        var members = TestNode.Members(1, "https");
+        var members = TestCluster.OnLoopback(1, "https");
         using FoundingDirectory directory = FoundingDirectory.Open(
             new InMemoryFileSystem(), new(MemoryJudge.Cluster, new(1), Guid.NewGuid()), members)!;
         using CancellationTokenSource stop = new();
@@ -121,7 +121,7 @@ public sealed class RouteTests : GuardedNodeTest
         string[] parts = route.Split('/');
         using var call = channel.CreateCallInvoker().AsyncDuplexStreamingCall(
             new Method<byte[], byte[]>(MethodType.DuplexStreaming, parts[1], parts[2], Bytes, Bytes), null,
-            new(credentials, DateTime.UtcNow + LoopbackCluster.Patience));
+            new(credentials, DateTime.UtcNow + Wait.Patience));
         try
         {
             MethodDescriptor? method = Declared.GetValueOrDefault(route);

@@ -10,7 +10,7 @@ public sealed class StampAccessTests : GuardedNodeTest
     [Fact]
     public async Task A_result_is_replayed_only_to_its_principal_and_for_its_command()
     {
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(!Local.WriteBasis.IsNone));
+        await Wait.UntilAsync(() => !Local.WriteBasis.IsNone);
         await Local.PutAsync("app/a", Card);
         KeyValue.KeyValueClient raw = new(RawChannel());
         RequestId stamp = new() { SessionId = RequestId.StampSession, Writer = 7, Sequence = 1 };
@@ -38,8 +38,8 @@ public sealed class StampAccessTests : GuardedNodeTest
     [Fact]
     public async Task Every_write_route_checks_its_stamp()
     {
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(!Local.WriteBasis.IsNone));
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(!Cluster[1].ReplicatedLog("log").WriteBasis.IsNone));
+        await Wait.UntilAsync(() => !Local.WriteBasis.IsNone);
+        await Wait.UntilAsync(() => !Cluster[1].ReplicatedLog("log").WriteBasis.IsNone);
         await Local.PutAsync("app/a", Card);
         long lease = (await Local.GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
 

@@ -113,7 +113,7 @@ public sealed class StoreAccessTests : GuardedNodeTest
         Task[] reads = [poll.ResponseAsync, busy.ResponseStream.MoveNext(), idle.ResponseStream.MoveNext()];
         await Assert.AllAsync(reads, async read => Assert.Equal(
             StatusCode.PermissionDenied,
-            (await Assert.ThrowsAsync<RpcException>(() => read.WaitAsync(LoopbackCluster.Patience))).StatusCode));
+            (await Assert.ThrowsAsync<RpcException>(() => read.WaitAsync(Wait.Patience))).StatusCode));
     }
 }
 
@@ -136,7 +136,7 @@ public sealed class TwoRegionTests() : GuardedNodeTest("us")
 
         await DeniedAsync(() => As("app").KeyValueStore("kv").PutStringAsync("secret", "1"));
 
-        await Cluster.StartAsync(2);
+        await Cluster.StartNodesAsync(2);
         await AuditedAsync(entry => entry is { Kind: AuditKind.Denied, Principal: "subject:app", Store: "kv" });
     }
 }

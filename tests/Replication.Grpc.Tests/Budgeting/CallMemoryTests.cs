@@ -6,7 +6,6 @@ using Replication.Groups.Resources;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Tests.Calls;
-using Replication.Grpc.Tests.Peers;
 using Replication.Kv;
 using Replication.Runtime;
 using LogClient = Replication.Grpc.Api.V1.Log.LogClient;
@@ -15,11 +14,11 @@ namespace Replication.Grpc.Tests.Budgeting;
 
 public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
 {
-    private const string Group = LoopbackCluster.Store;
+    private const string Group = "kv";
     private static readonly ByteString Key = ByteString.CopyFromUtf8("k"), Other = ByteString.CopyFromUtf8("other");
     private static readonly ByteString Large = ByteString.CopyFrom(new byte[1 << 20]);
 
-    private LoopbackCluster _cluster = null!;
+    private TestCluster _cluster = null!;
     private GrpcChannel _channel = null!;
     private ReplicationClient _client = null!;
     private long _revision;
@@ -35,7 +34,7 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
 
     public async Task InitializeAsync()
     {
-        _cluster = new(TestNode.Members(1))
+        _cluster = new(TestCluster.OnLoopback(1))
         {
             Define = node =>
             {
@@ -43,10 +42,10 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
                 node.ReplicatedLogs.Add("log");
             },
         };
-        await _cluster.StartAsync(1);
+        await _cluster.StartNodesAsync(1);
         Uri address = _cluster.Transports[1].Address!;
         _channel = GrpcChannel.ForAddress(address, new() { HttpHandler = new SocketsHttpHandler { UseProxy = false } });
-        TimeSpan patience = LoopbackCluster.Patience;
+        TimeSpan patience = Wait.Patience;
         _client = new(new() { Endpoints = { address }, CallTimeout = patience, AttemptTimeout = patience });
         var put = new KeyValueTransaction().Then(TxnOperation.Put(Key.Memory, Large.Memory));
         _revision = (await Store.CommitAsync(put)).Revision;
@@ -273,7 +272,7 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
 
         // A small batch on the same stream does not wait behind them.
         await Store.WatchAsync(query with { FromRevision = _revision + 3, MaxBytes = 1 }).SelectMany(b => b.Changes)
-            .FirstAsync().AsTask().WaitAsync(LoopbackCluster.Patience);
+            .FirstAsync().AsTask().WaitAsync(Wait.Patience);
         full.Dispose();
 
         await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => WatchAsync(Task.CompletedTask)));
@@ -282,7 +281,7 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
 
         async Task WatchAsync(Task pause)
         {
-            using CancellationTokenSource patience = new(LoopbackCluster.Patience);
+            using CancellationTokenSource patience = new(Wait.Patience);
             long next = _revision;
             await foreach (var change in Store.WatchAsync(query, patience.Token).SelectMany(b => b.Changes).Take(5))
             {
@@ -302,7 +301,7 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
         await call.RequestStream.WriteAsync(new() { Commands = { start } });
 
         // The first value takes all the credit, so only a heartbeat can follow it.
-        using CancellationTokenSource patience = new(LoopbackCluster.Patience);
+        using CancellationTokenSource patience = new(Wait.Patience);
         WatchEvent next = await call.ResponseStream.ReadAllAsync(patience.Token).SelectMany(each => each.Events)
             .SkipWhile(each => each.Response.Length < Large.Length).Skip(1).FirstAsync();
 
@@ -319,7 +318,7 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
             Store, new(KeyRange.All) { FromRevision = delete.Revision, IncludePrevious = true });
         await UntilAsync(() => Memory.UsedBytes > 6 << 20);
 
-        (await Memory.ReserveAsync(Memory.LimitBytes, default).AsTask().WaitAsync(LoopbackCluster.Patience)).Dispose();
+        (await Memory.ReserveAsync(Memory.LimitBytes, default).AsTask().WaitAsync(Wait.Patience)).Dispose();
 
         ChangeBatch batch = await Stores.Watches.NextAsync(watch);
         Assert.Equal([Large.Length, Large.Length], batch.Changes.Select(change => change.Previous!.Value.Value.Length));
@@ -334,8 +333,6 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
 
         await RejectedAsync(RejectReason.InvalidArgument, write);
     }
-
-    private static Task UntilAsync(Func<bool> holds) => LoopbackCluster.UntilAsync(() => Task.FromResult(holds()));
 
     private static async Task<string> RejectedAsync(RejectReason reason, Task call)
     {

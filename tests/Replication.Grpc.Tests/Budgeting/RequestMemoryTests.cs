@@ -36,7 +36,7 @@ public sealed class RequestMemoryTests
         await deadline.CancelAsync();
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => large);
-        await next.WaitAsync(LoopbackCluster.Patience);
+        await next.WaitAsync(Wait.Patience);
         Assert.Equal(11 * MiB, _memory.UsedBytes);
     }
 
@@ -65,7 +65,7 @@ public sealed class RequestMemoryTests
                 Assert.InRange(_memory.UsedBytes, 0, 23 * MiB);
                 await Task.Yield();
             }
-        }))).WaitAsync(LoopbackCluster.Patience);
+        }))).WaitAsync(Wait.Patience);
 
         Assert.Equal(0, _memory.UsedBytes);
     }

@@ -10,7 +10,6 @@ using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
 using Replication.Grpc.Security;
 using Replication.Grpc.Tests.Api;
-using Replication.Grpc.Tests.Peers;
 
 namespace Replication.Grpc.Tests.Calls;
 
@@ -34,7 +33,7 @@ public class CallTests
     [Fact]
     public async Task An_oversized_response_does_not_make_an_executed_write_look_refused()
     {
-        await using ServedNode node = await new ServedNode(1, TestNode.Members(1)).StartAsync();
+        await using ServedNode node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync();
         Operation put = new() { Kind = Operation.Types.Kind.Put, Key = Put.Key };
         put.Value = ByteString.CopyFrom(new byte[1 << 20]);
         Operation get = new() { Kind = Operation.Types.Kind.Get, Key = Put.Key };
@@ -59,7 +58,7 @@ public class CallTests
         CallException e = await FailureOfAsync(call);
 
         Assert.Equal((StatusCode.DeadlineExceeded, false, false), (e.StatusCode, e.WasNeverSent, e.IsFromServer));
-        await _cancelled.Task.WaitAsync(LoopbackCluster.Patience);
+        await _cancelled.Task.WaitAsync(Wait.Patience);
     }
 
     [Fact]
@@ -89,7 +88,7 @@ public class CallTests
     [Fact]
     public async Task No_server_is_unavailable_and_surely_never_sent()
     {
-        using NodeChannel channel = new(new DnsEndPoint("127.0.0.1", FreePort()), new NodeChannelOptions());
+        using NodeChannel channel = new(new DnsEndPoint("127.0.0.1", FreePorts.Take(1)[0]), new NodeChannelOptions());
         CallException e = await Assert.ThrowsAsync<CallException>(
             () => channel.UnaryAsync(KeyValueMethods.Put, Put, default));
         Assert.Equal(StatusCode.Unavailable, e.StatusCode);
@@ -119,7 +118,7 @@ public class CallTests
     {
         await using ServedNode node = await StartHangingAsync();
         using CancellationTokenSource giveUp = new();
-        using (NodeConnection connection = new(node.Channel, LoopbackCluster.Patience, TimeProvider.System))
+        using (NodeConnection connection = new(node.Channel, Wait.Patience, TimeProvider.System))
         {
             Task call = isPipelined
                 ? connection.CallAsync(new PipelinedCall { Put = Put }, new(TimeSpan.FromHours(1), giveUp.Token))
@@ -129,22 +128,20 @@ public class CallTests
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => call);
         }
 
-        await _cancelled.Task.WaitAsync(LoopbackCluster.Patience);
+        await _cancelled.Task.WaitAsync(Wait.Patience);
         await node.Transport.DisposeAsync();
         Assert.Empty(node.Log.Lines(HandlerFailed));
     }
 
-    internal static int FreePort() => KvProcesses.Processes.FreePorts.Take(1)[0];
-
     private static Task<CallException> FailureOfAsync(Task call) =>
-        Assert.ThrowsAsync<CallException>(() => call.WaitAsync(LoopbackCluster.Patience));
+        Assert.ThrowsAsync<CallException>(() => call.WaitAsync(Wait.Patience));
 
     private static Task UntilExecutedAsync(ServedNode node, int writes) =>
-        LoopbackCluster.UntilAsync(() => Task.FromResult(node.Host.Executed == writes));
+        Wait.UntilAsync(() => node.Host.Executed == writes);
 
     private Task<ServedNode> StartHangingAsync()
     {
-        ServedNode node = new(1, TestNode.Members(1));
+        ServedNode node = new(1, TestCluster.OnLoopback(1));
         node.Host.AfterWrite = async token =>
         {
             await Task.Delay(Timeout.Infinite, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -17,7 +17,7 @@ namespace Replication.Grpc.Tests.Calls;
 
 public class ConnectionLimitTests
 {
-    private static readonly CallLimits Patient = new(LoopbackCluster.Patience);
+    private static readonly CallLimits Patient = new(Wait.Patience);
 
     [Theory]
     [InlineData(0, 1024, 8192, 309, 103, "open-file limit of 1024")]
@@ -37,7 +37,7 @@ public class ConnectionLimitTests
     [Fact]
     public async Task A_full_node_rejects_new_clients_but_serves_old_ones_probes_and_peers_and_recovers()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode node = await new TestNode(1, members, o => o.MaxClientConnections = 1).StartAsync();
         node.Transport.Services.Serve(new MemoryHost(1, 1), CancellationToken.None);
         DnsEndPoint address = new("127.0.0.1", members[0].Address.Port);
@@ -52,7 +52,7 @@ public class ConnectionLimitTests
         await node.Log.LineAsync(2013, "limit of 1 client");
         await second.UnaryAsync(HealthMethods.Check, new HealthCheckRequest(), Patient);
 
-        await using TestNode peer = await new TestNode(2, members, o => o.KeepAliveTimeout = LoopbackCluster.Patience)
+        await using TestNode peer = await new TestNode(2, members, o => o.KeepAliveTimeout = Wait.Patience)
             .StartAsync();
         await peer.ConnectedTo(1);
         List<TcpClient> silent = [];
@@ -69,7 +69,7 @@ public class ConnectionLimitTests
         Assert.Empty(peer.Log.Lines(2031));
 
         first.Dispose();
-        await LoopbackCluster.UntilAsync(async () => await Record.ExceptionAsync(() => CallAsync(second)) is null);
+        await Wait.UntilAsync(async () => await Record.ExceptionAsync(() => CallAsync(second)) is null);
         silent.ForEach(client => client.Dispose());
     }
 

@@ -23,17 +23,17 @@ public sealed class GracefulStopTests
     [InlineData(65 << 10)]
     public async Task Writes_through_a_slow_proxy_commit_across_a_restart(int valueBytes)
     {
-        ClusterMember[] members = TestNode.Members(1);
-        await using LoopbackCluster cluster = new(members) { Configure = (_, o) => o.StopGrace = StopGrace };
-        await cluster.StartAsync(1);
+        ClusterMember[] members = TestCluster.OnLoopback(1);
+        await using TestCluster cluster = new(members) { ConfigureTransport = (_, o) => o.StopGrace = StopGrace };
+        await cluster.StartNodesAsync(1);
         await using TcpRelay relay = new(members[0].Address.Port) { Delay = TimeSpan.FromMilliseconds(10) };
         using ReplicationClient client = new(new ReplicationClientOptions
         {
             Endpoints = { relay.Address },
             DiscoverMembers = false,
-            CallTimeout = LoopbackCluster.Patience,
+            CallTimeout = Wait.Patience,
         });
-        RemoteKeyValueStore store = client.KeyValueStore(LoopbackCluster.Store);
+        RemoteKeyValueStore store = client.KeyValueStore("kv");
         using CancellationTokenSource stop = new();
         int writes = 0;
         Task writers = Task.WhenAll(Enumerable.Range(0, 8).Select(async writer =>
@@ -49,9 +49,9 @@ public sealed class GracefulStopTests
         for (int round = 0; round < 3; round++)
         {
             int target = Volatile.Read(ref writes) + 16;
-            await LoopbackCluster.UntilAsync(() => Task.FromResult(writes >= target || writers.IsCompleted));
+            await Wait.UntilAsync(() => writes >= target || writers.IsCompleted);
             await cluster[1].DisposeAsync();
-            await cluster.StartAsync(1);
+            await cluster.StartNodesAsync(1);
         }
 
         await stop.CancelAsync();
@@ -82,7 +82,7 @@ public sealed class GracefulStopTests
     public async Task A_peer_gets_all_small_messages_that_were_sent_before_the_stop()
     {
         const int Count = 2000;
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode receiver = await new TestNode(2, members).StartAsync();
         await using TcpRelay relay = new(members[1].Address.Port) { Delay = TimeSpan.FromMilliseconds(20) };
         await using TestNode sender = await new TestNode(

@@ -81,7 +81,7 @@ public sealed class LargeResponseTests
             await client.CancelAsync();
         }
 
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(output.Calls == 0));
+        await Wait.UntilAsync(() => output.Calls == 0);
         Assert.True(disconnects || !output.Ended.IsCancellationRequested);
     }
 
@@ -150,7 +150,7 @@ public sealed class LargeResponseTests
                 && text.Contains(" PING ", StringComparison.Ordinal)
                 && !text.Contains(" ACK", StringComparison.Ordinal))
             {
-                Open.Wait(LoopbackCluster.Patience);
+                Open.Wait(Wait.Patience);
             }
         }
 

@@ -58,7 +58,7 @@ internal sealed class RawHttp2Client : IDisposable
     /// <summary>Reads until the response ends or has brought so much more data, and returns the amount.</summary>
     public async Task<int> ReadAsync(int bytes = int.MaxValue)
     {
-        using CancellationTokenSource patience = new(LoopbackCluster.Patience);
+        using CancellationTokenSource patience = new(Wait.Patience);
         byte[] header = new byte[9];
         int read = 0;
         while (read < bytes)

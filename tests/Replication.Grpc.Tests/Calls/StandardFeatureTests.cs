@@ -6,7 +6,6 @@ using Grpc.Reflection.V1Alpha;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Tests.Api;
-using Replication.Grpc.Tests.Peers;
 
 namespace Replication.Grpc.Tests.Calls;
 
@@ -18,7 +17,7 @@ public sealed class StandardFeatureTests
     [Fact]
     public async Task Reflection_lists_and_describes_the_services()
     {
-        await using ServedNode node = await new ServedNode(1, TestNode.Members(1)).StartAsync();
+        await using ServedNode node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync();
         using GrpcChannel channel = GrpcChannel.ForAddress(node.Channel.Address, new()
         {
             HttpHandler = new SocketsHttpHandler { UseProxy = false },
@@ -43,7 +42,7 @@ public sealed class StandardFeatureTests
     [InlineData(false)]
     public async Task A_response_is_compressed_only_if_its_request_is(bool isCompressed)
     {
-        await using ServedNode node = await new ServedNode(1, TestNode.Members(1)).StartAsync();
+        await using ServedNode node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync();
         PutRequest put = PutOf(100_000);
         await node.Channel.KeyValue.PutAsync(put, Gzip);
         CallAttempt attempt = CallAttempt.Begin(isUnary: true);
@@ -58,7 +57,7 @@ public sealed class StandardFeatureTests
     [Fact]
     public async Task The_message_limit_applies_after_decompression()
     {
-        await using ServedNode node = await new ServedNode(1, TestNode.Members(1)).StartAsync();
+        await using ServedNode node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync();
 
         RpcException error = await Assert.ThrowsAsync<RpcException>(
             () => node.Channel.KeyValue.PutAsync(PutOf(5 << 20), Gzip).ResponseAsync);

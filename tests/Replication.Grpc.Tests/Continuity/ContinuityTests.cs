@@ -101,7 +101,7 @@ public sealed class ContinuityTests
     {
         try
         {
-            return await check().WaitAsync(2 * LoopbackCluster.Patience);
+            return await check().WaitAsync(2 * Wait.Patience);
         }
         catch (KeyValueStoreException error)
         {

@@ -1,6 +1,5 @@
 using Replication.Backup;
 using Replication.Backup.Copying;
-using Replication.Grpc.Tests.Placement;
 
 namespace Replication.Grpc.Tests.Continuity;
 
@@ -15,10 +14,10 @@ public sealed class RestoredCopyLineageTests : IDisposable
     [Fact]
     public async Task A_store_under_its_old_name_continues_the_lineage_only_in_its_own_cluster()
     {
-        await using PlacedCluster production = await PlacedCluster.StartAsync(1);
-        await using PlacedCluster trial = await PlacedCluster.StartAsync(1);
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(
-            production[1].Router.View.Catalog.HasRecord && trial[1].Router.View.Catalog.HasRecord));
+        await using TestCluster production = await TestCluster.StartOnLoopbackAsync(1);
+        await using TestCluster trial = await TestCluster.StartOnLoopbackAsync(1);
+        await Wait.UntilAsync(() =>
+            production[1].Router.View.Catalog.HasRecord && trial[1].Router.View.Catalog.HasRecord);
         (ReplicationClient owner, ReplicationClient other) = (production.Connect(), trial.Connect());
         await owner.CreateStoreAsync("only");
         await owner.KeyValueStore("only").PutStringAsync("k", "v");

@@ -28,7 +28,7 @@ public sealed class RestoredCopyTests : IDisposable
     [Fact]
     public async Task A_store_comes_back_as_of_a_time_and_serves_nothing_before()
     {
-        await using PlacedCluster cluster = await StartAsync(1);
+        await using TestCluster cluster = await StartAsync(1);
         ReplicationClient client = cluster.Connect();
         (RemoteKeyValueStore store, RemoteKeyValueStore copy) = (client.KeyValueStore("kv"), client.KeyValueStore("c"));
         var keys = KeyFile.Create(Path.Combine(_folder.FullName, "key"));
@@ -75,7 +75,7 @@ public sealed class RestoredCopyTests : IDisposable
     [Fact]
     public async Task An_interrupted_restore_of_partitions_continues_after_a_backup_a_move_and_a_restart()
     {
-        await using PlacedCluster cluster = await StartAsync(2);
+        await using TestCluster cluster = await StartAsync(2);
         await cluster.CreateAsync("shop", replicas: 1, partitions: 2);
         ReplicationClient client = cluster.Connect();
         var shop = await client.OpenPartitionedStoreAsync("shop");
@@ -95,7 +95,7 @@ public sealed class RestoredCopyTests : IDisposable
         BackupInfo meanwhile = await BackUpAsync(client);
         await cluster.DrainAsync(2);
         await cluster[1].DisposeAsync();
-        await cluster.Nodes.StartAsync(1);
+        await cluster.StartNodesAsync(1);
         await RefusedAsync(() => DescribeAsync(client.KeyValueStore("c#0/2")));
         pages.Clear();
         CopyResult result = await RestoreAsync(client, options, (step, send) =>
@@ -120,7 +120,7 @@ public sealed class RestoredCopyTests : IDisposable
     [InlineData(2)]
     public async Task A_restore_continues_after_a_recovery_unless_that_emptied_a_partition(int replicas)
     {
-        await using PlacedCluster cluster = await StartAsync(2);
+        await using TestCluster cluster = await StartAsync(2);
         await cluster.CreateAsync("shop", replicas, partitions: 2);
         ReplicationClient client = cluster.Connect(1);
         var shop = await client.OpenPartitionedStoreAsync("shop");
@@ -132,7 +132,7 @@ public sealed class RestoredCopyTests : IDisposable
             () => RestoreAsync(client, options, (step, send) => step.Opens ? throw new IOException() : send()));
         await cluster[2].DisposeAsync();
 
-        string id = cluster.ClusterId.ToString();
+        string id = cluster.Id.ToString();
         var plan = await client.Recovery.RecoverAsync(new() { LostNodes = { 2 }, AcceptDataLoss = id }, default);
 
         string[] lost = [.. plan.Groups.Where(group => group.SourceNode == 0).Select(group => group.Name)];
@@ -157,7 +157,7 @@ public sealed class RestoredCopyTests : IDisposable
     [InlineData(true, 5, 2)]
     public async Task A_log_is_cut_at_the_time_between_its_backups(bool hasEarlierBackup, long trim, int restored)
     {
-        await using PlacedCluster cluster = await StartAsync(1);
+        await using TestCluster cluster = await StartAsync(1);
         ReplicationClient client = cluster.Connect();
         await client.CreateStoreAsync("events", GroupKind.ReplicatedLog);
         RemoteReplicatedLog log = client.ReplicatedLog("events");
@@ -196,10 +196,10 @@ public sealed class RestoredCopyTests : IDisposable
     [Fact]
     public async Task A_store_in_etcd_mode_keeps_it_and_jumps_although_leaders_change()
     {
-        await using PlacedCluster cluster = await StartAsync(3);
+        await using TestCluster cluster = await StartAsync(3);
         ReplicationClient client = cluster.Connect();
         KeyValueStore store = cluster[1].KeyValueStore("kv");
-        await PlacedCluster.RetryAsync(async () =>
+        await PlacedGroups.RetryAsync(async () =>
         {
             await new StoreWriter(store.Replica)
                 .ExecuteAsync(StoreCommand.Of(StoreCommandKind.EnableEtcd), "", default);
@@ -211,24 +211,24 @@ public sealed class RestoredCopyTests : IDisposable
 
         await RestoreAsync(client, new() { Groups = ["kv"] }, async (_, send) =>
         {
-            await LoopbackCluster.UntilAsync(
-                () => Task.FromResult(Enumerable.Range(1, 3).All(node => cluster[node].FindGroup("c") is not null)));
+            await Wait.UntilAsync(
+                () => Enumerable.Range(1, 3).All(node => cluster[node].FindGroup("c") is not null));
             Task<RestoreStatus> sent = send();
-            await PlacedCluster.RetryAsync(() => client.TransferLeadershipAsync("c", new((steps++ % 3) + 1)));
+            await PlacedGroups.RetryAsync(() => client.TransferLeadershipAsync("c", new((steps++ % 3) + 1)));
             return await sent;
         });
 
         Assert.Equal(await DescribeAsync(client.KeyValueStore("kv")), await DescribeAsync(client.KeyValueStore("c")));
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(Enumerable.Range(1, 3).All(node =>
+        await Wait.UntilAsync(() => Enumerable.Range(1, 3).All(node =>
             cluster[node].FindGroup("c")!.Store!.Replica.Head
-                is { IsEtcd: true, IsPrimary: true, Revision: > 1L << 36 })));
+                is { IsEtcd: true, IsPrimary: true, Revision: > 1L << 36 }));
     }
 
-    private static async Task<PlacedCluster> StartAsync(int nodes)
+    private static async Task<TestCluster> StartAsync(int nodes)
     {
-        PlacedCluster cluster = await PlacedCluster.StartAsync(nodes);
-        await LoopbackCluster.UntilAsync(
-            () => Task.FromResult(Enumerable.Range(1, nodes).All(node => cluster[node].Router.View.Catalog.HasRecord)));
+        TestCluster cluster = await TestCluster.StartOnLoopbackAsync(nodes);
+        await Wait.UntilAsync(
+            () => Enumerable.Range(1, nodes).All(node => cluster[node].Router.View.Catalog.HasRecord));
         return cluster;
     }
 
@@ -246,7 +246,7 @@ public sealed class RestoredCopyTests : IDisposable
     private async Task<BackupInfo> BackUpAsync(ReplicationClient client)
     {
         BackupInfo? backup = null;
-        await PlacedCluster.RetryAsync(async () => backup = await client.BackupAsync(Storage));
+        await PlacedGroups.RetryAsync(async () => backup = await client.BackupAsync(Storage));
         return backup!;
     }
 

@@ -225,7 +225,7 @@ internal sealed class Rows(Scene scene, bool isRecent)
         GeoStatus status = await links.GetStatusAsync();
         if ((await scene.Primary.Client.Links(group).GetStatusAsync()).Links.Count > 0)
         {
-            await LoopbackCluster.UntilAsync(async () =>
+            await Wait.UntilAsync(async () =>
                 (status = await links.GetStatusAsync()).Role == GeoRole.Fenced || await scene.IsCopiedAsync(group));
             if (status.Role != GeoRole.Fenced)
             {
@@ -236,7 +236,7 @@ internal sealed class Rows(Scene scene, bool isRecent)
             return "`Fenced`: `link failback`";
         }
 
-        await LoopbackCluster.UntilAsync(async () => (await links.GetStatusAsync()).Links[0].Error is not null);
+        await Wait.UntilAsync(async () => (await links.GetStatusAsync()).Links[0].Error is not null);
         LinkUpdate update = new(Link) { Source = scene.Primary.Address };
         try
         {

@@ -40,28 +40,9 @@ internal sealed class Scene : IAsyncDisposable
     public List<IAsyncDisposable> Owned { get; } = [];
 
     /// <summary>Repeats a call that an election or a reconnection interrupted.</summary>
-    public static async Task<T> RetryAsync<T>(Func<Task<T>> call)
-    {
-        using CancellationTokenSource patience = new(LoopbackCluster.Patience);
-        while (true)
-        {
-            try
-            {
-                return await call();
-            }
-            catch (Exception e) when (!patience.IsCancellationRequested && e is QuorumUnavailableException
-                or WriteFailedException or NotPrimaryException or LinkException { Error: LinkError.Unavailable })
-            {
-                await Task.Delay(50);
-            }
-        }
-    }
+    public static Task<T> RetryAsync<T>(Func<Task<T>> call) => Wait.RetryAsync(call, IsTransient);
 
-    public static Task RetryAsync(Func<Task> call) => RetryAsync(async () =>
-    {
-        await call();
-        return true;
-    });
+    public static Task RetryAsync(Func<Task> call) => Wait.RetryAsync(call, IsTransient);
 
     public async Task StartAsync()
     {
@@ -78,7 +59,7 @@ internal sealed class Scene : IAsyncDisposable
     public Task OnStandbyAsync(Func<GroupLinks, Task> call) =>
         ForBothAsync(group => RetryAsync(() => call(Standby.Client.Links(group))));
 
-    public Task CopyAsync() => ForBothAsync(group => LoopbackCluster.UntilAsync(() => IsCopiedAsync(group)));
+    public Task CopyAsync() => ForBothAsync(group => Wait.UntilAsync(() => IsCopiedAsync(group)));
 
     public async Task<bool> IsCopiedAsync(string group)
     {
@@ -95,7 +76,7 @@ internal sealed class Scene : IAsyncDisposable
         await OnStandbyAsync(promote);
         (Primary, Standby) = (Standby, Primary);
         await Standby.StartAsync();
-        await OnStandbyAsync(links => LoopbackCluster.UntilAsync(
+        await OnStandbyAsync(links => Wait.UntilAsync(
             async () => (await links.GetStatusAsync()).Role is GeoRole.Standby or GeoRole.Fenced));
     }
 
@@ -121,18 +102,8 @@ internal sealed class Scene : IAsyncDisposable
         Directory.Delete(_folder, recursive: true);
     }
 
+    private static bool IsTransient(Exception error) => error is QuorumUnavailableException or WriteFailedException
+        or NotPrimaryException or LinkException { Error: LinkError.Unavailable };
+
     private static Task ForBothAsync(Func<string, Task> call) => Task.WhenAll(call(StoreName), call(LogName));
-
-    private sealed class SkippingClock : TimeProvider
-    {
-        private long _ticks;
-
-        private TimeSpan Skipped => new(Interlocked.Read(ref _ticks));
-
-        public void Skip(TimeSpan time) => Interlocked.Add(ref _ticks, time.Ticks);
-
-        public override long GetTimestamp() => base.GetTimestamp() + (long)(Skipped.TotalSeconds * TimestampFrequency);
-
-        public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + Skipped;
-    }
 }

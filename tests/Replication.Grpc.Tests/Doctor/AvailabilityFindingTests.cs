@@ -1,6 +1,5 @@
 using Replication.Errors;
 using Replication.Grpc.Doctor;
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Remote;
 using Replication.Grpc.Tests.Scaling;
 using Replication.Grpc.Tests.Stores;
@@ -21,7 +20,7 @@ public sealed class AvailabilityFindingTests : DoctorTest
         await Client.ExpectHealthyAsync();
 
         // Until the founders have agreed on the record, the right remedy is recover-quorum.
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(Cluster[1].Placement.View.Placement.HasRecord));
+        await Wait.UntilAsync(() => Cluster[1].Placement.View.Placement.HasRecord);
         await Cluster[3].DisposeAsync();
         Diagnosis one = await Client.ExpectAsync(
             [UnreachableNode, NoFaultTolerance],
@@ -43,7 +42,7 @@ public sealed class AvailabilityFindingTests : DoctorTest
         ReplicationException error = await Assert.ThrowsAsync<ReplicationException>(() => Client.ExamineAsync());
         Assert.StartsWith("Cannot reach", error.Message, StringComparison.Ordinal);
 
-        await Cluster.StartAsync(1, 2, 3);
+        await Cluster.StartNodesAsync(1, 2, 3);
         await Client.ExpectHealthyAsync();
     }
 
@@ -70,7 +69,7 @@ public sealed class AvailabilityFindingTests : DoctorTest
     [Fact]
     public async Task A_node_that_only_the_doctor_cannot_reach_costs_no_tolerance()
     {
-        Uri unused = TestNode.Members(1)[0].Address;
+        Uri unused = TestCluster.OnLoopback(1)[0].Address;
         Configure = (_, options) => options.AdvertisedAddresses[new(3)] = unused;
         await StartAsync();
 
@@ -108,7 +107,7 @@ public sealed class AvailabilityFindingTests : DoctorTest
             Array.ForEach(Members, member => options.AdvertisedAddresses[member.NodeId] = balancer.Address);
         await StartAsync();
         using ReplicationClient balanced =
-            new(new() { Endpoints = { balancer.Address }, ConnectTimeout = LoopbackCluster.Patience });
+            new(new() { Endpoints = { balancer.Address }, ConnectTimeout = Wait.Patience });
 
         Diagnosis healthy = await balanced.ExpectAsync([]);
         Assert.False(healthy.IsComplete);
@@ -116,7 +115,7 @@ public sealed class AvailabilityFindingTests : DoctorTest
 
         // The dashboard's survey uses the peers' own addresses.
         var transport = (GrpcTransport)Cluster[2].Definition.Transport;
-        Surveys.Survey survey = await transport.Services.SurveyAsync(LoopbackCluster.Patience, default);
+        Surveys.Survey survey = await transport.Services.SurveyAsync(Wait.Patience, default);
         Assert.Equal([1, 2, 3], survey.Nodes.Select(node => node.Report?.NodeId));
 
         await Cluster[3].DisposeAsync();
@@ -139,7 +138,7 @@ public sealed class AvailabilityFindingTests : DoctorTest
             await Client.ChangeMembershipAsync(group, new() { Removed = [new(3)] });
         }
 
-        await Cluster.StartAsync(3);
+        await Cluster.StartNodesAsync(3);
 
         Diagnosis diagnosis =
             await Client.ExpectAsync([NoFaultTolerance, NotAMember], d => d.Has(NotAMember, Warning, 3));
@@ -149,9 +148,9 @@ public sealed class AvailabilityFindingTests : DoctorTest
     [Fact]
     public async Task Endpoints_of_two_clusters_are_refused()
     {
-        ClusterMember[] strangers = TestNode.Members(1);
-        await using LoopbackCluster other = new(strangers) { ClusterId = Guid.NewGuid() };
-        await other.StartAsync(1);
+        ClusterMember[] strangers = TestCluster.OnLoopback(1);
+        await using TestCluster other = new(strangers) { Id = Guid.NewGuid() };
+        await other.StartNodesAsync(1);
         ClientOptions.Endpoints.Add(strangers[0].Address);
         await StartAsync();
 
@@ -192,10 +191,10 @@ public sealed class AvailabilityFindingTests : DoctorTest
         for (byte i = 1; i <= 16; i++)
         {
             byte[] key = [i];
-            await LoopbackCluster.UntilAsync(async () => (await Store.PutAsync(key, value)).Revision > 0);
+            await Wait.UntilAsync(async () => (await Store.PutAsync(key, value)).Revision > 0);
 
             // Node 2 must not fall behind the log too: the later writes would wait a minute for its snapshot.
-            await GrowingCluster.RepeatAsync(() => Cluster[2].ReadBarrierAsync("kv"));
+            await Growth.RepeatAsync(() => Cluster[2].ReadBarrierAsync("kv"));
         }
 
         await RestartBehindTheLogAsync(() => Store.FillAsync("big", 256 << 10), "kv");

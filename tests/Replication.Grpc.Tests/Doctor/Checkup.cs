@@ -7,7 +7,7 @@ namespace Replication.Grpc.Tests.Doctor;
 internal static class Checkup
 {
     public static readonly DoctorOptions Quick =
-        new() { Sample = TimeSpan.FromMilliseconds(200), Timeout = LoopbackCluster.Patience };
+        new() { Sample = TimeSpan.FromMilliseconds(200), Timeout = Wait.Patience };
 
     // A busy machine can really cause these for a while. Any other unexpected finding is a false alarm.
     private static readonly FindingKind[] Passing =
@@ -36,7 +36,7 @@ internal static class Checkup
             }
 
             Assert.True(
-                found.IsSubsetOf([.. kinds, .. Passing]) && Stopwatch.GetElapsedTime(start) < LoopbackCluster.Patience,
+                found.IsSubsetOf([.. kinds, .. Passing]) && Stopwatch.GetElapsedTime(start) < Wait.Patience,
                 string.Join('\n', [
                     $"Expected [{string.Join(", ", kinds)}].",
                     .. diagnosis.Findings.Select(finding => $"{finding.Severity} {finding.Kind}: {finding.Evidence}"),

@@ -8,7 +8,7 @@ public sealed class ConnectionFindingTests : DoctorTest
     [Fact]
     public async Task A_follower_that_cannot_connect_to_the_other_is_reported_with_the_reason()
     {
-        Define = LoopbackCluster.PreferFirstNode;
+        Define = TestCluster.PreferFirstNode;
         Configure = (node, options) => options.PeerAddresses[new(3)] = Members[node == 2 ? 0 : 2].Address;
         await StartAsync();
 

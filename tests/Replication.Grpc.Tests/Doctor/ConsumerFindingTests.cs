@@ -3,7 +3,6 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Dashboard;
 using Replication.Grpc.Doctor;
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Telemetry;
 using Replication.Log;
 
@@ -14,13 +13,13 @@ public sealed class ConsumerFindingTests
     [Fact]
     public async Task Metrics_the_dashboard_and_the_doctor_follow_a_consumer_until_it_is_deleted()
     {
-        var members = TestNode.Members(1);
-        await using LoopbackCluster cluster =
-            new(members) { ClusterId = Guid.NewGuid(), Define = node => node.ReplicatedLogs.Add("log") };
-        await cluster.StartAsync(1);
+        var members = TestCluster.OnLoopback(1);
+        await using TestCluster cluster =
+            new(members) { Id = Guid.NewGuid(), Define = node => node.ReplicatedLogs.Add("log") };
+        await cluster.StartNodesAsync(1);
         using ReplicationClient client =
-            new(new() { Endpoints = { members[0].Address }, ConnectTimeout = LoopbackCluster.Patience });
-        using Measurements metrics = new(cluster.ClusterId);
+            new(new() { Endpoints = { members[0].Address }, ConnectTimeout = Wait.Patience });
+        using Measurements metrics = new(cluster.Id);
         ReplicatedLog log = cluster[1].ReplicatedLog("log");
         await log.ClaimConsumerAsync("c", "worker", TimeSpan.FromHours(1));
         await log.AppendBatchAsync([.. Enumerable.Repeat(new LogMessage(new byte[2]), 5)]);
@@ -40,7 +39,7 @@ public sealed class ConsumerFindingTests
             Diagnosis diagnosis = await client.ExamineAsync();
             Assert.Equal(findings, diagnosis.Findings.Select(finding => finding.Kind)
                 .Where(kind => kind is FindingKind.LaggingConsumer or FindingKind.TrimmedConsumer));
-            var survey = await client.CreateSurvey().RunAsync(LoopbackCluster.Patience, default);
+            var survey = await client.CreateSurvey().RunAsync(Wait.Patience, default);
             ConsumerView view = Assert.Single(SurveyView.Of(survey, 1).Consumers);
             Assert.Equal((status, lag), (view.Status, view.Lag));
             Assert.Equal(lag, metrics.Gauge(MetricNames.ConsumerLag, 1)["log c"]);

@@ -25,7 +25,7 @@ public sealed class DamageFindingTests : DoctorTest
         await StartAsync();
         await PutAsync(Store);
         string folder = DirectoryLayout.StateOf(GroupId.FromName("kv"));
-        await LoopbackCluster.UntilAsync(() =>
+        await Wait.UntilAsync(() =>
         {
             foreach (string name in FilesOf(3).List(folder).Where(name => Path.GetExtension(name) == ".table"))
             {
@@ -40,7 +40,7 @@ public sealed class DamageFindingTests : DoctorTest
         Assert.Contains(folder, diagnosis.Only(DamagedData).Evidence, StringComparison.Ordinal);
 
         // This client knows only the damaged node.
-        ReplicationClientOptions options = new() { ConnectTimeout = LoopbackCluster.Patience };
+        ReplicationClientOptions options = new() { ConnectTimeout = Wait.Patience };
         options.Endpoints.Add(Members[2].Address);
         using ReplicationClient client = new(options);
         RemoteKeyValueStore remote = client.KeyValueStore("kv");
@@ -49,7 +49,7 @@ public sealed class DamageFindingTests : DoctorTest
         await PutAsync(remote);
 
         _mayRepair = true;
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(Cluster[3].Status("kv").Damage is null));
+        await Wait.UntilAsync(() => Cluster[3].Status("kv").Damage is null);
         await Client.ExpectHealthyAsync();
     }
 
@@ -71,31 +71,22 @@ public sealed class DamageFindingTests : DoctorTest
         Assert.Contains("'identity'", diagnosis.Only(kind).Evidence, StringComparison.Ordinal);
 
         _mayRepair = true;
-        await LoopbackCluster.UntilAsync(
-            () => Task.FromResult(Cluster[3].Scrub is { DamagedFile: null, AccessProblem: null }));
+        await Wait.UntilAsync(
+            () => Cluster[3].Scrub is { DamagedFile: null, AccessProblem: null });
         await Client.ExpectHealthyAsync();
     }
 
-    private static Task PutAsync(IKeyValueStore store) => LoopbackCluster.UntilAsync(async () =>
+    private static Task PutAsync(IKeyValueStore store) => Wait.UntilAsync(async () =>
         (await store.PutAsync(Key, RandomNumberGenerator.GetBytes(100 << 10))).Outcome == WriteOutcome.Committed);
 
-    internal sealed class Filter(ITransport inner, Func<PeerMessage, bool> passes) : ITransport
+    internal sealed class Filter(ITransport inner, Func<PeerMessage, bool> passes) : DelegatingTransport(inner)
     {
-        public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken) =>
-            inner.StartAsync(handler, cancellationToken);
-
-        public void Send(NodeId receiver, PeerMessage message)
+        public override void Send(NodeId receiver, PeerMessage message)
         {
             if (passes(message))
             {
-                inner.Send(receiver, message);
+                base.Send(receiver, message);
             }
         }
-
-        public void SetMembers(IReadOnlyList<ClusterMember> members) => inner.SetMembers(members);
-
-        public int ProtocolVersionOf(NodeId peer) => inner.ProtocolVersionOf(peer);
-
-        public ValueTask DisposeAsync() => inner.DisposeAsync();
     }
 }

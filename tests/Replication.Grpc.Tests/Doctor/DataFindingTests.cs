@@ -85,7 +85,7 @@ public sealed class DataFindingTests : DoctorTest
         await Client.ExpectHealthyAsync();
 
         await Cluster[1].DisposeAsync();
-        await Cluster.StartAsync(1);
+        await Cluster.StartNodesAsync(1);
 
         Assert.All((await Client.ExpectHealthyAsync()).Comparisons, group => Assert.Equal([1, 2, 3], group.Equal));
     }
@@ -108,13 +108,13 @@ public sealed class DataFindingTests : DoctorTest
     private async Task RestartWithValuesOnDiskAsync()
     {
         var written = Cluster[1].Status("kv").Raft.CommitIndex;
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             await Store.FillAsync("padding", 32 << 10);
             return Cluster[3].Status("kv").CheckpointId.Index > written;
         });
         await Cluster[3].DisposeAsync();
-        await Cluster.StartAsync(3);
+        await Cluster.StartNodesAsync(3);
     }
 
     private async Task FillAsync(int keys = Keys)
@@ -122,7 +122,7 @@ public sealed class DataFindingTests : DoctorTest
         foreach (int[] numbers in Enumerable.Range(0, keys).Chunk(1000))
         {
             KeyValueBatch batch = numbers.Aggregate(new KeyValueBatch(), (all, i) => all.Put(Key(i), Key(i)));
-            await LoopbackCluster.UntilAsync(async () => (await Store.WriteAsync(batch)).Revision > 0);
+            await Wait.UntilAsync(async () => (await Store.WriteAsync(batch)).Revision > 0);
         }
     }
 

@@ -31,7 +31,7 @@ public sealed class DiagnosticsRouteTests() : GuardedNodeTest("eu")
     [Fact]
     public async Task A_node_certificate_reads_reports_only_while_it_is_a_member_and_never_hashes()
     {
-        Survey survey = await Transport.Services.SurveyAsync(LoopbackCluster.Patience, default);
+        Survey survey = await Transport.Services.SurveyAsync(Wait.Patience, default);
         Assert.Equal([3, 3], survey.Nodes.Select(node => node.Report?.Groups.Count));
 
         ReplicationClient member = Holding(TestAuthority.NodeUri(MemoryJudge.Cluster, 2));
@@ -49,12 +49,12 @@ public sealed class DiagnosticsRouteTests() : GuardedNodeTest("eu")
             ["audit", "log"], (await ReportAsync(member)).Report!.Groups.Select(group => group.Status.Group).Order());
         await RemoveAsync("log");
         await RemoveAsync("audit");
-        await LoopbackCluster.UntilAsync(async () => (await ReportAsync(member)).State == NodeState.Denied);
+        await Wait.UntilAsync(async () => (await ReportAsync(member)).State == NodeState.Denied);
 
         Task RemoveAsync(string group) => DoctorAs("root").ChangeMembershipAsync(group, new() { Removed = [new(2)] });
 
         static async Task<SurveyedNode> ReportAsync(ReplicationClient client) =>
-            (await client.CreateSurvey().RunAsync(LoopbackCluster.Patience, default)).Nodes[0];
+            (await client.CreateSurvey().RunAsync(Wait.Patience, default)).Nodes[0];
     }
 
     [Theory]
@@ -94,7 +94,7 @@ public sealed class DiagnosticsRouteTests() : GuardedNodeTest("eu")
         await Local.GetAsync("secret");
         using HashCall first = Open("root"), second = Open("root");
         DataPosition position = null!;
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             await AskAsync(first);
             position = (await AskAsync(second)).Position;
@@ -109,7 +109,7 @@ public sealed class DiagnosticsRouteTests() : GuardedNodeTest("eu")
         });
         Assert.Equal(Outcome.Expired, (await AskAsync(second, position)).Outcome);
 
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             await AskAsync(first);
             return (await AskAsync(first, new() { LogTime = long.MaxValue })).Outcome == Outcome.Behind;
@@ -129,7 +129,7 @@ public sealed class DiagnosticsRouteTests() : GuardedNodeTest("eu")
         (await Assert.ThrowsAsync<RpcException>(() => AskAsync(call, group: group))).StatusCode;
 
     private HashCall Open(string subject) => new NodeDiagnostics.NodeDiagnosticsClient(RawChannel())
-        .HashData(Bearer(subject), DateTime.UtcNow + (2 * LoopbackCluster.Patience));
+        .HashData(Bearer(subject), DateTime.UtcNow + (2 * Wait.Patience));
 
     private ReplicationClient DoctorAs(string subject) =>
         Connect(options => (options.Token, options.DiscoverMembers) = (Issuer.Issue(subject), true));

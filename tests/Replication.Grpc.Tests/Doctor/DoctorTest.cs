@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
 using Replication.Kv;
@@ -19,7 +18,7 @@ public abstract class DoctorTest : IAsyncLifetime
     private readonly List<Task> _writers = [];
     private volatile bool _isStopping;
 
-    protected ClusterMember[] Members { get; set; } = TestNode.Members(3);
+    protected ClusterMember[] Members { get; set; } = TestCluster.OnLoopback(3);
 
     protected Action<ReplicaHostDefinition> Define { get; set; } = _ => { };
 
@@ -27,13 +26,13 @@ public abstract class DoctorTest : IAsyncLifetime
 
     protected Func<ITransport, ITransport> Decorate { get; set; } = transport => transport;
 
-    protected ReplicationClientOptions ClientOptions { get; } = new() { ConnectTimeout = LoopbackCluster.Patience };
+    protected ReplicationClientOptions ClientOptions { get; } = new() { ConnectTimeout = Wait.Patience };
 
     protected ReplicationClient Client { get; private set; } = null!;
 
     protected KeyValueStore Store => Cluster[1].KeyValueStore("kv");
 
-    private protected LoopbackCluster Cluster { get; private set; } = null!;
+    private protected TestCluster Cluster { get; private set; } = null!;
 
     public Task InitializeAsync() => Task.CompletedTask;
 
@@ -51,14 +50,14 @@ public abstract class DoctorTest : IAsyncLifetime
         {
             Define = Define,
             Engines = engines ?? ReplicaHostDefinition.DefaultEngines,
-            Configure = Configure,
-            DiskOf = FaultsOf,
-            HostTimeOf = ClockOf,
-            Decorate = Decorate,
+            ConfigureTransport = Configure,
+            NewDisk = FaultsOf,
+            TimeOf = ClockOf,
+            WrapTransport = Decorate,
         };
         ClientOptions.Endpoints.Add(Members[0].Address);
         Client = new(ClientOptions);
-        await Cluster.StartAsync([.. Members.Select(member => member.NodeId.Value)]);
+        await Cluster.StartNodesAsync([.. Members.Select(member => member.NodeId.Value)]);
         if (engines is null)
         {
             await Store.FillAsync("first");
@@ -101,13 +100,13 @@ public abstract class DoctorTest : IAsyncLifetime
         await Cluster[3].DisposeAsync();
         await write();
         var missed = groups.ToDictionary(group => group, group => Cluster[1].Status(group).Raft.CommitIndex);
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             await write();
             return groups.All(group => Enumerable.Range(1, 2)
                 .All(node => Cluster[node].Status(group).Raft.CompactedIndex > missed[group]));
         });
-        await Cluster.StartAsync(3);
+        await Cluster.StartNodesAsync(3);
     }
 
     private ShiftedClock ClockOf(int node) => _clocks.GetOrAdd(node, _ => new());

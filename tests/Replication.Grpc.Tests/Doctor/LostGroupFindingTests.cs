@@ -28,8 +28,8 @@ public sealed class LostGroupFindingTests
     [InlineData(GroupKind.StateMachine)]
     public async Task A_group_whose_log_never_reached_the_survivor_must_be_replaced(GroupKind kind)
     {
-        ClusterMember[] members = TestNode.Members(2);
-        await using LoopbackCluster cluster = await StartWithoutLogOnFirstNodeAsync(members, Define);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
+        await using TestCluster cluster = await StartWithoutLogOnFirstNodeAsync(members, Define);
         using ReplicationClient client = Connect(members[0]);
 
         Finding finding = await RecoverAsync(cluster, client, survivor: 1, lost: [2]);
@@ -59,15 +59,15 @@ public sealed class LostGroupFindingTests
     [Fact]
     public async Task A_store_that_was_pinned_to_the_lost_nodes_must_be_replaced()
     {
-        await using GrowingCluster cluster = await GrowingCluster.StartAsync(4, node => node.KeyValueStores.Add(Lost));
-        await UntilAsync(() => cluster.Nodes[1].Placement.View.Placement.Roster.Find(LostId) is not null);
-        await GrowingCluster.RepeatAsync(
+        await using TestCluster cluster = await Growth.StartAsync(4, node => node.KeyValueStores.Add(Lost));
+        await UntilAsync(() => cluster[1].Placement.View.Placement.Roster.Find(LostId) is not null);
+        await Growth.RepeatAsync(
             () => cluster.Client.ChangeMembershipAsync(Lost, new() { Removed = [new(3)] }));
-        await UntilAsync(() => cluster.Nodes[1].Placement.View.Placement.Roster.Find(LostId)!.IsPinned);
+        await UntilAsync(() => cluster[1].Placement.View.Placement.Roster.Find(LostId)!.IsPinned);
         await cluster.AddAsync(4);
         using ReplicationClient client = Connect(cluster.Members[3]);
 
-        Finding finding = await RecoverAsync(cluster.Nodes, client, survivor: 4, lost: [1, 2, 3]);
+        Finding finding = await RecoverAsync(cluster, client, survivor: 4, lost: [1, 2, 3]);
 
         await AssertEmptyingCuresAsync(client, finding);
     }
@@ -75,8 +75,8 @@ public sealed class LostGroupFindingTests
     [Fact]
     public async Task A_store_without_a_log_is_still_lost_after_an_offline_recovery()
     {
-        ClusterMember[] members = TestNode.Members(2);
-        await using LoopbackCluster cluster =
+        ClusterMember[] members = TestCluster.OnLoopback(2);
+        await using TestCluster cluster =
             await StartWithoutLogOnFirstNodeAsync(members, node => node.KeyValueStores.Add(Lost));
         using ReplicationClient client = Connect(members[0]);
         await RecoverAsync(cluster, client, survivor: 1, lost: [2]);
@@ -89,8 +89,8 @@ public sealed class LostGroupFindingTests
     [Fact]
     public async Task A_store_whose_last_replica_is_damaged_must_be_salvaged()
     {
-        ClusterMember[] members = TestNode.Members(2);
-        await using LoopbackCluster cluster = WithoutRepair(members);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
+        await using TestCluster cluster = WithoutRepair(members);
         using ReplicationClient client = Connect(members[0]);
 
         Finding finding = await RecoverWithDamageAsync(cluster, client, older: [], lost: [2]);
@@ -103,8 +103,8 @@ public sealed class LostGroupFindingTests
     [InlineData(true)]
     public async Task A_store_whose_newest_replica_is_damaged_can_continue_from_an_older_one(bool isOffline)
     {
-        ClusterMember[] members = TestNode.Members(4);
-        await using LoopbackCluster cluster = WithoutRepair(members);
+        ClusterMember[] members = TestCluster.OnLoopback(4);
+        await using TestCluster cluster = WithoutRepair(members);
         using ReplicationClient client = Connect(members[1]);
 
         Finding finding = await RecoverWithDamageAsync(cluster, client, older: [2], lost: [3, 4]);
@@ -120,29 +120,29 @@ public sealed class LostGroupFindingTests
     }
 
     // As after a compaction, a damaged replica cannot pass on the entries that its peers lack.
-    private static LoopbackCluster WithoutRepair(ClusterMember[] members) => new(members)
+    private static TestCluster WithoutRepair(ClusterMember[] members) => new(members)
     {
         Define = node => node.KeyValueStores.Add(Lost),
-        Decorate = transport => new DamageFindingTests.Filter(transport, message => message is not RepairEntries),
+        WrapTransport = transport => new DamageFindingTests.Filter(transport, message => message is not RepairEntries),
     };
 
-    private static async Task RecoverOfflineAsync(LoopbackCluster cluster, int survivor)
+    private static async Task RecoverOfflineAsync(TestCluster cluster, int survivor)
     {
         await cluster[survivor].DisposeAsync();
-        QuorumRecovery.Execute(cluster.Disks[survivor], cluster.ClusterId, "test");
-        await cluster.StartAsync(survivor);
+        QuorumRecovery.Execute(cluster.Disks[survivor], cluster.Id, "test");
+        await cluster.StartNodesAsync(survivor);
     }
 
     // Node 1 has the last write and loses its table. Returns the doctor's finding after the recovery.
     private static async Task<Finding> RecoverWithDamageAsync(
-        LoopbackCluster cluster, ReplicationClient client, int[] older, int[] lost)
+        TestCluster cluster, ReplicationClient client, int[] older, int[] lost)
     {
-        await cluster.StartAsync([1, .. older, .. lost]);
+        await cluster.StartNodesAsync([1, .. older, .. lost]);
         await Task.WhenAll(older.Append(1).Select(node => UntilOtherStoreSurvivesAsync(cluster[node])));
         await UntilAsync(() => older.All(node => cluster[node].Status(Lost).AppliedId.Index.Value > 1));
         await Task.WhenAll(older.Select(node => cluster[node].DisposeAsync().AsTask()));
         await cluster[1].KeyValueStore(Lost).FillAsync("last", 100 << 10);
-        await GrowingCluster.RepeatAsync(() => cluster[1].ReadBarrierAsync(Lost));
+        await Growth.RepeatAsync(() => cluster[1].ReadBarrierAsync(Lost));
         LogIndex written = cluster[1].Status(Lost).AppliedId.Index;
         await UntilAsync(() =>
         {
@@ -156,7 +156,7 @@ public sealed class LostGroupFindingTests
             cluster.Disks[1].Delete($"{folder}/{name}");
         }
 
-        await cluster.StartAsync([1, .. older]);
+        await cluster.StartNodesAsync([1, .. older]);
         await UntilAsync(() => cluster[1].Status(Lost).Damage is not null);
 
         await client.Recovery.RecoverAsync(new() { LostNodes = { lost }, AcceptDataLoss = ClusterId }, default);
@@ -164,35 +164,32 @@ public sealed class LostGroupFindingTests
     }
 
     // Node 2 sends nothing for the group, so node 1 never gets an entry of it.
-    private static async Task<LoopbackCluster> StartWithoutLogOnFirstNodeAsync(
+    private static async Task<TestCluster> StartWithoutLogOnFirstNodeAsync(
         ClusterMember[] members, Action<ReplicaHostDefinition> define)
     {
         int started = 0;
-        LoopbackCluster cluster = new(members)
+        TestCluster cluster = new(members)
         {
             Define = define,
-            Decorate = transport => ++started == 2
+            WrapTransport = transport => ++started == 2
                 ? new DamageFindingTests.Filter(transport, message => message.Group != LostId)
                 : transport,
         };
-        await cluster.StartAsync(1, 2);
+        await cluster.StartNodesAsync(1, 2);
         return cluster;
     }
 
     private static ReplicationClient Connect(ClusterMember node) =>
-        new(new() { Endpoints = { node.Address }, CallTimeout = LoopbackCluster.Patience });
-
-    private static Task UntilAsync(Func<bool> condition) =>
-        LoopbackCluster.UntilAsync(() => Task.FromResult(condition()));
+        new(new() { Endpoints = { node.Address }, CallTimeout = Wait.Patience });
 
     // To survive, a replica needs more than its log's first entry.
     private static Task UntilOtherStoreSurvivesAsync(ReplicaHost host) => UntilAsync(() =>
-        host.Status(LoopbackCluster.Store).AppliedId.Index.Value > 1
+        host.Status("kv").AppliedId.Index.Value > 1
         && host.Placement.View is { Catalog.HasRecord: true } view && view.Placement.Roster.Find(LostId) is not null);
 
     // Returns the doctor's finding about the group after the recovery.
     private static async Task<Finding> RecoverAsync(
-        LoopbackCluster cluster, ReplicationClient client, int survivor, int[] lost)
+        TestCluster cluster, ReplicationClient client, int survivor, int[] lost)
     {
         await UntilOtherStoreSurvivesAsync(cluster[survivor]);
         await Task.WhenAll(lost.Select(node => cluster[node].DisposeAsync().AsTask()));

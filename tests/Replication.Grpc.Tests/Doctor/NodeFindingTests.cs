@@ -39,7 +39,7 @@ public sealed class NodeFindingTests : DoctorTest
         works.Reset();
         try
         {
-            await LoopbackCluster.UntilAsync(async () =>
+            await Wait.UntilAsync(async () =>
                 await Client.ExamineAsync(Checkup.Quick with { ComparesData = false }) is var hanging
                 && hanging.Has(SlowDisk, Critical, 3) && hanging.Has(NoFaultTolerance, Warning)
                 && hanging.Only(NoFaultTolerance).Evidence.Contains("3 has a hanging disk", StringComparison.Ordinal));
@@ -79,7 +79,7 @@ public sealed class NodeFindingTests : DoctorTest
         Assert.Contains("jumped 60 days", finding.Evidence, StringComparison.Ordinal);
 
         ClusterSurvey cluster = Client.CreateSurvey();
-        SurveyedNode node = (await cluster.RunAsync(LoopbackCluster.Patience, default)).Find(1)!;
+        SurveyedNode node = (await cluster.RunAsync(Wait.Patience, default)).Find(1)!;
         long now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
         Assert.Equal(StatusCode.InvalidArgument, await RefusalAsync(long.MaxValue));
         Assert.Equal(StatusCode.FailedPrecondition, await RefusalAsync(now));
@@ -87,8 +87,8 @@ public sealed class NodeFindingTests : DoctorTest
         await Client.ExpectAsync([ClockSkew]);
 
         Array.ForEach([1, 2, 3], id => ShiftClock(id, 2 * jump));
-        await LoopbackCluster.UntilAsync(
-            () => Task.FromResult(Enumerable.Range(1, 3).All(id => Cluster[id].UnconfirmedClockJump is null)));
+        await Wait.UntilAsync(
+            () => Enumerable.Range(1, 3).All(id => Cluster[id].UnconfirmedClockJump is null));
 
         async Task<ConfirmClockResponse> ConfirmAsync(long time) =>
             await cluster.ChannelTo(node)!.Diagnostics.ConfirmClockAsync(new() { UnixTimeMs = time });
@@ -101,7 +101,7 @@ public sealed class NodeFindingTests : DoctorTest
     public async Task An_expiring_certificate_is_reported_and_only_an_operator_compares_data_over_TLS()
     {
         using TestAuthority authority = new();
-        Members = TestNode.Members(3, "https");
+        Members = TestCluster.OnLoopback(3, "https");
         Configure = (node, options) =>
         {
             authority.Validity = TimeSpan.FromHours(node == 2 ? 30 : 480);
@@ -182,7 +182,7 @@ public sealed class NodeFindingTests : DoctorTest
         Define = definition => definition.Options.MemoryLimitBytes = 16 << 20;
         await StartAsync(new ObservedEngines(() => { }));
 
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             KeyValueBatch batch = Enumerable.Range(0, 1000)
                 .Aggregate(new KeyValueBatch(), (all, _) => all.Put(Guid.NewGuid().ToByteArray(), default));

@@ -2,7 +2,6 @@ using Recipes;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Scaling;
 using static Replication.Grpc.Doctor.FindingKind;
-using static Replication.Grpc.Tests.LoopbackCluster;
 
 namespace Replication.Grpc.Tests.Doctor;
 
@@ -46,7 +45,7 @@ public sealed class RecordFindingTests : DoctorTest
         {
             updated.SymmetricExceptWith([node]);
             await Cluster[node].DisposeAsync();
-            await Cluster.StartAsync(node);
+            await Cluster.StartNodesAsync(node);
             await UntilAsync(Cluster.Transports[node].Services.IsReadyAsync);
         }
     }
@@ -63,17 +62,17 @@ public sealed class RecordFindingTests : DoctorTest
             }
         };
         await StartAsync();
-        await GrowingCluster.RepeatAsync(() => Client.CreateStoreAsync("extra"));
+        await Growth.RepeatAsync(() => Client.CreateStoreAsync("extra"));
         await Cluster[3].DisposeAsync();
-        await GrowingCluster.RepeatAsync(() => Client.DeleteStoreAsync("extra"));
+        await Growth.RepeatAsync(() => Client.DeleteStoreAsync("extra"));
 
         declares = true;
-        await Cluster.StartAsync(3);
+        await Cluster.StartNodesAsync(3);
 
         await Client.ExpectAsync([DeletedStore], d => d.Has(DeletedStore, Severity.Critical, 3));
-        await GrowingCluster.RepeatAsync(() => Cluster[3].CreateStoreAsync("extra"));
+        await Growth.RepeatAsync(() => Cluster[3].CreateStoreAsync("extra"));
         await Client.ExpectHealthyAsync();
-        await GrowingCluster.RepeatAsync(() => Cluster[3].KeyValueStore("extra").GetStringAsync("k"));
+        await Growth.RepeatAsync(() => Cluster[3].KeyValueStore("extra").GetStringAsync("k"));
     }
 
     [Fact]
@@ -82,12 +81,12 @@ public sealed class RecordFindingTests : DoctorTest
         Define = node => node.KeyValueStores.Add("small");
         await StartAsync();
         await Client.ExpectHealthyAsync();
-        await GrowingCluster.RepeatAsync(() => Client.ChangeMembershipAsync("small", new() { Removed = [new(3)] }));
+        await Growth.RepeatAsync(() => Client.ChangeMembershipAsync("small", new() { Removed = [new(3)] }));
 
         Diagnosis diagnosis = await Client.ExpectAsync([PinnedGroup, NoFaultTolerance]);
 
         Assert.Equal("Run 'replication store update small --replicas all'.", diagnosis.Only(PinnedGroup).Remedy);
-        await GrowingCluster.RepeatAsync(() => Cluster[1].ClusterCalls.UnpinAsync("small", default));
+        await Growth.RepeatAsync(() => Cluster[1].ClusterCalls.UnpinAsync("small", default));
         await Client.ExpectHealthyAsync();
     }
 }

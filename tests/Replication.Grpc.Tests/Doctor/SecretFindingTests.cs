@@ -7,7 +7,6 @@ using Replication.Etcd;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Authorization;
 using Replication.Grpc.Tests.Etcd;
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Telemetry;
 using Replication.Storage.Files;
@@ -42,7 +41,7 @@ public sealed class SecretFindingTests : IDisposable
         Replace("policy", Policy);
         Replace("token-keys", issuer.Pem);
         Replace("etcd-passwords", "");
-        await using LoopbackCluster cluster = await StartAsync(access =>
+        await using TestCluster cluster = await StartAsync(access =>
         {
             (access.PolicyFile, access.TokenKeysFile) = (PathOf("policy"), PathOf("token-keys"));
             (access.TokenIssuer, access.TokenAudience) = ("idp", "store");
@@ -68,7 +67,7 @@ public sealed class SecretFindingTests : IDisposable
         await UntilUnusableAsync([]);
         Assert.Empty(await EvidenceAsync(root));
 
-        Task UntilUnusableAsync(string[] expected) => LoopbackCluster.UntilAsync(async () =>
+        Task UntilUnusableAsync(string[] expected) => Wait.UntilAsync(async () =>
         {
             await cluster.Transports[1].ReloadAsync();
             Dictionary<string, double> gauge = metrics.Gauge(MetricNames.StartupFileUnusable, 1);
@@ -79,7 +78,7 @@ public sealed class SecretFindingTests : IDisposable
     [Fact]
     public async Task An_etcd_port_that_needs_no_credentials_is_reported_unless_that_was_chosen()
     {
-        await using LoopbackCluster cluster = await StartAsync();
+        await using TestCluster cluster = await StartAsync();
         using ReplicationClient client = Connect(cluster, $"replication://{_id:D}/operator");
         await using (await EtcdServer.StartAsync(cluster[1], new() { Listen = EtcdCluster.AnyPort }))
         {
@@ -97,7 +96,7 @@ public sealed class SecretFindingTests : IDisposable
     public async Task An_idle_stream_does_not_keep_a_connection_open_beyond_its_certificate(bool onEtcdPort)
     {
         FastTimers clock = new();
-        await using LoopbackCluster cluster = await StartAsync(time: clock);
+        await using TestCluster cluster = await StartAsync(time: clock);
         await using EtcdServer etcd = await EtcdServer.StartAsync(cluster[1], new() { Listen = EtcdCluster.AnyPort });
         using X509Certificate2 own = _authority.Issue([]);
         using SocketsHttpHandler http = new() { UseProxy = false };
@@ -112,39 +111,39 @@ public sealed class SecretFindingTests : IDisposable
         clock.Shift = _authority.Validity;
 
         await Assert.ThrowsAsync<RpcException>(
-            () => watch.ResponseStream.MoveNext().WaitAsync(LoopbackCluster.Patience));
+            () => watch.ResponseStream.MoveNext().WaitAsync(Wait.Patience));
     }
 
     private static async Task<string[]> EvidenceAsync(
         ReplicationClient client, FindingKind kind = FindingKind.UnusableStartupFile) =>
         [.. (await client.ExamineAsync()).Findings.Where(each => each.Kind == kind).Select(each => each.Evidence)];
 
-    private async Task<LoopbackCluster> StartAsync(Action<AccessOptions>? configure = null, TimeProvider? time = null)
+    private async Task<TestCluster> StartAsync(Action<AccessOptions>? configure = null, TimeProvider? time = null)
     {
         Replace("certificate", _authority.Certificate.ExportCertificatePem());
-        LoopbackCluster cluster = new(TestNode.Members(1, "https"))
+        TestCluster cluster = new(TestCluster.OnLoopback(1, "https"))
         {
-            ClusterId = _id,
+            Id = _id,
             TransportTime = time,
             Define = node => node.Options.KeyWrapper = KeyFile.Create(PathOf("encryption-key")),
-            Configure = (node, options) =>
+            ConfigureTransport = (node, options) =>
             {
                 options.Certificate = _authority.IssueNode(_id, node);
                 options.CertificateFiles = new() { AuthorityPath = PathOf("certificate") };
                 configure?.Invoke(options.Access);
             },
         };
-        await cluster.StartAsync(1);
+        await cluster.StartNodesAsync(1);
         return cluster;
     }
 
-    private ReplicationClient Connect(LoopbackCluster cluster, string name) => new(new ReplicationClientOptions
+    private ReplicationClient Connect(TestCluster cluster, string name) => new(new ReplicationClientOptions
     {
         Endpoints = { cluster.Transports[1].Address! },
         ClusterId = _id,
         Authorities = { _authority.Certificate },
         Certificate = _authority.Issue([name]),
-        ConnectTimeout = LoopbackCluster.Patience,
+        ConnectTimeout = Wait.Patience,
     });
 
     private string PathOf(string name) => Path.Combine(_folder.FullName, name);

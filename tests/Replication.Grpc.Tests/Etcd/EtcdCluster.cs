@@ -5,7 +5,6 @@ using Grpc.Net.Client;
 using Replication.Etcd;
 using Replication.Etcd.Authentication;
 using Replication.Etcd.Protocol;
-using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
 using Replication.Kv;
 
@@ -17,11 +16,11 @@ internal sealed class EtcdCluster : IAsyncDisposable
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("etcd-");
     private readonly List<GrpcChannel> _channels = [];
 
-    private EtcdCluster(LoopbackCluster nodes) => Nodes = nodes;
+    private EtcdCluster(TestCluster nodes) => Nodes = nodes;
 
     public static IPEndPoint AnyPort => new(IPAddress.Loopback, 0);
 
-    public LoopbackCluster Nodes { get; }
+    public TestCluster Nodes { get; }
 
     public List<EtcdServer> Servers { get; } = [];
 
@@ -33,16 +32,16 @@ internal sealed class EtcdCluster : IAsyncDisposable
         int nodes = 1, string? policy = null, Action<ReplicaHostDefinition>? define = null,
         Action<GrpcTransportOptions>? configure = null, TimeProvider? time = null, TimeSpan? tokenLifetime = null)
     {
-        EtcdCluster cluster = new(new(TestNode.Members(nodes))
+        EtcdCluster cluster = new(new(TestCluster.OnLoopback(nodes))
         {
-            ClusterId = Guid.NewGuid(),
+            Id = Guid.NewGuid(),
             TransportTime = time,
             Define = node =>
             {
-                node.Options.WriteTimeout = node.Options.ReadTimeout = LoopbackCluster.Patience;
+                node.Options.WriteTimeout = node.Options.ReadTimeout = Wait.Patience;
                 define?.Invoke(node);
             },
-            Configure = (_, options) =>
+            ConfigureTransport = (_, options) =>
             {
                 (options.Access.PolicyText, options.Access.AcceptsPasswords) = (policy, true);
                 configure?.Invoke(options);
@@ -51,7 +50,7 @@ internal sealed class EtcdCluster : IAsyncDisposable
         Array.ForEach(policy is null ? [] : ["alice", "bob"], (string user) => cluster.SetPassword(user));
         string? passwords = policy is null ? null : cluster.Passwords;
         int[] all = [.. Enumerable.Range(1, nodes)];
-        await cluster.Nodes.StartAsync(all);
+        await cluster.Nodes.StartNodesAsync(all);
         foreach (int node in all)
         {
             cluster.Servers.Add(await EtcdServer.StartAsync(
@@ -60,8 +59,8 @@ internal sealed class EtcdCluster : IAsyncDisposable
             cluster._channels.Add(cluster.Connect(node));
         }
 
-        await LoopbackCluster.UntilAsync(
-            () => Task.FromResult(all.All(node => cluster.Store(node).Replica.Head is { IsEtcd: true })));
+        await Wait.UntilAsync(
+            () => all.All(node => cluster.Store(node).Replica.Head is { IsEtcd: true }));
         return cluster;
     }
 
@@ -75,7 +74,7 @@ internal sealed class EtcdCluster : IAsyncDisposable
 
     public Uri Address(int node = 1) => Servers[node - 1].Address;
 
-    public KeyValueStore Store(int node = 1) => Nodes[node].KeyValueStore(LoopbackCluster.Store);
+    public KeyValueStore Store(int node = 1) => Nodes[node].KeyValueStore("kv");
 
     public GrpcChannel Channel(int node = 1) => _channels[node - 1];
 

@@ -71,10 +71,10 @@ public sealed class EtcdGatewayTests
                 (await NextAsync(lines))["events"]!.ToJsonString());
         }
 
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(cluster.Store().WatchCount == 0));
+        await Wait.UntilAsync(() => cluster.Store().WatchCount == 0);
 
         static async Task<JsonNode> NextAsync(StreamReader lines) =>
-            JsonNode.Parse((await lines.ReadLineAsync().WaitAsync(LoopbackCluster.Patience))!)!["result"]!;
+            JsonNode.Parse((await lines.ReadLineAsync().WaitAsync(Wait.Patience))!)!["result"]!;
     }
 
     [Fact]

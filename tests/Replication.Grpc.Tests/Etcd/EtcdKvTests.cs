@@ -87,7 +87,7 @@ public sealed class EtcdKvTests
         await using EtcdCluster cluster = await EtcdCluster.StartAsync(nodes: 3);
         foreach (int node in Enumerable.Range(1, 3))
         {
-            await LoopbackCluster.UntilAsync(() => TryAsync(node, next: (node % 3) + 1));
+            await Wait.UntilAsync(() => TryAsync(node, next: (node % 3) + 1));
         }
 
         async Task<bool> TryAsync(int node, int next)

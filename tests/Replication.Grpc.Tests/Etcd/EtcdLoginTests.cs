@@ -93,7 +93,7 @@ public sealed class EtcdLoginTests
 
         Assert.Equal("rpc error: code = PermissionDenied desc = etcdserver: permission denied", partly.CancelReason);
         Assert.True(await stream.NextAsync() is { Canceled: true, Events.Count: 0 });
-        await LoopbackCluster.UntilAsync(() => cluster.Nodes[1].ReplicatedLog("audit")
+        await Wait.UntilAsync(() => cluster.Nodes[1].ReplicatedLog("audit")
             .ReadAsync(1, ReadConsistency.ConsistentPrefix).Select(record => AuditEvent.FromJson(record.Value.Span))
             .AnyAsync(entry => entry is { Kind: AuditKind.Denied, Operation: "etcdserverpb.Watch/Watch" }).AsTask());
     }
@@ -110,7 +110,7 @@ public sealed class EtcdLoginTests
 
         cluster.SetPassword("alice");
 
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(cluster.Store().WatchCount == 0));
+        await Wait.UntilAsync(() => cluster.Store().WatchCount == 0);
     }
 
     [Fact]

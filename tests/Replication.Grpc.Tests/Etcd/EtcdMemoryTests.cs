@@ -296,8 +296,6 @@ public sealed class EtcdMemoryTests : IAsyncLifetime
         }
     }
 
-    private static Task UntilAsync(Func<bool> holds) => LoopbackCluster.UntilAsync(() => Task.FromResult(holds()));
-
     private static TxnRequest Txn(int count, Func<int, RequestOp> operation) =>
         new() { Success = { Enumerable.Range(0, count).Select(operation) } };
 

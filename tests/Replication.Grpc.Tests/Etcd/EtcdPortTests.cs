@@ -21,7 +21,7 @@ public sealed class EtcdPortTests
     public async Task Members_are_listed_and_only_streams_that_require_a_leader_end_without_one()
     {
         await using EtcdCluster cluster = await StartAsync(nodes: 2);
-        await LoopbackCluster.UntilAsync(async () => (await UrlsAsync()).Length == 2);
+        await Wait.UntilAsync(async () => (await UrlsAsync()).Length == 2);
         using WatchProbe patient = new(cluster.Watches());
         await patient.CreateAsync("k");
         await cluster.Store().FillAsync("other");
@@ -50,12 +50,12 @@ public sealed class EtcdPortTests
         const string Local = "[+]data_corruption ok\n[+]serializable_read ok\n";
         await using EtcdCluster cluster = await StartAsync(nodes: 2);
         HealthClient health = new(cluster.Channel());
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
             await GetAsync("readyz?verbose") == $"200 {Local}[+]linearizable_read ok\n[+]non_learner ok\nok\n"
             && (await health.CheckAsync(new() { Service = "readiness" })).Status == ServingStatus.Serving);
 
         await cluster.Nodes[2].DisposeAsync();
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(cluster.Nodes[1].Status("kv").Raft.Leader.IsNone));
+        await Wait.UntilAsync(() => cluster.Nodes[1].Status("kv").Raft.Leader.IsNone);
 
         Assert.Equal("""503 {"health":"false","reason":"RAFT NO LEADER"}""", (await GetAsync("readyz")).Trim());
         Assert.All(
@@ -87,13 +87,13 @@ public sealed class EtcdPortTests
     {
         await using EtcdCluster cluster = await StartAsync(nodes: 2, time: new SlowStopwatch(), define: node =>
         {
-            LoopbackCluster.PreferFirstNode(node);
+            TestCluster.PreferFirstNode(node);
             node.Options.ForwardWrites = false;
         });
 
         Task<PutResponse> put = cluster.Kv(2).PutAsync(new() { Key = Bytes("k") }).ResponseAsync;
         await Task.WhenAny(put, Task.Delay(300));
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             await Record.ExceptionAsync(() => cluster.Nodes[1].TransferLeadershipAsync("kv", new(2)));
             return put.IsCompleted;
@@ -122,7 +122,7 @@ public sealed class EtcdPortTests
     public async Task Calls_are_measured_limited_or_reported_as_unimplemented()
     {
         await using EtcdCluster cluster = await StartAsync();
-        using Measurements measurements = new(cluster.Nodes.ClusterId);
+        using Measurements measurements = new(cluster.Nodes.Id);
         Marshaller<byte[]> raw = new(bytes => bytes, bytes => bytes);
         Method<byte[], byte[]> hash = new(MethodType.Unary, "etcdserverpb.Maintenance", "Hash", raw, raw);
 

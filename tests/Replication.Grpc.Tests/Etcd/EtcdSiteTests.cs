@@ -81,14 +81,14 @@ public sealed class EtcdSiteTests : TwoSiteTest
         TxnRequest scan = new() { Success = { new RequestOp { RequestRange = new() { RangeEnd = Bytes("z") } } } };
 
         await FailsAsync(StatusCode.Cancelled, "request canceled", () => RunAsync(
-            scan, call => Task.Delay(LoopbackCluster.Patience, call.Token), new(canceled: true)));
+            scan, call => Task.Delay(Wait.Patience, call.Token), new(canceled: true)));
     }
 
     private static async Task<EtcdServer> ServeAsync(Site site)
     {
         EtcdServer server = await EtcdServer.StartAsync(site.Nodes[1], new() { Listen = AnyPort });
-        await LoopbackCluster.UntilAsync(
-            () => Task.FromResult(site.Nodes[1].KeyValueStore("kv").Replica.Head is { IsEtcd: true }));
+        await Wait.UntilAsync(
+            () => site.Nodes[1].KeyValueStore("kv").Replica.Head is { IsEtcd: true });
         return server;
     }
 

@@ -27,7 +27,7 @@ public sealed class EtcdWatchTests
             Assert.True(await stream.NextAsync() is { WatchId: 2, Events.Count: 1 });
         }
 
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(cluster.Store().WatchCount == 0));
+        await Wait.UntilAsync(() => cluster.Store().WatchCount == 0);
 
         static void Refused(string reason, WatchResponse response)
         {

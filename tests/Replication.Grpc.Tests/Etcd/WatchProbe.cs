@@ -24,7 +24,7 @@ internal sealed class WatchProbe(Watch.WatchClient client, Metadata? headers = n
 
     public async Task<WatchResponse> NextAsync()
     {
-        Assert.True(await _call.ResponseStream.MoveNext().WaitAsync(LoopbackCluster.Patience));
+        Assert.True(await _call.ResponseStream.MoveNext().WaitAsync(Wait.Patience));
         return _call.ResponseStream.Current;
     }
 

@@ -2,7 +2,6 @@ using Grpc.Core;
 using Grpc.Health.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Tests.Api;
-using Replication.Grpc.Tests.Peers;
 using static Grpc.Health.V1.HealthCheckResponse.Types;
 
 namespace Replication.Grpc.Tests.Health;
@@ -14,7 +13,7 @@ public class HealthTests
     [InlineData("replication.v1.KeyValue")]
     public async Task Check_follows_the_life_of_the_host(string service)
     {
-        await using ServedNode node = await new ServedNode(1, TestNode.Members(1)).StartAsync(serve: false);
+        await using ServedNode node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync(serve: false);
         Assert.Equal(ServingStatus.NotServing, await CheckAsync(node, service));
         node.Serve();
         Assert.Equal(ServingStatus.Serving, await CheckAsync(node, service));
@@ -25,7 +24,7 @@ public class HealthTests
     [Fact]
     public async Task Check_of_a_stranger_is_not_found()
     {
-        await using ServedNode node = await new ServedNode(1, TestNode.Members(1)).StartAsync();
+        await using ServedNode node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync();
         CallException e = await Assert.ThrowsAsync<CallException>(() => CheckAsync(node, "other.Service"));
         Assert.Equal(StatusCode.NotFound, e.StatusCode);
     }
@@ -33,21 +32,21 @@ public class HealthTests
     [Fact]
     public async Task Watch_tells_every_change_and_ends_when_the_caller_goes()
     {
-        await using ServedNode node = await new ServedNode(1, TestNode.Members(1)).StartAsync(serve: false);
+        await using ServedNode node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync(serve: false);
         using AsyncServerStreamingCall<HealthCheckResponse> watch =
             node.Channel.Health.Watch(new HealthCheckRequest());
-        Assert.True(await watch.ResponseStream.MoveNext().WaitAsync(LoopbackCluster.Patience));
+        Assert.True(await watch.ResponseStream.MoveNext().WaitAsync(Wait.Patience));
         Assert.Equal(ServingStatus.NotServing, watch.ResponseStream.Current.Status);
         node.Serve();
-        Assert.True(await watch.ResponseStream.MoveNext().WaitAsync(LoopbackCluster.Patience));
+        Assert.True(await watch.ResponseStream.MoveNext().WaitAsync(Wait.Patience));
         Assert.Equal(ServingStatus.Serving, watch.ResponseStream.Current.Status);
         await node.Faulted.CancelAsync();
-        Assert.True(await watch.ResponseStream.MoveNext().WaitAsync(LoopbackCluster.Patience));
+        Assert.True(await watch.ResponseStream.MoveNext().WaitAsync(Wait.Patience));
         Assert.Equal(ServingStatus.NotServing, watch.ResponseStream.Current.Status);
 
         using AsyncServerStreamingCall<HealthCheckResponse> stranger =
             node.Channel.Health.Watch(new HealthCheckRequest { Service = "x" });
-        Assert.True(await stranger.ResponseStream.MoveNext().WaitAsync(LoopbackCluster.Patience));
+        Assert.True(await stranger.ResponseStream.MoveNext().WaitAsync(Wait.Patience));
         Assert.Equal(ServingStatus.ServiceUnknown, stranger.ResponseStream.Current.Status);
     }
 

@@ -1,14 +1,14 @@
 using Replication.Backup;
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Scaling;
 using Replication.Storage.Identity;
-using static Replication.Grpc.Tests.LoopbackCluster;
 
 namespace Replication.Grpc.Tests.Health;
 
 /// <summary>Node 3 has only an unused replica of a store that is pinned to nodes 1 and 2.</summary>
 public sealed class PinnedElsewhereTests : IDisposable
 {
+    private const string Store = "kv";
+
     private readonly string _folder = Directory.CreateTempSubdirectory("replication-pinned-").FullName;
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
@@ -16,18 +16,18 @@ public sealed class PinnedElsewhereTests : IDisposable
     [Fact]
     public async Task A_node_outside_a_pinned_store_is_ready_and_leaves_its_backup_to_the_members()
     {
-        ClusterMember[] members = TestNode.Members(3);
-        await using LoopbackCluster cluster = new(members);
-        await cluster.StartAsync(1, 2, 3);
-        await UntilAsync(() => Task.FromResult(cluster[1].Placement.View.Placement.HasRecord));
+        ClusterMember[] members = TestCluster.OnLoopback(3);
+        await using TestCluster cluster = new(members);
+        await cluster.StartNodesAsync(1, 2, 3);
+        await UntilAsync(() => cluster[1].Placement.View.Placement.HasRecord);
 
         // Without another group, the change would take node 3 out of the cluster.
-        await GrowingCluster.RepeatAsync(() => cluster[1].CreateStoreAsync("all"));
-        await GrowingCluster.RepeatAsync(
+        await Growth.RepeatAsync(() => cluster[1].CreateStoreAsync("all"));
+        await Growth.RepeatAsync(
             () => cluster[1].ChangeMembershipAsync(Store, new() { Removed = [new(3)] }));
-        await UntilAsync(() => Task.FromResult(cluster[3].Placement.FindPinnedElsewhere(Store) is not null));
-        await GrowingCluster.RepeatAsync(() => cluster[1].DeleteStoreAsync("all"));
-        await UntilAsync(() => Task.FromResult(cluster[3].Groups is [Store]));
+        await UntilAsync(() => cluster[3].Placement.FindPinnedElsewhere(Store) is not null);
+        await Growth.RepeatAsync(() => cluster[1].DeleteStoreAsync("all"));
+        await UntilAsync(() => cluster[3].Groups is [Store]);
 
         await UntilAsync(cluster.Transports[3].Services.IsReadyAsync);
 

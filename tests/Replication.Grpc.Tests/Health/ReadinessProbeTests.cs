@@ -74,7 +74,7 @@ public class ReadinessProbeTests
         Assert.Single(_tested);
 
         caughtUp.SetResult();
-        await LoopbackCluster.UntilAsync(NextRoundAsync);
+        await Wait.UntilAsync(NextRoundAsync);
     }
 
     [Fact]

@@ -3,7 +3,6 @@ using Grpc.Core;
 using Grpc.Health.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Tests.Api;
-using Replication.Grpc.Tests.Peers;
 using Replication.Storage.Identity;
 using static Grpc.Health.V1.HealthCheckResponse.Types;
 
@@ -14,31 +13,31 @@ public class ReadinessTests
     [Fact]
     public async Task Readiness_follows_the_quorum_and_liveness_does_not()
     {
-        ClusterMember[] members = TestNode.Members(3);
+        ClusterMember[] members = TestCluster.OnLoopback(3);
         members[2] = members[2] with { IsWitness = true };
-        await using LoopbackCluster cluster = new(members);
-        await cluster.StartAsync(1);
+        await using TestCluster cluster = new(members);
+        await cluster.StartNodesAsync(1);
         Assert.False(await IsServingAsync(members[0], "readiness"));
         Assert.True(await IsServingAsync(members[0], ""));
 
-        await cluster.StartAsync(2, 3);
-        await LoopbackCluster.UntilAsync(() => IsServingAsync(members[0], "readiness"));
-        await LoopbackCluster.UntilAsync(() => IsServingAsync(members[1], "readiness"));
+        await cluster.StartNodesAsync(2, 3);
+        await Wait.UntilAsync(() => IsServingAsync(members[0], "readiness"));
+        await Wait.UntilAsync(() => IsServingAsync(members[1], "readiness"));
         Assert.False(await IsServingAsync(members[2], "readiness"));
 
         await cluster[2].DisposeAsync();
         await cluster[3].DisposeAsync();
-        await LoopbackCluster.UntilAsync(async () => !await IsServingAsync(members[0], "readiness"));
+        await Wait.UntilAsync(async () => !await IsServingAsync(members[0], "readiness"));
         Assert.True(await IsServingAsync(members[0], "replication.v1.KeyValue"));
 
-        await cluster.StartAsync(2);
-        await LoopbackCluster.UntilAsync(() => IsServingAsync(members[0], "readiness"));
+        await cluster.StartNodesAsync(2);
+        await Wait.UntilAsync(() => IsServingAsync(members[0], "readiness"));
     }
 
     [Fact]
     public async Task Watch_reports_each_change_once()
     {
-        await using ServedNode node = await new ServedNode(1, TestNode.Members(1)).StartAsync(serve: false);
+        await using ServedNode node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync(serve: false);
         using AsyncServerStreamingCall<HealthCheckResponse> watch =
             node.Channel.Health.Watch(new HealthCheckRequest { Service = "readiness" });
         await ExpectAsync(ServingStatus.NotServing);
@@ -53,7 +52,7 @@ public class ReadinessTests
 
         async Task ExpectAsync(ServingStatus status)
         {
-            Assert.True(await watch.ResponseStream.MoveNext().WaitAsync(LoopbackCluster.Patience));
+            Assert.True(await watch.ResponseStream.MoveNext().WaitAsync(Wait.Patience));
             Assert.Equal(status, watch.ResponseStream.Current.Status);
         }
     }
@@ -62,7 +61,7 @@ public class ReadinessTests
     {
         using NodeChannel channel = new(new DnsEndPoint("127.0.0.1", node.Address.Port), new NodeChannelOptions());
         HealthCheckResponse response = await channel.UnaryAsync(
-            HealthMethods.Check, new() { Service = service }, new CallLimits(LoopbackCluster.Patience));
+            HealthMethods.Check, new() { Service = service }, new CallLimits(Wait.Patience));
         return response.Status == ServingStatus.Serving;
     }
 }

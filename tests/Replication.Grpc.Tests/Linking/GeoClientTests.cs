@@ -93,7 +93,7 @@ public sealed class GeoClientTests : TwoSiteTest
         // A slow cluster counts as absent, so allow more time until both respond.
         ReplicationClientOptions options = East.Options();
         options.CallTimeout = TimeSpan.FromMilliseconds(200);
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             options.CallTimeout *= 2;
             using GeoReplicationClient unlinked = new(options, West.Options());
@@ -123,7 +123,7 @@ public sealed class GeoClientTests : TwoSiteTest
     private async Task FailOverAsync(GeoReplicationClient client, string group)
     {
         await West.Client.Links(group).FailoverAsync("dr");
-        await LoopbackCluster.UntilAsync(async () => await client.GetPrimaryAsync(group) == client.Clusters[1]);
+        await Wait.UntilAsync(async () => await client.GetPrimaryAsync(group) == client.Clusters[1]);
     }
 
     private sealed class BeforeCommit(IKeyValueStore store, Func<Task> action) : DelegatingKeyValueStore(store)

@@ -1,25 +1,25 @@
 using Replication.Geo;
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Remote;
 using Replication.Grpc.Tests.Scaling;
 using Replication.Kv;
 using Replication.Storage.Identity;
-using static Replication.Grpc.Tests.LoopbackCluster;
 
 namespace Replication.Grpc.Tests.Linking;
 
 public sealed class LinkAddressTests
 {
-    private readonly ClusterMember[] _east = TestNode.Members(2);
-    private readonly ClusterMember[] _west = TestNode.Members(2);
+    private const string Store = "kv";
+
+    private readonly ClusterMember[] _east = TestCluster.OnLoopback(2);
+    private readonly ClusterMember[] _west = TestCluster.OnLoopback(2);
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_link_outlives_every_node_that_it_was_created_with(bool isActiveActive)
     {
-        await using LoopbackCluster east = await StartAsync(_east, founders: 1);
-        await using LoopbackCluster west = await StartAsync(_west, founders: 1);
+        await using TestCluster east = await StartAsync(_east, founders: 1);
+        await using TestCluster west = await StartAsync(_west, founders: 1);
         ClusterAddress source = new([_east[0].Address]);
         await Site.RetryAsync(() => isActiveActive
             ? west[1].Links(Store).CreateActiveActiveAsync(new("dr", source, [new("", MergeType.Register)]))
@@ -28,14 +28,14 @@ public sealed class LinkAddressTests
         // West misses the whole change, and remembers only its stored endpoints.
         await west[1].DisposeAsync();
         await ReplaceAsync(east, _east);
-        await west.StartAsync(1);
+        await west.StartNodesAsync(1);
         await UntilListedAsync(west, 1, _east[1]);
         await ReplaceAsync(west, _west);
         await UntilListedAsync(east, 2, _west[1]);
         await east[2].DisposeAsync();
         await west[2].DisposeAsync();
-        await east.StartAsync(2);
-        await west.StartAsync(2);
+        await east.StartNodesAsync(2);
+        await west.StartNodesAsync(2);
 
         await AssertCopiesAsync(east, west, "there");
         if (!isActiveActive)
@@ -51,8 +51,8 @@ public sealed class LinkAddressTests
     [InlineData(true)]
     public async Task A_link_learns_the_other_nodes_unless_it_uses_a_proxy(bool usesProxy)
     {
-        await using LoopbackCluster east = await StartAsync(_east, founders: 2);
-        await using LoopbackCluster west = await StartAsync(_west, founders: 1);
+        await using TestCluster east = await StartAsync(_east, founders: 2);
+        await using TestCluster west = await StartAsync(_west, founders: 1);
         await using TcpRelay proxy = new(_east[0].Address.Port);
         LinkDefinition link = new("dr", new([usesProxy ? proxy.Address : _east[0].Address]));
 
@@ -66,8 +66,8 @@ public sealed class LinkAddressTests
     [Fact]
     public async Task A_switchover_first_tells_the_primary_which_nodes_have_left()
     {
-        await using LoopbackCluster east = await StartAsync(_east, founders: 1);
-        await using LoopbackCluster west = await StartAsync(_west, founders: 1);
+        await using TestCluster east = await StartAsync(_east, founders: 1);
+        await using TestCluster west = await StartAsync(_west, founders: 1);
         LinkDefinition link = new("dr", new([_east[0].Address]));
         await Site.RetryAsync(() => west[1].Links(Store).CreateAsync(link));
         await UntilAsync(async () => !(await west[1].Links(Store).GetStatusAsync()).IsSeeding);
@@ -78,27 +78,27 @@ public sealed class LinkAddressTests
         Assert.Equal([_west[1].Address], (await east[1].Links(Store).GetStatusAsync()).Links[0].Peer.Endpoints);
     }
 
-    private static async Task<LoopbackCluster> StartAsync(ClusterMember[] members, int founders)
+    private static async Task<TestCluster> StartAsync(ClusterMember[] members, int founders)
     {
-        LoopbackCluster cluster = new(members) { ClusterId = Guid.NewGuid(), Founders = founders };
-        await cluster.StartAsync([.. Enumerable.Range(1, founders)]);
+        TestCluster cluster = new(members) { Id = Guid.NewGuid(), Founders = founders };
+        await cluster.StartNodesAsync([.. Enumerable.Range(1, founders)]);
         await UntilAsync(cluster.Transports[founders].Services.IsReadyAsync);
         return cluster;
     }
 
-    private static async Task ReplaceAsync(LoopbackCluster cluster, ClusterMember[] members)
+    private static async Task ReplaceAsync(TestCluster cluster, ClusterMember[] members)
     {
-        await cluster.StartAsync(2);
-        await GrowingCluster.RepeatAsync(() => cluster[1].Cluster.AddNodeAsync(members[1]));
-        await GrowingCluster.RepeatAsync(() => cluster[2].Cluster.RemoveNodeAsync(new(1)));
+        await cluster.StartNodesAsync(2);
+        await Growth.RepeatAsync(() => cluster[1].Cluster.AddNodeAsync(members[1]));
+        await Growth.RepeatAsync(() => cluster[2].Cluster.RemoveNodeAsync(new(1)));
         await cluster[1].DisposeAsync();
     }
 
-    private static Task UntilListedAsync(LoopbackCluster cluster, int node, ClusterMember peer) => UntilAsync(
+    private static Task UntilListedAsync(TestCluster cluster, int node, ClusterMember peer) => UntilAsync(
         async () => (await cluster[node].Links(Store).GetStatusAsync()).Links is [{ Peer.Endpoints: [var only] }]
             && only == peer.Address);
 
-    private static async Task AssertCopiesAsync(LoopbackCluster from, LoopbackCluster to, string key)
+    private static async Task AssertCopiesAsync(TestCluster from, TestCluster to, string key)
     {
         await from[2].KeyValueStore(Store).PutAsync(key, key);
         await UntilAsync(async () => !(await to[2].Links(Store).GetStatusAsync()).IsSeeding

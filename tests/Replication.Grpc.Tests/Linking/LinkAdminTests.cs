@@ -66,7 +66,7 @@ public sealed class LinkAdminTests : TwoSiteTest, IDisposable
 
         // Only the cluster that merges first is sure to see the conflict.
         LinkConflict? conflict = null;
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             conflict = await FirstConflictAsync(east) ?? await FirstConflictAsync(west);
             return conflict is not null
@@ -125,21 +125,8 @@ public sealed class LinkAdminTests : TwoSiteTest, IDisposable
         Assert.Equal((status, code), (error.StatusCode, ErrorDetails.Find(error)!.LinkError));
     }
 
-    private static async Task<T> RetryAsync<T>(Func<AsyncUnaryCall<T>> call)
-    {
-        using CancellationTokenSource patience = new(LoopbackCluster.Patience);
-        while (true)
-        {
-            try
-            {
-                return await call().ResponseAsync.WaitAsync(LoopbackCluster.Patience);
-            }
-            catch (RpcException e) when (e.StatusCode == StatusCode.Unavailable && !patience.IsCancellationRequested)
-            {
-                await Task.Delay(100);
-            }
-        }
-    }
+    private static Task<T> RetryAsync<T>(Func<AsyncUnaryCall<T>> call) => Wait.RetryAsync(
+        () => call().ResponseAsync, error => error is RpcException { StatusCode: StatusCode.Unavailable });
 
     private LinkAdmin.LinkAdminClient Connect(Site site, X509Certificate2? certificate = null)
     {

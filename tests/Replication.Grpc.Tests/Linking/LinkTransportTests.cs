@@ -34,7 +34,7 @@ public sealed class LinkTransportTests : TwoSiteTest
         lane.Add(lane.LimitBytes);
 
         long large = (await East.Store.FillAsync("large", 1 << 20)).Revision;
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(lane.Waiting > 0));
+        await Wait.UntilAsync(() => lane.Waiting > 0);
         await West.ReachAsync(await East.Client.ReplicatedLog("log").AppendStringAsync("a"), "log");
         Assert.True((await West.Links.GetStatusAsync()).Revision < large);
         lane.Add(-lane.LimitBytes);
@@ -48,7 +48,7 @@ public sealed class LinkTransportTests : TwoSiteTest
         await using Site source = await new Site(Authority, nodes: 3).StartAsync();
         await West.FollowAsync(source);
         int leader = 0;
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             leader = source.Nodes[1].Status("kv").Raft.Leader.Value - 1;
             long[] before = [.. source.Relays.Select(relay => relay.ForwardedBytes)];
@@ -86,7 +86,7 @@ public sealed class LinkTransportTests : TwoSiteTest
         await FailsAsync(LinkError.Invalid, "https://host:port", new("dr", new([East.Relays[0].Address])));
         await FailsAsync(LinkError.NotFound, "store or log 'none'",
             new("dr", East.Address) { Arbiter = new(East.Address, "none", TimeSpan.FromSeconds(5)) });
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
             (await Assert.ThrowsAsync<LinkException>(() => West.Links.CreateAsync(new("dr", untrusted.Address))))
                 .Message.Contains("no trusted authority", StringComparison.Ordinal));
         await Assert.ThrowsAsync<ArgumentException>(() => West.Client.Links("none").GetStatusAsync());

@@ -5,7 +5,6 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Linking;
 using Replication.Grpc.Remote;
 using Replication.Grpc.Serving;
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Remote;
 using Replication.Grpc.Tests.Stores;
 using Replication.Kv;
@@ -40,7 +39,7 @@ public sealed class LinkWireTests : SingleNodeTest
         using StreamConnection connection = new(new(Channel.Address.Host, Channel.Address.Port), new());
 
         Assert.False(await connection.WaitAsync(new TaskCompletionSource().Task, "kv", TimeSpan.FromSeconds(3))
-            .WaitAsync(LoopbackCluster.Patience));
+            .WaitAsync(Wait.Patience));
     }
 
     // Otherwise the server pings, and closes the connection when the ping is stuck behind its own data.
@@ -49,9 +48,9 @@ public sealed class LinkWireTests : SingleNodeTest
     {
         await using TcpRelay relay = new(Channel.Address.Port);
         using StreamConnection connection = new(new(relay.Address.Host, relay.Address.Port), new());
-        Task traffic = LoopbackCluster.UntilAsync(() => Task.FromResult(relay.ForwardedBytes > 0));
+        Task traffic = Wait.UntilAsync(() => relay.ForwardedBytes > 0);
 
-        await connection.WaitAsync(traffic, "kv", LoopbackCluster.Patience);
+        await connection.WaitAsync(traffic, "kv", Wait.Patience);
 
         Assert.True(traffic.IsCompletedSuccessfully);
     }
@@ -73,7 +72,7 @@ public sealed class LinkWireTests : SingleNodeTest
     {
         await using GrpcListener old = await OlderNode.StartAsync((_, _, _) => Task.CompletedTask);
         using ReplicationClient client =
-            new(new() { Endpoints = { old.Address }, CallTimeout = LoopbackCluster.Patience });
+            new(new() { Endpoints = { old.Address }, CallTimeout = Wait.Patience });
 
         Task[] calls =
             [client.Links("kv").GetStatusAsync(), Client.Links("kv").CreateAsync(new("dr", new([old.Address])))];
@@ -100,9 +99,9 @@ public sealed class LinkWireTests : SingleNodeTest
     [Fact]
     public async Task A_standby_is_ready_and_tells_plain_clients_where_the_primary_is()
     {
-        ClusterMember[] members = TestNode.Members(1);
-        await using LoopbackCluster source = new(members) { ClusterId = Guid.NewGuid() };
-        await source.StartAsync(1);
+        ClusterMember[] members = TestCluster.OnLoopback(1);
+        await using TestCluster source = new(members) { Id = Guid.NewGuid() };
+        await source.StartNodesAsync(1);
         await Site.RetryAsync(() => Client.Links("kv").CreateAsync(new("dr", new([members[0].Address]))));
 
         CallException failure = await Assert.ThrowsAsync<CallException>(() => Channel.UnaryAsync(
@@ -112,6 +111,6 @@ public sealed class LinkWireTests : SingleNodeTest
         Assert.Equal(
             (StatusCode.FailedPrecondition, WriteOutcome.Rejected, RejectReason.NotPrimary, members[0].Address),
             (failure.StatusCode, error.Outcome, error.Reason, new Uri(error.PrimaryEndpoints.Single())));
-        await LoopbackCluster.UntilAsync(new Grpc.Remote.NodeProbe(Channel, LoopbackCluster.Patience).IsReadyAsync);
+        await Wait.UntilAsync(new Grpc.Remote.NodeProbe(Channel, Wait.Patience).IsReadyAsync);
     }
 }

@@ -65,12 +65,12 @@ public sealed class LinkedLogTests : TwoSiteTest
         LogCursor cursor = await log.SeekAsync(LogStart.At(8));
         Assert.True(await log.WithDurability(Geo).CommitConsumerAsync(old, cursor));
         var session = await log.OpenSessionAsync();
-        using CancellationTokenSource patience = new(LoopbackCluster.Patience);
+        using CancellationTokenSource patience = new(Wait.Patience);
         var followed = log.SubscribeAsync(1).Take(600).ToArrayAsync(patience.Token).AsTask();
 
         Partition();
         await West.Client.Links("log").FailoverAsync("dr");
-        await LoopbackCluster.UntilAsync(async () => await both.GetPrimaryAsync("log") == both.Clusters[1]);
+        await Wait.UntilAsync(async () => await both.GetPrimaryAsync("log") == both.Clusters[1]);
 
         Assert.Equal(RejectReason.SessionExpired, (await log.AppendBatchAsync(batch, default, session.Next())).Reason);
         LogAppendResult pinned = await log.AppendBatchAsync(batch, new() { ExpectedHistoryId = history });

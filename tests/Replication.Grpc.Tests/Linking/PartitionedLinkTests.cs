@@ -121,7 +121,7 @@ public sealed class PartitionedLinkTests : TwoSiteTest
 
         async Task CheckAsync()
         {
-            using CancellationTokenSource patience = new(LoopbackCluster.Patience);
+            using CancellationTokenSource patience = new(Wait.Patience);
             var changes = await store.WatchAsync(KeyRange.All, copied).SelectMany(batch => batch.Changes)
                 .Select(change => (Key: change.Item.KeyAsString(), Value: change.Item.ValueAsString()))
                 .Distinct().Take(2 * Keys.Length).ToListAsync(patience.Token);
@@ -177,7 +177,7 @@ public sealed class PartitionedLinkTests : TwoSiteTest
             // The rights of the forwarding node must not stand in for those of the other cluster.
             Allow(west, west);
             PartitionedLinks standby = await east.Client.OpenPartitionedLinksAsync("items");
-            await LoopbackCluster.UntilAsync(async () => (await standby.GetStatusAsync()).All(
+            await Wait.UntilAsync(async () => (await standby.GetStatusAsync()).All(
                 result => result.Status?.Links[0].Error?.Contains("'items'", StringComparison.Ordinal) == true));
         }
 
@@ -205,7 +205,7 @@ public sealed class PartitionedLinkTests : TwoSiteTest
             number => RetryAsync(() => store.PutStringAsync($"old{number}", new string('v', 2000)))));
         await RetryAsync(() => east.Client.Cluster.DrainNodeAsync(new(1)));
         await east.Nodes[2].DisposeAsync();
-        await east.Nodes.StartAsync(2);
+        await east.Nodes.StartNodesAsync(2);
 
         await RetryAsync(() => links.SwitchoverAsync("dr"));
         await FillAsync(await West.Client.OpenPartitionedStoreAsync("items"), "reversed");
@@ -233,7 +233,7 @@ public sealed class PartitionedLinkTests : TwoSiteTest
         PartitionedLinks links = await to.Client.OpenPartitionedLinksAsync("items");
         LinkDefinition link = new("dr", new([from.Address.Endpoints[0]])) { Target = new([to.Address.Endpoints[0]]) };
         await RetryAsync(() => links.CreateAsync(link));
-        await LoopbackCluster.UntilAsync(
+        await Wait.UntilAsync(
             async () => (await links.GetStatusAsync()).All(result => result.Status is { IsSeeding: false }));
         return links;
     }
@@ -246,7 +246,7 @@ public sealed class PartitionedLinkTests : TwoSiteTest
         PartitionedStore store = await site.Client.OpenPartitionedStoreAsync("items");
         foreach (string key in Keys)
         {
-            await LoopbackCluster.UntilAsync(
+            await Wait.UntilAsync(
                 async () => await store.GetStringAsync(key, ReadConsistency.ConsistentPrefix) == value);
         }
     }
@@ -258,25 +258,10 @@ public sealed class PartitionedLinkTests : TwoSiteTest
         Assert.Equal(expected, error.Error);
     }
 
-    private static async Task RetryAsync(Func<Task> call)
-    {
-        using CancellationTokenSource patience = new(LoopbackCluster.Patience);
-        while (true)
-        {
-            try
-            {
-                await call();
-                return;
-            }
-            catch (Exception error) when (IsTimeout(error) && !patience.IsCancellationRequested)
-            {
-                await Task.Delay(100);
-            }
-        }
+    private static Task RetryAsync(Func<Task> call) => Wait.RetryAsync(call, IsTimeout);
 
-        static bool IsTimeout(Exception? error) => error is PartitionedLinkException partial
-            ? partial.Results.Any(result => IsTimeout(result.Error))
-            : error is LinkException { Error: LinkError.Unavailable } or QuorumUnavailableException
-                or WriteFailedException or CatalogException { Error: CatalogError.MembersNotReady };
-    }
+    private static bool IsTimeout(Exception? error) => error is PartitionedLinkException partial
+        ? partial.Results.Any(result => IsTimeout(result.Error))
+        : error is LinkException { Error: LinkError.Unavailable } or QuorumUnavailableException
+            or WriteFailedException or CatalogException { Error: CatalogError.MembersNotReady };
 }

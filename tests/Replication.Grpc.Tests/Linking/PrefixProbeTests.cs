@@ -16,7 +16,7 @@ public sealed class PrefixProbeTests : TwoSiteTest
 
         // On a busy machine, the deadline can pass before the refusal arrives.
         Exception? error = null;
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             error = await Record.ExceptionAsync(() => client.KeyValueStore("kv").GetAsync(Key, bounded).AsTask());
             return error is not Errors.QuorumUnavailableException;

@@ -23,7 +23,7 @@ public sealed class RemoteMergeTests : TwoSiteTest
         }
 
         await West.Links.ResumeAsync("m");
-        await LoopbackCluster.UntilAsync(async () => await East.Store.GetStringAsync("m/count", either) == "42"
+        await Wait.UntilAsync(async () => await East.Store.GetStringAsync("m/count", either) == "42"
             && await East.Links.ReadConflictsAsync().AnyAsync());
         MergeConflict conflict = Assert.Single(await East.Links.ReadConflictsAsync().ToArrayAsync());
         Assert.Equal((East.Id, 1 << 20), (conflict.Loser.ClusterId, conflict.Loser.Value.Length));

@@ -1,6 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
 using Replication.Geo;
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Remote;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Stores;
@@ -16,18 +15,18 @@ internal sealed class Site : IAsyncDisposable
 
     public Site(TestAuthority authority, int nodes = 1)
     {
-        (_authority, _members) = (authority, TestNode.Members(nodes, "https"));
+        (_authority, _members) = (authority, TestCluster.OnLoopback(nodes, "https"));
         Relays = [.. _members.Select(member => new TcpRelay(member.Address.Port))];
         Address = new([.. Relays.Select(relay => new Uri($"https://{relay.Address.Authority}"))]);
         Nodes = new(_members)
         {
-            ClusterId = Id,
+            Id = Id,
             Define = definition =>
             {
                 definition.ReplicatedLogs.Add("log");
-                definition.Options.WriteTimeout = LoopbackCluster.Patience;
+                definition.Options.WriteTimeout = Wait.Patience;
             },
-            Configure = (node, options) =>
+            ConfigureTransport = (node, options) =>
             {
                 options.Certificate = authority.IssueNode(Id, node);
                 options.Authorities.Add(authority.Certificate);
@@ -46,7 +45,7 @@ internal sealed class Site : IAsyncDisposable
 
     public Action<Site, GrpcTransportOptions>? Configure { get; init; }
 
-    public LoopbackCluster Nodes { get; }
+    public TestCluster Nodes { get; }
 
     public TcpRelay[] Relays { get; }
 
@@ -59,22 +58,8 @@ internal sealed class Site : IAsyncDisposable
     public GroupLinks Links => Client.Links("kv");
 
     /// <summary>Repeats a link operation that times out on a slow machine.</summary>
-    public static async Task RetryAsync(Func<Task> operation)
-    {
-        using CancellationTokenSource patience = new(LoopbackCluster.Patience);
-        while (true)
-        {
-            try
-            {
-                await operation();
-                return;
-            }
-            catch (LinkException e) when (e.Error == LinkError.Unavailable && !patience.IsCancellationRequested)
-            {
-                await Task.Delay(100);
-            }
-        }
-    }
+    public static Task RetryAsync(Func<Task> operation) =>
+        Wait.RetryAsync(operation, error => error is LinkException { Error: LinkError.Unavailable });
 
     public ReplicationClientOptions Options(X509Certificate2? certificate = null) => new()
     {
@@ -82,14 +67,14 @@ internal sealed class Site : IAsyncDisposable
         ClusterId = Id,
         Certificate = certificate ?? _authority.Issue([]),
         Authorities = { _authority.Certificate },
-        CallTimeout = LoopbackCluster.Patience,
-        AttemptTimeout = LoopbackCluster.Patience,
-        ConnectTimeout = LoopbackCluster.Patience,
+        CallTimeout = Wait.Patience,
+        AttemptTimeout = Wait.Patience,
+        ConnectTimeout = Wait.Patience,
     };
 
     public async Task<Site> StartAsync()
     {
-        await Nodes.StartAsync([.. _members.Select(member => member.NodeId.Value)]);
+        await Nodes.StartNodesAsync([.. _members.Select(member => member.NodeId.Value)]);
         return this;
     }
 
@@ -98,11 +83,11 @@ internal sealed class Site : IAsyncDisposable
         await source.Store.FillAsync("k");
         GroupLinks links = Client.Links(group);
         await RetryAsync(() => links.CreateAsync(new("dr", source.Address) { Target = Address, Prefix = prefix }));
-        await LoopbackCluster.UntilAsync(async () => !(await links.GetStatusAsync()).IsSeeding);
+        await Wait.UntilAsync(async () => !(await links.GetStatusAsync()).IsSeeding);
     }
 
     public Task ReachAsync(long revision, string group = "kv") =>
-        LoopbackCluster.UntilAsync(async () => (await Client.Links(group).GetStatusAsync()).Revision >= revision);
+        Wait.UntilAsync(async () => (await Client.Links(group).GetStatusAsync()).Revision >= revision);
 
     public async ValueTask DisposeAsync()
     {

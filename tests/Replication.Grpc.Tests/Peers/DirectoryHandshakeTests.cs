@@ -11,7 +11,7 @@ namespace Replication.Grpc.Tests.Peers;
 public class DirectoryHandshakeTests
 {
     private static readonly Guid Cluster = Guid.NewGuid();
-    private readonly ClusterMember[] _members = TestNode.Members(2);
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(2);
 
     [Fact]
     public async Task A_wiped_and_initialized_node_is_refused_and_the_old_one_comes_back()

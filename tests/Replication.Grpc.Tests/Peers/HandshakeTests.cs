@@ -96,7 +96,7 @@ public class HandshakeTests
     [Fact]
     public async Task A_known_node_with_a_new_directory_is_refused()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode one = await new TestNode(1, members).StartAsync();
         TestNode two = await new TestNode(2, members).StartAsync();
         await one.ConnectedTo(2);
@@ -113,7 +113,7 @@ public class HandshakeTests
     [Fact]
     public async Task Versions_that_overlap_meet_at_the_highest_common_one()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode one =
             await new TestNode(1, members, judge: new MemoryJudge(1, versionMax: 3)).StartAsync();
         await using TestNode two =
@@ -129,7 +129,7 @@ public class HandshakeTests
     [InlineData(new byte[] { 0, 0, 0, 0, 0 })]
     public async Task A_stream_that_starts_with_anything_else_is_refused(byte[] frames)
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode one = await new TestNode(1, members).StartAsync();
         PeerRefusedException e = await Assert.ThrowsAsync<PeerRefusedException>(
             () => RawPeer.AnswerAsync(members[0].Address, frames));
@@ -140,7 +140,7 @@ public class HandshakeTests
     [Fact]
     public async Task A_preface_may_arrive_in_pieces()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode one = await new TestNode(1, members).StartAsync();
         byte[] hello = PeerProtocol.Frame(PeerProtocol.Write(new MemoryJudge(2).Hello, PeerStream.Control));
         (PeerHello answer, _) = await RawPeer.AnswerAsync(members[0].Address, hello, pieceBytes: 1);
@@ -153,7 +153,7 @@ public class HandshakeTests
     /// <summary>Node 1 is as it should be; what answers at node 2's address, and dials node 1, is not.</summary>
     private static async Task RefusedAsync(MemoryJudge other, string reason)
     {
-        ClusterMember[] members = TestNode.Members(3);
+        ClusterMember[] members = TestCluster.OnLoopback(3);
         await using TestNode one = await new TestNode(1, members).StartAsync();
         int self = other.Hello.Identity.NodeId.Value;
         ClusterMember[] asTheyThink = [members[0], new(new NodeId(self), members[1].Address)];

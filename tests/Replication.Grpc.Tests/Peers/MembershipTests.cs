@@ -8,7 +8,7 @@ namespace Replication.Grpc.Tests.Peers;
 /// <summary>Nodes whose members change while they run, and nodes that have not heard of it yet.</summary>
 public class MembershipTests
 {
-    private readonly ClusterMember[] _members = TestNode.Members(3);
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(3);
 
     [Fact]
     public async Task A_member_that_lags_hears_a_new_one_and_answers_at_the_address_that_it_names()

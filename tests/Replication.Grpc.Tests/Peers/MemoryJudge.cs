@@ -8,7 +8,7 @@ namespace Replication.Grpc.Tests.Peers;
 /// <summary>A judge without a data directory: the same rules, remembered in memory.</summary>
 internal sealed class MemoryJudge(int node, Guid? cluster = null, int versionMin = 1, int versionMax = 1) : IPeerJudge
 {
-    public static readonly Guid Cluster = Guid.Parse("6f9619ff-8b86-d011-b42d-00c04fc964ff");
+    public static readonly Guid Cluster = TestCluster.ClusterId;
 
     private readonly Dictionary<NodeId, Guid> _known = [];
 

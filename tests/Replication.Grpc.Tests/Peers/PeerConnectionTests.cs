@@ -9,7 +9,7 @@ namespace Replication.Grpc.Tests.Peers;
 /// <summary>The dialling side, against a peer that does what no node would.</summary>
 public class PeerConnectionTests
 {
-    private readonly ClusterMember[] _members = TestNode.Members(2);
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(2);
     private readonly FakeTimeProvider _time = new();
 
     [Fact]

@@ -3,7 +3,6 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Grpc.Peers;
-using Replication.Grpc.Tests.Calls;
 using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
@@ -16,7 +15,7 @@ public class PeerLinkTests
     [Fact]
     public async Task Messages_of_both_kinds_arrive_in_order_with_the_sender_that_was_checked()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode one = await new TestNode(1, members).StartAsync();
         await using TestNode two = await new TestNode(2, members).StartAsync();
         await one.ConnectedTo(2);
@@ -44,7 +43,7 @@ public class PeerLinkTests
     public async Task A_blocked_bulk_stream_does_not_hold_control_messages_back()
     {
         using ManualResetEventSlim release = new();
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode one = await new TestNode(1, members).StartAsync();
         await using TestNode two = new(2, members);
         two.OnReceived = message =>
@@ -88,7 +87,7 @@ public class PeerLinkTests
     public async Task A_full_queue_drops_counts_and_tells_the_host_that_something_is_lost()
     {
         using ManualResetEventSlim release = new();
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode one = await new TestNode(1, members, o => o.BulkQueueBytesMax = 4 << 20).StartAsync();
         await using TestNode two = new(2, members) { OnReceived = _ => release.Wait(TimeSpan.FromSeconds(60)) };
         await two.StartAsync();
@@ -110,7 +109,7 @@ public class PeerLinkTests
     [Fact]
     public async Task Without_a_connection_messages_are_dropped_and_counted_at_once()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode one = await new TestNode(1, members).StartAsync();
         for (int i = 0; i < 10; i++)
         {
@@ -127,7 +126,7 @@ public class PeerLinkTests
     [Fact]
     public async Task A_link_comes_back_after_its_peer_restarted_and_the_host_hears_of_the_break()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode one = await new TestNode(1, members).StartAsync();
         TestNode two = await new TestNode(2, members).StartAsync();
         MemoryJudge judge = two.Judge;
@@ -154,8 +153,8 @@ public class PeerLinkTests
     [Fact]
     public async Task A_link_goes_where_the_override_says_not_where_the_membership_does()
     {
-        ClusterMember[] members = TestNode.Members(2);
-        int proxy = CallTests.FreePort();
+        ClusterMember[] members = TestCluster.OnLoopback(2);
+        int proxy = FreePorts.Take(1)[0];
         await using TestNode one = await new TestNode(
             1, members, o => o.PeerAddresses[new NodeId(2)] = new Uri($"http://127.0.0.1:{proxy}")).StartAsync();
         await using TestNode two = await new TestNode(
@@ -169,7 +168,7 @@ public class PeerLinkTests
     [InlineData(1, 3)]
     public async Task A_message_in_another_nodes_name_or_for_another_node_closes_the_stream(int from, int to)
     {
-        ClusterMember[] members = TestNode.Members(3);
+        ClusterMember[] members = TestCluster.OnLoopback(3);
         await using TestNode one = await new TestNode(1, members).StartAsync();
         await using TestNode two = await new TestNode(2, members).StartAsync();
         await one.ConnectedTo(2);
@@ -183,7 +182,7 @@ public class PeerLinkTests
     [Fact]
     public async Task An_empty_frame_is_answered_with_an_empty_frame()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode one = await new TestNode(1, members).StartAsync();
         using TcpClient peer = await RawPeer.ConnectAsync(members[0].Address);
         byte[] hello = PeerProtocol.Frame(PeerProtocol.Write(new MemoryJudge(2).Hello, PeerStream.Control));
@@ -196,7 +195,7 @@ public class PeerLinkTests
     [Fact]
     public async Task What_arrives_slowly_is_a_reason_for_signs_of_life()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         FakeTimeProvider time = new();
         await using TestNode one = await new TestNode(1, members, time: time).StartAsync();
         using TcpClient peer = await RawPeer.ConnectAsync(members[0].Address);
@@ -218,7 +217,7 @@ public class PeerLinkTests
     [Fact]
     public async Task A_peer_without_a_sign_of_life_is_dialled_anew()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         using RawListener silent = new(members[1]);
         FakeTimeProvider time = new();
         await using TestNode one = await new TestNode(1, members, time: time).StartAsync();
@@ -243,7 +242,7 @@ public class PeerLinkTests
     [Fact]
     public async Task A_message_larger_than_every_buffer_on_its_way_arrives()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode one = await new TestNode(1, members).StartAsync();
         await using TestNode two = await new TestNode(2, members).StartAsync();
         await one.ConnectedTo(2);
@@ -255,7 +254,7 @@ public class PeerLinkTests
     [Fact]
     public async Task A_stranger_on_the_port_disturbs_no_link()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode one = await new TestNode(1, members).StartAsync();
         await using TestNode two = await new TestNode(2, members).StartAsync();
         await one.ConnectedTo(2);

@@ -13,7 +13,7 @@ namespace Replication.Grpc.Tests.Peers;
 /// <summary>The accepting side, against a dialler that does what no node would.</summary>
 public class PeerListenerTests
 {
-    private readonly ClusterMember[] _members = TestNode.Members(1);
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(1);
 
     [Fact]
     public async Task Who_says_nothing_is_not_waited_for()
@@ -55,7 +55,7 @@ public class PeerListenerTests
     [Fact]
     public async Task A_full_host_gets_heartbeats_at_once_and_entries_when_it_has_room()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         await using TestNode full = await new TestNode(1, members) { IsFull = true }.StartAsync();
         await using TestNode sender = await new TestNode(2, members).StartAsync();
         await sender.ConnectedTo(1);

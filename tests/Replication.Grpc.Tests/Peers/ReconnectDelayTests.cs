@@ -28,7 +28,7 @@ public class ReconnectDelayTests
     [Fact]
     public async Task A_connection_that_breaks_at_once_keeps_the_growing_pauses_and_one_that_held_starts_over()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         PauseWatch time = new();
         using RawListener peer = new(members[1]);
         await using TestNode one = await new TestNode(1, members, options =>

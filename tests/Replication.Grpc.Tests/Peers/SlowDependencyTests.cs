@@ -15,13 +15,13 @@ namespace Replication.Grpc.Tests.Peers;
 
 public class SlowDependencyTests
 {
-    private static readonly TimeSpan Patience = LoopbackCluster.Patience;
+    private static readonly TimeSpan Patience = Wait.Patience;
 
     [Fact]
     public async Task The_flush_of_a_handshake_blocks_neither_its_caller_nor_the_thread_pool()
     {
         FaultyFileSystem disk = new(new InMemoryFileSystem());
-        DataDirectory.Initialize(disk, MemoryJudge.Cluster, new NodeId(1), TestNode.Members(2), Guid.NewGuid());
+        DataDirectory.Initialize(disk, MemoryJudge.Cluster, new NodeId(1), TestCluster.OnLoopback(2), Guid.NewGuid());
         using DataDirectory directory = DataDirectory.Open(disk, MemoryJudge.Cluster, new NodeId(1));
         using ManualResetEventSlim resume = new();
         TaskCompletionSource<bool> isOnPool = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -67,7 +67,7 @@ public class SlowDependencyTests
     [Fact]
     public async Task A_silent_first_address_of_a_peer_does_not_hide_the_second()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         IPAddress first = OperatingSystem.IsMacOS() ? IPAddress.IPv6Loopback : IPAddress.Parse("127.0.0.2");
         await using TestNode one = new(1, members);
         await using TestNode two = await new TestNode(2, members).StartAsync();
@@ -98,7 +98,7 @@ public class SlowDependencyTests
     [Fact]
     public async Task A_blocked_logger_does_not_keep_peers_from_connecting()
     {
-        ClusterMember[] members = TestNode.Members(2);
+        ClusterMember[] members = TestCluster.OnLoopback(2);
         TaskCompletionSource resume = new();
         await using TestNode one = new(1, members);
         await using TestNode two = await new TestNode(2, members).StartAsync();

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Net;
-using Replication.Grpc.Tests.Calls;
 using Replication.Primitives;
 using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
@@ -48,11 +47,6 @@ internal sealed class TestNode : IPacedHandler, IAsyncDisposable
     public bool IsFull { get; set; }
 
     public int ReceivedCount => _received.Count;
-
-    /// <summary>A member list with free ports of the loopback.</summary>
-    public static ClusterMember[] Members(int count, string scheme = "http") =>
-        [.. Enumerable.Range(1, count).Select(i =>
-            new ClusterMember(new NodeId(i), new Uri($"{scheme}://127.0.0.1:{CallTests.FreePort()}")))];
 
     public static Heartbeat Heartbeat(int from, int to, long round) => new()
     {

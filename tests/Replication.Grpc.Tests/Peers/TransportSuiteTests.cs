@@ -18,7 +18,7 @@ public sealed class TransportSuiteTests
     // A node that comes back is the same one: it has the same directory.
     private static TransportNetwork Network(int count)
     {
-        ClusterMember[] members = TestNode.Members(count);
+        ClusterMember[] members = TestCluster.OnLoopback(count);
         Dictionary<NodeId, MemoryJudge> judges =
             members.ToDictionary(member => member.NodeId, member => new MemoryJudge(member.NodeId.Value));
         return new TransportNetwork(

@@ -111,11 +111,11 @@ public sealed class ForwardedAccessTests() : GuardedNodeTest("ch", "us")
         var peers = (Forwarding.PeerGroups)((IRoutingTransport)Cluster.Transports[2]).Peers!;
         var stream = peers.Routes.Of(Partition)!.Replicas.Single().NextConnection(isPipelined: true);
 
-        await PlacedCluster.RetryAsync(() => Cluster[1].Cluster.RemoveNodeAsync(new(2)));
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(Cluster[1].Router.View.Nodes.Find(new(2)) is null));
+        await PlacedGroups.RetryAsync(() => Cluster[1].Cluster.RemoveNodeAsync(new(2)));
+        await Wait.UntilAsync(() => Cluster[1].Router.View.Nodes.Find(new(2)) is null);
 
         CallException refusal = await Assert.ThrowsAsync<CallException>(
-            () => stream.CallAsync(new() { Range = new() { Group = Partition } }, new(LoopbackCluster.Patience)));
+            () => stream.CallAsync(new() { Range = new() { Group = Partition } }, new(Wait.Patience)));
         Assert.Equal(StatusCode.Unauthenticated, refusal.StatusCode);
     }
 
@@ -156,7 +156,7 @@ public sealed class ForwardedAccessTests() : GuardedNodeTest("ch", "us")
             node.Access!.Update(AccessPolicy.Parse(text));
         }
 
-        PlacedCluster placed = new(Cluster);
+        TestCluster placed = Cluster;
         await placed.CreateAsync("orders", replicas: 1, partitions: 1);
         Assert.Equal([1], placed.NodesOf(Partition));
     }

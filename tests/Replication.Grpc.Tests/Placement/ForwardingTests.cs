@@ -52,7 +52,7 @@ public sealed class ForwardingTests
     [Fact]
     public async Task A_forwarded_call_reserves_at_its_entry_and_never_waits_for_the_clients_of_the_replica()
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(3);
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(3);
         await cluster.CreateAsync("a", replicas: 1);
         (int owner, int other) = (cluster.NodesOf("a")[0], cluster.NodeWithout("a"));
         using NodeChannel entry = Dial(cluster, other);
@@ -62,7 +62,7 @@ public sealed class ForwardingTests
 
         await entry.KeyValue.PutAsync(new() { Group = "a", Key = Bytes("k"), Value = value });
         using var get = entry.KeyValue.GetAsync(new() { Group = "a", Key = Bytes("k") });
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(atEntry.Budget.IsContended));
+        await Wait.UntilAsync(() => atEntry.Budget.IsContended);
         atEntry.Dispose();
 
         Assert.Equal(value.Length, (await get).Value.Length);
@@ -80,7 +80,7 @@ public sealed class ForwardingTests
     [Fact]
     public async Task Calls_and_streams_take_one_hop_and_an_outage_is_not_an_unknown_group()
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(3);
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(3);
         await cluster.CreateAsync("a", replicas: 1);
         (int owner, int other) = (cluster.NodesOf("a")[0], cluster.NodeWithout("a"));
         using NodeChannel entry = Dial(cluster, other);
@@ -110,11 +110,11 @@ public sealed class ForwardingTests
         Assert.Equal(StatusCode.Unavailable, ended.StatusCode);
 
         // A write on a connection whose end the node has not noticed yet would be indeterminate.
-        var peers = (PeerGroups)((IRoutingTransport)cluster.Nodes.Transports[other]).Peers!;
+        var peers = (PeerGroups)((IRoutingTransport)cluster.Transports[other]).Peers!;
         var replica = peers.Routes.Of("a")!.Replicas.Single();
         var read = FailAsync(entry.KeyValue.GetAsync(new(get) { Level = Grpc.Api.V1.ReadLevel.Eventual }));
-        await LoopbackCluster.UntilAsync(
-            () => Task.FromResult(read.IsCompleted || replica.Health is { IsResponsive: false, Failure: not null }));
+        await Wait.UntilAsync(
+            () => read.IsCompleted || replica.Health is { IsResponsive: false, Failure: not null });
         ReplicationError[] errors = await Task.WhenAll(
             read,
             FailAsync(entry.KeyValue.GetAsync(new(get) { Group = "maybe-new" })),
@@ -125,17 +125,17 @@ public sealed class ForwardingTests
     [Fact]
     public async Task A_group_that_quorum_recovery_lost_is_unavailable_and_not_unknown()
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(2);
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(2);
         await cluster.CreateAsync("a", replicas: 1);
         int survivor = cluster.NodeWithout("a");
-        await cluster.Nodes.DisposeAsync();
-        QuorumRecovery.Execute(cluster.Nodes.Disks[survivor], cluster.ClusterId, "test");
-        await cluster.Nodes.StartAsync(survivor);
+        await cluster.DisposeAsync();
+        QuorumRecovery.Execute(cluster.Disks[survivor], cluster.Id, "test");
+        await cluster.StartNodesAsync(survivor);
         using NodeChannel entry = Dial(cluster, survivor);
         GetRequest get = new() { Group = "a", Key = Bytes("k"), Level = Grpc.Api.V1.ReadLevel.Eventual };
 
         // That also holds before the node has recorded the loss.
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             var failure = await Assert.ThrowsAsync<RpcException>(() => entry.KeyValue.GetAsync(get).ResponseAsync);
             Assert.Equal(StatusCode.Unavailable, failure.StatusCode);
@@ -151,9 +151,9 @@ public sealed class ForwardingTests
     [Fact]
     public async Task A_forwarded_write_whose_response_is_lost_is_indeterminate_and_not_repeated()
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(2);
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(2);
         await cluster.CreateAsync("a", replicas: 1);
-        var peers = (PeerGroups)((IRoutingTransport)cluster.Nodes.Transports[cluster.NodeWithout("a")]).Peers!;
+        var peers = (PeerGroups)((IRoutingTransport)cluster.Transports[cluster.NodeWithout("a")]).Peers!;
         CallRouter router = new(peers, new(peers.Self, new()), TimeProvider.System);
         GroupRequest put = new(KeyValueMethods.Put, new PutRequest { Group = "a" });
         GroupRequest get = new(KeyValueMethods.Get, new GetRequest { Group = "a" });
@@ -163,7 +163,7 @@ public sealed class ForwardingTests
         Assert.Equal((1, WriteOutcome.Indeterminate), await RunAsync(put, wasSent: true));
 
         // The response never comes, and only the node's health check shows why.
-        using CancellationTokenSource patience = new(LoopbackCluster.Patience);
+        using CancellationTokenSource patience = new(Wait.Patience);
         RpcException silent = await Assert.ThrowsAnyAsync<RpcException>(() => router.RunAsync(new(
             new(new DefaultHttpContext(), null), put, new(null, patience.Token),
             () => throw new InvalidOperationException(),
@@ -188,7 +188,7 @@ public sealed class ForwardingTests
     [Fact]
     public async Task The_whole_name_routes_by_key_and_refuses_what_needs_a_partition()
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(2);
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(2);
         await cluster.CreateAsync("a", replicas: 1, partitions: 4);
         using NodeChannel entry = Dial(cluster, 1);
         KeyValueBatch spanning = new();
@@ -229,8 +229,8 @@ public sealed class ForwardingTests
     [Fact]
     public async Task A_node_at_its_client_limit_still_serves_forwarded_calls()
     {
-        await using PlacedCluster cluster =
-            await PlacedCluster.StartAsync(2, configure: (_, options) => options.MaxClientConnections = 1);
+        await using TestCluster cluster =
+            await TestCluster.StartOnLoopbackAsync(2, configure: (_, options) => options.MaxClientConnections = 1);
         await cluster.CreateAsync("a", replicas: 1);
         using NodeChannel direct = Dial(cluster, cluster.NodesOf("a")[0]);
         using NodeChannel entry = Dial(cluster, cluster.NodeWithout("a"));
@@ -242,8 +242,8 @@ public sealed class ForwardingTests
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
-    private static NodeChannel Dial(PlacedCluster cluster, int node) =>
-        new(new("127.0.0.1", cluster.AddressOf(node).Port), new() { ConnectTimeout = LoopbackCluster.Patience });
+    private static NodeChannel Dial(TestCluster cluster, int node) =>
+        new(new("127.0.0.1", cluster.AddressOf(node).Port), new() { ConnectTimeout = Wait.Patience });
 
     private static async Task<ReplicationError> FailAsync<T>(AsyncUnaryCall<T> call) =>
         ErrorDetails.Find(await Assert.ThrowsAsync<RpcException>(() => call.ResponseAsync))!;

@@ -15,7 +15,7 @@ public sealed class MovedFrameTests
     [Fact]
     public async Task Puts_execute_once_when_the_replica_leaves_before_their_frame_is_answered()
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(2);
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(2);
         await cluster.CreateAsync("a", replicas: 1);
         (int from, int to) = (cluster.NodesOf("a")[0], cluster.NodeWithout("a"));
         IPipelineApi api = PipelineOf(cluster, from);
@@ -25,7 +25,7 @@ public sealed class MovedFrameTests
 
         await cluster.DrainAsync(from);
         IKeyValueStore store = cluster[from].OpenStore("a");
-        await PlacedCluster.RetryAsync(async () => await store.GetAsync("a"));
+        await PlacedGroups.RetryAsync(async () => await store.GetAsync("a"));
         await stranded.Puts.CommitAsync(default);
 
         Assert.Null(api.OpenFrame("a", count: 2, bytes: 64));
@@ -47,12 +47,12 @@ public sealed class MovedFrameTests
     [Fact]
     public async Task Pipelined_puts_keep_their_revisions_while_the_replica_moves()
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(2);
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(2);
         await cluster.CreateAsync("a", replicas: 1);
         int from = cluster.NodesOf("a")[0];
         RemoteKeyValueStore store =
             cluster.Connect(options => options.DiscoverMembers = false, from).KeyValueStore("a");
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(!cluster[from].KeyValueStore("a").WriteBasis.IsNone));
+        await Wait.UntilAsync(() => !cluster[from].KeyValueStore("a").WriteBasis.IsNone);
         long highest = (await store.PutAsync(new byte[1], new byte[1])).Revision;
         HashSet<long> revisions = [];
 
@@ -86,9 +86,9 @@ public sealed class MovedFrameTests
         return frame;
     }
 
-    private static IPipelineApi PipelineOf(PlacedCluster cluster, int node)
+    private static IPipelineApi PipelineOf(TestCluster cluster, int node)
     {
-        (GrpcTransport transport, TimeProvider time) = (cluster.Nodes.Transports[node], TimeProvider.System);
+        (GrpcTransport transport, TimeProvider time) = (cluster.Transports[node], TimeProvider.System);
         var peers = (PeerGroups)((IRoutingTransport)transport).Peers!;
         ApiErrors errors = new(peers.Self, new());
         KeyValueApi api = new(peers.Self, new(), errors)

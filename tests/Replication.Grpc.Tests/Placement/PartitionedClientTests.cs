@@ -12,7 +12,7 @@ public sealed class PartitionedClientTests
     [Fact]
     public async Task A_watch_of_the_whole_store_has_no_gap_while_partitions_move()
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(nodes: 2);
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(nodes: 2);
         await cluster.CreateAsync("s", replicas: 1, partitions: 2);
         PartitionedStore store = await cluster.Connect().OpenPartitionedStoreAsync("s");
         Assert.Equal("book", await PartitionRecipes.ReadOwnWriteAsync(store));
@@ -20,7 +20,7 @@ public sealed class PartitionedClientTests
         PartitionedPosition position = start;
         List<(int Partition, long Revision)> seen = [];
         using CancellationTokenSource stop = new();
-        Task watching = PlacedCluster.RetryAsync(async () =>
+        Task watching = PlacedGroups.RetryAsync(async () =>
         {
             await foreach (PartitionedChangeBatch batch in store.WatchAsync(KeyRange.All, position, false, stop.Token))
             {
@@ -32,14 +32,14 @@ public sealed class PartitionedClientTests
         Task drain = cluster.DrainAsync(2);
         for (int i = 0, after = 0; after < 10; i++, after += drain.IsCompleted ? 1 : 0)
         {
-            await PlacedCluster.RetryAsync(() => store.PutStringAsync($"k{i}", "v"));
+            await PlacedGroups.RetryAsync(() => store.PutStringAsync($"k{i}", "v"));
             await Task.Delay(10);
         }
 
         await drain;
         PartitionedPosition end = await store.GetPositionAsync();
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(watching.IsCompleted
-            || Enumerable.Range(0, 2).All(i => position.PositionOf(i).Revision >= end.PositionOf(i).Revision)));
+        await Wait.UntilAsync(() => watching.IsCompleted
+            || Enumerable.Range(0, 2).All(i => position.PositionOf(i).Revision >= end.PositionOf(i).Revision));
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => watching);
         Assert.All([0, 1], i => Assert.Equal(
@@ -50,7 +50,7 @@ public sealed class PartitionedClientTests
     [Fact]
     public async Task Running_streams_fail_when_one_partition_goes_down()
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(nodes: 2);
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(nodes: 2);
         await cluster.CreateAsync("s", replicas: 1, partitions: 2);
         await cluster.CreateAsync("l", replicas: 1, partitions: 2, GroupKind.ReplicatedLog);
         await (await cluster.Connect().OpenPartitionedLogAsync("l")).AppendStringAsync("k", "v");
@@ -59,7 +59,7 @@ public sealed class PartitionedClientTests
         Assert.Contains("'l' is a log", wrongKind.Message);
         ReplicationClient client = cluster.Connect(
             options => options.CallTimeout = options.AttemptTimeout = options.ConnectTimeout = TimeSpan.FromSeconds(1));
-        using CancellationTokenSource patience = new(4 * LoopbackCluster.Patience);
+        using CancellationTokenSource patience = new(4 * Wait.Patience);
         await using var watch = await StartAsync(
             async () => (await client.OpenPartitionedStoreAsync("s")).WatchAsync(KeyRange.All));
         await using var records =
@@ -81,7 +81,7 @@ public sealed class PartitionedClientTests
         async Task<IAsyncEnumerator<T>> StartAsync<T>(Func<Task<IAsyncEnumerable<T>>> open)
         {
             IAsyncEnumerator<T>? stream = null;
-            await PlacedCluster.RetryAsync(async () =>
+            await PlacedGroups.RetryAsync(async () =>
             {
                 stream = (await open()).GetAsyncEnumerator(patience.Token);
                 Assert.True(await stream.MoveNextAsync());
@@ -93,7 +93,7 @@ public sealed class PartitionedClientTests
     [Fact]
     public async Task A_remote_instance_gets_its_share_from_a_running_one()
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(nodes: 1);
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(nodes: 1);
         await cluster.CreateAsync("l", replicas: 1, partitions: 2, GroupKind.ReplicatedLog);
         PartitionedLog log = await cluster.Connect().OpenPartitionedLogAsync("l");
         using CancellationTokenSource stop = new();
@@ -113,7 +113,7 @@ public sealed class PartitionedClientTests
         {
             LogConsumerOptions options = new() { Instance = instance, CommitInterval = TimeSpan.FromMilliseconds(50) };
             runs.Add(log.CreateConsumer("c", options).RunAsync((_, _, _) => default, stop.Token));
-            return LoopbackCluster.UntilAsync(async () => owners == string.Concat((await log.GetInfoAsync())
+            return Wait.UntilAsync(async () => owners == string.Concat((await log.GetInfoAsync())
                 .SelectMany(info => info.Consumers).Select(consumer => consumer.ActiveInstance).Order()));
         }
     }

@@ -8,11 +8,11 @@ public sealed class RecoveryServiceTests
     [Fact]
     public async Task The_last_node_plans_and_recovers_for_a_remote_operator()
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(2);
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(2);
         await cluster.CreateAsync("placed", replicas: 2);
-        await PlacedCluster.RetryAsync(() => cluster[1].OpenStore("placed").PutAsync("k", "kept"));
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(cluster[1].Placement.View.Placement.HasRecord));
-        await PlacedCluster.RetryAsync(() => cluster[1].OpenStore("kv").PutAsync("k", "kept"));
+        await PlacedGroups.RetryAsync(() => cluster[1].OpenStore("placed").PutAsync("k", "kept"));
+        await Wait.UntilAsync(() => cluster[1].Placement.View.Placement.HasRecord);
+        await PlacedGroups.RetryAsync(() => cluster[1].OpenStore("kv").PutAsync("k", "kept"));
         await cluster[2].DisposeAsync();
         ReplicationClient client = cluster.Connect(1);
 

@@ -13,20 +13,20 @@ public sealed class RoutingTests(ITestOutputHelper output)
     [Fact]
     public async Task A_client_finds_the_leader_of_each_partition_and_keeps_no_route_for_other_groups()
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(4);
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(4);
         await cluster.CreateAsync("a", replicas: 3, partitions: 4);
         ReplicationClient client = cluster.Connect(1);
         PartitionedStore store = new("a", [.. PartitionName.GroupsOf("a", 4).Select(client.KeyValueStore)]);
-        await LoopbackCluster.UntilAsync(AllReachLeadersAsync);
+        await Wait.UntilAsync(AllReachLeadersAsync);
 
         // No node can forward from now on.
-        foreach (IRoutingTransport transport in cluster.Nodes.Transports.Values)
+        foreach (IRoutingTransport transport in cluster.Transports.Values)
         {
             ((IDisposable)transport.Peers!).Dispose();
         }
 
-        await LoopbackCluster.UntilAsync(AllReachLeadersAsync);
-        await PlacedCluster.RetryAsync(async () => await client.KeyValueStore("kv").PutStringAsync("k", "v"));
+        await Wait.UntilAsync(AllReachLeadersAsync);
+        await PlacedGroups.RetryAsync(async () => await client.KeyValueStore("kv").PutStringAsync("k", "v"));
         Assert.Null(client.Routes.Of("kv"));
 
         async Task<bool> AllReachLeadersAsync()
@@ -40,12 +40,12 @@ public sealed class RoutingTests(ITestOutputHelper output)
     [Fact]
     public async Task Unreachable_advertised_addresses_leave_forwarding_which_carries_many_large_reads()
     {
-        Uri closed = Peers.TestNode.Members(1)[0].Address;
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(
+        Uri closed = TestCluster.OnLoopback(1)[0].Address;
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(
             2, configure: (node, options) => options.AdvertisedAddresses[new(3 - node)] = closed);
         await cluster.CreateAsync("a", replicas: 1);
         RemoteKeyValueStore store = cluster
-            .Connect(options => options.AttemptTimeout = LoopbackCluster.Patience, cluster.NodeWithout("a"))
+            .Connect(options => options.AttemptTimeout = Wait.Patience, cluster.NodeWithout("a"))
             .KeyValueStore("a");
         string value = new('x', 40_000);
         await store.PutStringAsync("k", value);
@@ -59,7 +59,7 @@ public sealed class RoutingTests(ITestOutputHelper output)
     [InlineData(3)]
     public async Task Clients_and_hosts_keep_their_writes_leases_and_streams_through_a_move(int replicas)
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(4);
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(4);
         await cluster.CreateAsync("a", replicas);
         await cluster.CreateAsync("log", replicas, kind: GroupKind.ReplicatedLog);
         int from = cluster.NodesOf("a").MaxBy(node => cluster[node].Router.LeaderOf("a").Value == node);
@@ -74,7 +74,7 @@ public sealed class RoutingTests(ITestOutputHelper output)
             [.. clients.Select(each => each.KeyValueStore("a")), .. hosts.Select(each => each.OpenStore("a"))];
         IReplicatedLog[] logs =
             [.. clients.Select(each => each.ReplicatedLog("log")), .. hosts.Select(each => each.OpenLog("log"))];
-        using CancellationTokenSource moved = new(LoopbackCluster.Patience * 2);
+        using CancellationTokenSource moved = new(Wait.Patience * 2);
         TaskCompletionSource[] started =
             [.. stores.Select(_ => new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))];
         Task load =
@@ -98,7 +98,8 @@ public sealed class RoutingTests(ITestOutputHelper output)
     [Fact]
     public async Task Clients_and_hosts_keep_their_writes_leases_and_streams_when_declared_groups_are_placed()
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(3, host => host.ReplicatedLogs.Add("log"));
+        await using TestCluster cluster =
+            await TestCluster.StartOnLoopbackAsync(3, host => host.ReplicatedLogs.Add("log"));
         ReplicationClient[] clients =
             [cluster.Connect(), cluster.Connect(options => options.DiscoverMembers = false, 3)];
         Hosting.ReplicaHost[] hosts = [cluster[1], cluster[2], cluster[3]];
@@ -106,7 +107,7 @@ public sealed class RoutingTests(ITestOutputHelper output)
             [.. clients.Select(each => each.KeyValueStore("kv")), .. hosts.Select(each => each.OpenStore("kv"))];
         IReplicatedLog[] logs =
             [.. clients.Select(each => each.ReplicatedLog("log")), .. hosts.Select(each => each.OpenLog("log"))];
-        using CancellationTokenSource placed = new(LoopbackCluster.Patience * 2);
+        using CancellationTokenSource placed = new(Wait.Patience * 2);
         TaskCompletionSource[] started =
             [.. stores.Select(_ => new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))];
         Task load =
@@ -114,10 +115,10 @@ public sealed class RoutingTests(ITestOutputHelper output)
         await await Task.WhenAny(load, Task.WhenAll(started.Select(each => each.Task)));
 
         await Task.WhenAll(
-            PlacedCluster.RetryAsync(() => clients[0].UpdateStoreAsync("kv", 1)),
-            PlacedCluster.RetryAsync(() => clients[1].UpdateStoreAsync("log", 1)));
-        await LoopbackCluster.UntilAsync(() =>
-            Task.FromResult(hosts.Sum(host => host.Groups.Count(group => group is "kv" or "log")) == 2));
+            PlacedGroups.RetryAsync(() => clients[0].UpdateStoreAsync("kv", 1)),
+            PlacedGroups.RetryAsync(() => clients[1].UpdateStoreAsync("log", 1)));
+        await Wait.UntilAsync(() =>
+            hosts.Sum(host => host.Groups.Count(group => group is "kv" or "log")) == 2);
 
         await placed.CancelAsync();
         await load;
@@ -127,16 +128,16 @@ public sealed class RoutingTests(ITestOutputHelper output)
     [Fact]
     public async Task Handles_report_a_deleted_store_and_find_the_next_one_of_its_name()
     {
-        await using PlacedCluster cluster = await PlacedCluster.StartAsync(2);
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(2);
         await cluster.CreateAsync("a", replicas: 1);
         int outside = cluster.NodeWithout("a");
         IKeyValueStore[] stores = [cluster.Connect(outside).KeyValueStore("a"), cluster[outside].OpenStore("a")];
         await Task.WhenAll(stores.Select(async store => await store.PutStringAsync("k", "old")));
 
-        await PlacedCluster.RetryAsync(() => cluster[1].DeleteStoreAsync("a"));
-        await Task.WhenAll(stores.Select(store => LoopbackCluster.UntilAsync(
+        await PlacedGroups.RetryAsync(() => cluster[1].DeleteStoreAsync("a"));
+        await Task.WhenAll(stores.Select(store => Wait.UntilAsync(
             async () => await Record.ExceptionAsync(async () => await store.GetAsync("k")) is ArgumentException)));
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(cluster[3 - outside].FindGroup("a") is null));
+        await Wait.UntilAsync(() => cluster[3 - outside].FindGroup("a") is null);
         await cluster.CreateAsync("a", replicas: 1);
 
         await Task.WhenAll(stores.Select(async store => Assert.Null(await store.GetStringAsync("k"))));
@@ -146,11 +147,11 @@ public sealed class RoutingTests(ITestOutputHelper output)
     private async Task LoadAsync(
         IKeyValueStore store, IReplicatedLog log, byte id, TaskCompletionSource started, CancellationToken moved)
     {
-        using CancellationTokenSource patience = new(LoopbackCluster.Patience * 3);
+        using CancellationTokenSource patience = new(Wait.Patience * 3);
         CancellationToken token = patience.Token;
         byte[] key = [id];
         (ClientSession session, ClientSession logSession, LeaseInfo lease) = (null!, null!, default);
-        await PlacedCluster.RetryAsync(async () => (session, logSession, lease) = (
+        await PlacedGroups.RetryAsync(async () => (session, logSession, lease) = (
             await store.OpenSessionAsync(null, token), await log.OpenSessionAsync(null, token),
             await store.GrantLeaseAsync(TimeSpan.FromHours(1), token)));
         await using var changes = store.WatchAsync(new ChangeQuery(KeyRange.Key(key)) { FromRevision = 1 }, token)
@@ -162,11 +163,11 @@ public sealed class RoutingTests(ITestOutputHelper output)
             isLast = moved.IsCancellationRequested;
             (RequestId write, RequestId append) = (new(session.Id, i, i), new(logSession.Id, i, i));
             long start = Stopwatch.GetTimestamp();
-            await LoopbackCluster.UntilAsync(
+            await Wait.UntilAsync(
                 async () => (await store.AppendAsync(key, key, write, token)).Outcome == WriteOutcome.Committed);
             slowest = i == 1 ? 0 : Math.Max(slowest, Stopwatch.GetElapsedTime(start).TotalMilliseconds);
             byte[] record = [id, (byte)i];
-            await LoopbackCluster.UntilAsync(
+            await Wait.UntilAsync(
                 async () => (await log.AppendAsync(record, append, token)).Outcome == WriteOutcome.Committed);
 
             Assert.True(await changes.MoveNextAsync());
@@ -183,7 +184,7 @@ public sealed class RoutingTests(ITestOutputHelper output)
             await Task.Delay(5, token);
         }
 
-        await PlacedCluster.RetryAsync(async () => Assert.NotNull(await store.KeepAliveAsync(lease.Id, token)));
+        await PlacedGroups.RetryAsync(async () => Assert.NotNull(await store.KeepAliveAsync(lease.Id, token)));
         output.WriteLine($"Slowest write of handle {id}: {slowest:F0} ms");
     }
 }

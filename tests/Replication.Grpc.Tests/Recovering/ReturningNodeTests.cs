@@ -6,9 +6,7 @@ using Replication.Cluster.Recovery;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Doctor;
-using Replication.Grpc.Tests.Calls;
 using Replication.Grpc.Tests.Doctor;
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Security;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
@@ -16,20 +14,21 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
 using Replication.Transport;
-using static Replication.Grpc.Tests.LoopbackCluster;
-using static Replication.Grpc.Tests.Placement.PlacedCluster;
+using static Replication.Grpc.Tests.Placement.PlacedGroups;
 
 namespace Replication.Grpc.Tests.Recovering;
 
 /// <summary>Nodes that a recovery names as lost, but that run.</summary>
 public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
 {
+    private const string Store = "kv";
+
     private readonly TestAuthority _authority = new();
     private readonly Guid _id = Guid.NewGuid();
     private readonly List<ReplicationClient> _clients = [];
     private readonly string _backups = Directory.CreateTempSubdirectory("replication-returning-").FullName;
     private ClusterMember[] _members = [];
-    private LoopbackCluster _cluster = null!;
+    private TestCluster _cluster = null!;
 
     // These apply to the node that starts next.
     private bool _isCutOff;
@@ -89,10 +88,10 @@ public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
             DeclaredLoss.Read(_cluster.Disks[node], 1).Override().Write(_cluster.Disks[node], 1);
         }
 
-        await _cluster.StartAsync(2, 3);
+        await _cluster.StartNodesAsync(2, 3);
 
         Assert.Equal([2, 3], (await FindAsync(FindingKind.TwoClusters, found => found.Nodes.Count == 2, 1)).Nodes);
-        await UntilAsync(() => Task.FromResult(_cluster[2].Recovery.Contacts.Rivals is [{ Node.Value: 1 }]));
+        await UntilAsync(() => _cluster[2].Recovery.Contacts.Rivals is [{ Node.Value: 1 }]);
         await RestartAsync(2);
         Assert.Equal([new(1)], _cluster[2].Recovery.Overridden);
         Assert.Equal([2, 3], (await Connect(1).Recovery.CancelAsync(default)).LostNodes);
@@ -129,9 +128,9 @@ public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
         await _cluster[1].DisposeAsync();
         InMemoryFileSystem disk = new();
         await BackupArchive.RestoreAsync(backups, disk, _id, _members[0]);
-        await using LoopbackCluster restored = new(_members[..1]) { ClusterId = _id, DiskOf = _ => disk };
+        await using TestCluster restored = new(_members[..1]) { Id = _id, NewDisk = _ => disk };
 
-        await restored.StartAsync(1);
+        await restored.StartNodesAsync(1);
 
         await FindAsync(FindingKind.TwoClusters, found => found.Nodes.Count == 2, 1);
         await RetryAsync(() => PutAsync(2, "original"));
@@ -144,7 +143,7 @@ public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
     {
         await StartAsync(5);
         await InterruptAsync(RecoveryStage.Fence, 3, 4, 5);
-        await _cluster.StartAsync(3, 4, 5);
+        await _cluster.StartNodesAsync(3, 4, 5);
         await RetryAsync(() => PutAsync(3, "late"));
 
         ClusterException repeat = await Assert.ThrowsAsync<ClusterException>(() => RecoverAsync(via: 1));
@@ -169,7 +168,7 @@ public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
 
         ClusterException cancel =
             await Assert.ThrowsAsync<ClusterException>(() => Connect(2).Recovery.CancelAsync(default));
-        await _cluster.StartAsync(3);
+        await _cluster.StartNodesAsync(3);
 
         Assert.Contains("no longer be cancelled", cancel.Message, StringComparison.Ordinal);
         Assert.Contains("had no plan yet", await StopOfAsync(3), StringComparison.Ordinal);
@@ -197,20 +196,20 @@ public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
         await StartAsync(2);
         InMemoryFileSystem copy = ((InMemoryFileSystem)_cluster.Disks[2]).CrashClone();
         await (originalRuns ? Task.CompletedTask : _cluster[2].DisposeAsync().AsTask());
-        await using (LoopbackCluster clone = new(_members)
+        await using (TestCluster clone = new(_members)
         {
-            ClusterId = _id,
-            DiskOf = _ => copy,
-            Configure = (_, options) => options.Listen = new(IPAddress.Loopback, 0),
+            Id = _id,
+            NewDisk = _ => copy,
+            ConfigureTransport = (_, options) => options.Listen = new(IPAddress.Loopback, 0),
         })
         {
-            await clone.StartAsync(2);
+            await clone.StartNodesAsync(2);
             await (originalRuns
                 ? UntilFailureAsync(clone.Transports[2], peer: 1, "two nodes run from copies")
                 : clone.Transports[2].WhenConnectedTo(new(1)).WaitAsync(Patience));
         }
 
-        await (originalRuns ? Task.CompletedTask : _cluster.StartAsync(2));
+        await (originalRuns ? Task.CompletedTask : _cluster.StartNodesAsync(2));
         await RestartAsync(1);
 
         await RetryAsync(() => PutAsync(2, "both"));
@@ -218,24 +217,24 @@ public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
     }
 
     private static Task UntilFailureAsync(GrpcTransport transport, int peer, string reason) => UntilAsync(
-        () => Task.FromResult(transport.LastFailureOf(new(peer))?.Contains(reason, StringComparison.Ordinal) == true));
+        () => transport.LastFailureOf(new(peer))?.Contains(reason, StringComparison.Ordinal) == true);
 
     // Every node then has the record and the whole log.
     private async Task StartAsync(int nodes, string scheme = "http")
     {
-        _members = TestNode.Members(nodes, scheme);
+        _members = TestCluster.OnLoopback(nodes, scheme);
         _cluster = new(_members)
         {
-            ClusterId = _id,
-            Configure = Configure,
-            Decorate = inner => _passes is { } passes ? new DamageFindingTests.Filter(inner, passes) : inner,
+            Id = _id,
+            ConfigureTransport = Configure,
+            WrapTransport = inner => _passes is { } passes ? new DamageFindingTests.Filter(inner, passes) : inner,
         };
         int[] all = [.. Enumerable.Range(1, nodes)];
-        await _cluster.StartAsync(all);
-        await UntilAsync(() => Task.FromResult(all.All(node =>
+        await _cluster.StartNodesAsync(all);
+        await UntilAsync(() => all.All(node =>
             SavedRecord.Read(_cluster.Disks[node], 1) is { Catalog.HasRecord: true } saved
             && saved.Placement.HasRecord
-            && _cluster[node].FindGroup(Store)?.Gate?.Format >= GroupFormat.Recorded)));
+            && _cluster[node].FindGroup(Store)?.Gate?.Format >= GroupFormat.Recorded));
         await RetryAsync(() => PutAsync(1, "first"));
         await Task.WhenAll(all.Select(GetAsync));
     }
@@ -253,7 +252,7 @@ public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
             options.Listen = new(IPAddress.Loopback, 0);
             foreach (ClusterMember peer in _members.Where(member => member.NodeId.Value != node))
             {
-                options.PeerAddresses[peer.NodeId] = new UriBuilder(peer.Address) { Port = CallTests.FreePort() }.Uri;
+                options.PeerAddresses[peer.NodeId] = new UriBuilder(peer.Address) { Port = FreePorts.Take(1)[0] }.Uri;
             }
         }
     }
@@ -262,7 +261,7 @@ public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
     {
         await _cluster[node].DisposeAsync();
         (_isCutOff, _passes) = (isCutOff, passes);
-        await _cluster.StartAsync(node);
+        await _cluster.StartNodesAsync(node);
         (_isCutOff, _passes) = (false, null);
     }
 
@@ -273,8 +272,8 @@ public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
         await RestartAsync(1, passes: message => message is not RecoveryMessage { Packet: var packet }
             || (RecoveryCodec.Read(packet) as StageRequest)?.Stage != stage);
         Task run = RecoverAsync(via: 1, lost);
-        await UntilAsync(() => Task.FromResult(_cluster[1].Recovery.Progress is { IsUnfinished: true } progress
-            && progress.IsPastCancel == (stage == RecoveryStage.Hold)));
+        await UntilAsync(() => _cluster[1].Recovery.Progress is { IsUnfinished: true } progress
+            && progress.IsPastCancel == (stage == RecoveryStage.Hold));
         await RestartAsync(1);
         await Assert.ThrowsAsync<ObjectDisposedException>(() => run);
     }
@@ -285,7 +284,7 @@ public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
     private async Task<string> StopOfAsync(int node)
     {
         ReplicaHost host = _cluster[node];
-        await UntilAsync(() => Task.FromResult(host.Fault is not null));
+        await UntilAsync(() => host.Fault is not null);
         await host.DisposeAsync();
         return Assert.IsType<DataDirectoryException>(host.Fault).Message;
     }

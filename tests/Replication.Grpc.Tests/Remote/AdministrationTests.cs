@@ -1,6 +1,5 @@
 using Replication.Errors;
 using Replication.Grpc.Tests.Api;
-using Replication.Grpc.Tests.Peers;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
@@ -9,21 +8,21 @@ namespace Replication.Grpc.Tests.Remote;
 
 public sealed class AdministrationTests
 {
-    private readonly ClusterMember[] _members = TestNode.Members(2);
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(2);
 
     [Fact]
     public async Task Leadership_moves_to_each_voter_in_turn()
     {
-        await using LoopbackCluster cluster = new(_members);
-        await cluster.StartAsync(1, 2);
+        await using TestCluster cluster = new(_members);
+        await cluster.StartNodesAsync(1, 2);
         using ReplicationClient client = Client();
         foreach (int node in (int[])[1, 2, 1])
         {
             // On a busy machine a transfer may time out.
-            await LoopbackCluster.UntilAsync(async () =>
-                await Record.ExceptionAsync(() => client.TransferLeadershipAsync(LoopbackCluster.Store, new(node)))
+            await Wait.UntilAsync(async () =>
+                await Record.ExceptionAsync(() => client.TransferLeadershipAsync("kv", new(node)))
                     is null
-                && cluster[node].Status(LoopbackCluster.Store).Raft.Role == RaftRole.Leader);
+                && cluster[node].Status("kv").Raft.Role == RaftRole.Leader);
         }
     }
 
@@ -61,7 +60,7 @@ public sealed class AdministrationTests
     private ReplicationClient Client() => new(new()
     {
         Endpoints = { _members[0].Address, _members[1].Address },
-        CallTimeout = LoopbackCluster.Patience,
-        ConnectTimeout = LoopbackCluster.Patience,
+        CallTimeout = Wait.Patience,
+        ConnectTimeout = Wait.Patience,
     });
 }

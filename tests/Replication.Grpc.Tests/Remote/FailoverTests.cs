@@ -102,7 +102,7 @@ public sealed class FailoverTests : IAsyncLifetime
         await PutAsync(store);
         _one.Host.AfterWrite = token => _one.Host.Executed == 2 ? Task.Delay(-1, token) : Task.CompletedTask;
         _ = PutAsync(store, 300_000);
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(_one.Host.Executed == 2));
+        await Wait.UntilAsync(() => Task.FromResult(_one.Host.Executed == 2));
 
         Task<WriteOutcome> waiting = PutAsync(store, 300_000);
         Assert.Equal(WriteOutcome.Committed, await PutAsync(store));

@@ -17,7 +17,7 @@ internal sealed class LossyClient : IDisposable
 
     public LossyClient(Uri node, TimeProvider? clock = null)
     {
-        (TimeSpan patience, TimeProvider time) = (LoopbackCluster.Patience, clock ?? TimeProvider.System);
+        (TimeSpan patience, TimeProvider time) = (Wait.Patience, clock ?? TimeProvider.System);
         ReplicationClientOptions options =
             new() { Endpoints = { node }, DiscoverMembers = false, ConnectTimeout = patience };
         _endpoints = new(options, time, NullLogger.Instance, HostResolver.Default);

@@ -3,12 +3,10 @@ using System.Net.Sockets;
 using System.Text;
 using Replication.Errors;
 using Replication.Geo;
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Scaling;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
 using Replication.Storage.Identity;
-using static Replication.Grpc.Tests.LoopbackCluster;
 
 namespace Replication.Grpc.Tests.Remote;
 
@@ -16,10 +14,12 @@ namespace Replication.Grpc.Tests.Remote;
 /// </summary>
 public sealed class LostReplyTests : IAsyncLifetime, IDisposable
 {
-    private readonly ClusterMember[] _members = TestNode.Members(2);
+    private const string Store = "kv";
+
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(2);
     private readonly TcpListener _relay = new(IPAddress.Loopback, 0);
     private readonly CancellationTokenSource _stop = new();
-    private readonly LoopbackCluster _cluster;
+    private readonly TestCluster _cluster;
     private readonly ReplicationClient _client;
     private readonly Task _relaying;
     private Trap? _trap;
@@ -31,7 +31,8 @@ public sealed class LostReplyTests : IAsyncLifetime, IDisposable
         _cluster = new(_members)
         {
             Founders = 1,
-            Configure = (_, options) => Array.ForEach(_members, m => options.AdvertisedAddresses[m.NodeId] = address),
+            ConfigureTransport = (_, options) =>
+                Array.ForEach(_members, m => options.AdvertisedAddresses[m.NodeId] = address),
         };
         _client = new(new() { Endpoints = { address }, CallTimeout = Patience });
         _relaying = AcceptAsync();
@@ -41,8 +42,8 @@ public sealed class LostReplyTests : IAsyncLifetime, IDisposable
 
     public async Task InitializeAsync()
     {
-        await _cluster.StartAsync(1);
-        await UntilAsync(() => Task.FromResult(Host.Placement.View.Placement.HasRecord));
+        await _cluster.StartNodesAsync(1);
+        await UntilAsync(() => Host.Placement.View.Placement.HasRecord);
     }
 
     public async Task DisposeAsync()
@@ -62,8 +63,8 @@ public sealed class LostReplyTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task A_deleted_store_is_reported_as_deleted()
     {
-        await GrowingCluster.RepeatAsync(() => _client.CreateStoreAsync("old"));
-        _trap = new("Catalog/DeleteStore", () => UntilAsync(() => Task.FromResult(!Host.Groups.Contains("old"))));
+        await Growth.RepeatAsync(() => _client.CreateStoreAsync("old"));
+        _trap = new("Catalog/DeleteStore", () => UntilAsync(() => !Host.Groups.Contains("old")));
 
         Assert.True(await _client.DeleteStoreAsync("old"));
 
@@ -74,8 +75,8 @@ public sealed class LostReplyTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task A_removed_node_is_reported_as_removed()
     {
-        await _cluster.StartAsync(2);
-        await GrowingCluster.RepeatAsync(() => Host.Cluster.AddNodeAsync(_members[1]));
+        await _cluster.StartNodesAsync(2);
+        await Growth.RepeatAsync(() => Host.Cluster.AddNodeAsync(_members[1]));
         _trap = new(
             "ClusterNodes/RemoveNode", () => UntilAsync(async () => (await Host.Cluster.ListNodesAsync()).Count == 1));
 
@@ -88,9 +89,9 @@ public sealed class LostReplyTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task A_deleted_link_is_reported_as_deleted()
     {
-        ClusterMember[] others = TestNode.Members(1);
-        await using LoopbackCluster primary = new(others) { ClusterId = Guid.NewGuid() };
-        await primary.StartAsync(1);
+        ClusterMember[] others = TestCluster.OnLoopback(1);
+        await using TestCluster primary = new(others) { Id = Guid.NewGuid() };
+        await primary.StartNodesAsync(1);
         GroupLinks links = _client.Links(Store);
         await Linking.Site.RetryAsync(() => links.CreateAsync(new("dr", new([others[0].Address]))));
         _trap = new(
@@ -105,11 +106,11 @@ public sealed class LostReplyTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task A_refusal_of_the_second_attempt_admits_the_first()
     {
-        await GrowingCluster.RepeatAsync(() => _client.CreateStoreAsync("s"));
+        await Growth.RepeatAsync(() => _client.CreateStoreAsync("s"));
         _trap = new("Catalog/UpdateStore", async () =>
         {
             await UntilAsync(async () => (await Host.Cluster.GetPlacementAsync()).Groups.Count == 1);
-            await GrowingCluster.RepeatAsync(() => Host.DeleteStoreAsync("s"));
+            await Growth.RepeatAsync(() => Host.DeleteStoreAsync("s"));
         });
 
         CatalogException first = await Assert.ThrowsAsync<CatalogException>(() => _client.UpdateStoreAsync("s", 1));

@@ -39,14 +39,14 @@ public sealed class NearestEndpointTests
         await using TcpRelay wan = new(far.Address.Port) { Delay = TimeSpan.FromMilliseconds(80) };
         far.SetMembers(near);
         using ReplicationClient client =
-            new(new() { Endpoints = { wan.Address }, CallTimeout = LoopbackCluster.Patience });
+            new(new() { Endpoints = { wan.Address }, CallTimeout = Wait.Patience });
         RemoteKeyValueStore store = client.KeyValueStore(MemoryHost.Group);
 
-        await LoopbackCluster.UntilAsync(async () => await ReadAsync() == 2);
+        await Wait.UntilAsync(async () => await ReadAsync() == 2);
         near.Host.OnRead = () => new KeyValueStoreException(StoreError.TooStale, "The node is behind.");
         Assert.Equal(1, await ReadAsync());
         near.Host.OnRead = () => null;
-        await LoopbackCluster.UntilAsync(async () => await ReadAsync() == 2);
+        await Wait.UntilAsync(async () => await ReadAsync() == 2);
 
         async Task<int> ReadAsync() =>
             (await store.GetAsync(new byte[1], ReadConsistency.BoundedStaleness(TimeSpan.FromSeconds(1)))).Node.Value;

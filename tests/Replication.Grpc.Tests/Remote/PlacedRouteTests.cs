@@ -28,7 +28,7 @@ public sealed class PlacedRouteTests
 
         await caller.CallAsync(new Refusals(0, new(), _clock), new() { Group = "s#20/64" }, default);
 
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(_dialed.Count >= 4));
+        await Wait.UntilAsync(() => _dialed.Count >= 4);
         Assert.Equal(["node1", "node21", "node22", "node23"], _dialed.Keys.Order(StringComparer.Ordinal));
     });
 
@@ -85,7 +85,7 @@ public sealed class PlacedRouteTests
     private async Task RunAsync(Func<EndpointSet, RemoteCaller, Task> test)
     {
         await using GrpcListener server = await OlderNode.StartAsync((_, _, _) => Task.CompletedTask);
-        TimeSpan patience = LoopbackCluster.Patience;
+        TimeSpan patience = Wait.Patience;
         ReplicationClientOptions options = new()
         {
             Endpoints = { new(Node(1).Address) },

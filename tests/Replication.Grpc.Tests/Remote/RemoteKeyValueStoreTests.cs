@@ -3,8 +3,6 @@ using System.Net.Sockets;
 using System.Text;
 using Replication.Errors;
 using Replication.Grpc.Tests.Api;
-using Replication.Grpc.Tests.Calls;
-using Replication.Grpc.Tests.Peers;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -16,7 +14,7 @@ namespace Replication.Grpc.Tests.Remote;
 public class RemoteKeyValueStoreTests
 {
     private static readonly RequestId FirstOfSession = new(42, 1, 1);
-    private readonly ClusterMember[] _members = TestNode.Members(3);
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(3);
 
     [Fact]
     public async Task Every_call_of_the_store_works_from_afar()
@@ -396,7 +394,7 @@ public class RemoteKeyValueStoreTests
         static void Refused(Action<ReplicationClientOptions> change, string message)
         {
             ReplicationClientOptions options =
-                new() { Endpoints = { new Uri($"http://127.0.0.1:{CallTests.FreePort()}") } };
+                new() { Endpoints = { new Uri($"http://127.0.0.1:{FreePorts.Take(1)[0]}") } };
             change(options);
             Assert.Contains(message, Assert.Throws<ArgumentException>(() => new ReplicationClient(options)).Message,
                 StringComparison.Ordinal);

@@ -54,9 +54,9 @@ public sealed class ScriptedLogTests
         {
             Endpoints = { new($"http://127.0.0.1:{server.Address.Port}") },
             DiscoverMembers = false,
-            CallTimeout = LoopbackCluster.Patience,
-            AttemptTimeout = LoopbackCluster.Patience,
-            ConnectTimeout = LoopbackCluster.Patience,
+            CallTimeout = Wait.Patience,
+            AttemptTimeout = Wait.Patience,
+            ConnectTimeout = Wait.Patience,
         });
         await test(client.ReplicatedLog("log"));
     }

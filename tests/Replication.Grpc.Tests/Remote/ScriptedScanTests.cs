@@ -116,7 +116,7 @@ public sealed class ScriptedScanTests
         TaskCompletionSource broken = new();
         Task<KeyValuePage> waiting = await StallAsync(store, scope, broken.Task);
 
-        _clock.Skip(LoopbackCluster.Patience);
+        _clock.Skip(Wait.Patience);
         broken.SetException(new RpcException(new(StatusCode.Unavailable, "Stopping.")));
 
         await Assert.ThrowsAsync<QuorumUnavailableException>(() => waiting);
@@ -139,7 +139,7 @@ public sealed class ScriptedScanTests
     {
         await using FederatedReader reader = new(options =>
         {
-            options.AddSource("far", StoreSource.Primary(store)).Timeout = LoopbackCluster.Patience;
+            options.AddSource("far", StoreSource.Primary(store)).Timeout = Wait.Patience;
             options.Mount("", "far");
         });
 
@@ -172,21 +172,12 @@ public sealed class ScriptedScanTests
         {
             Endpoints = { new($"http://127.0.0.1:{server.Address.Port}") },
             DiscoverMembers = false,
-            CallTimeout = LoopbackCluster.Patience,
-            AttemptTimeout = LoopbackCluster.Patience,
-            ConnectTimeout = LoopbackCluster.Patience,
+            CallTimeout = Wait.Patience,
+            AttemptTimeout = Wait.Patience,
+            ConnectTimeout = Wait.Patience,
         };
         using ReplicationClient client = new(options, time: _clock);
         await test(client.KeyValueStore("kv"));
-    }
-
-    private sealed class SkippingClock : TimeProvider
-    {
-        private long _skipped;
-
-        public void Skip(TimeSpan time) => Volatile.Write(ref _skipped, (long)time.TotalSeconds * TimestampFrequency);
-
-        public override long GetTimestamp() => base.GetTimestamp() + Volatile.Read(ref _skipped);
     }
 
     private sealed class CountingStore(IKeyValueStore store) : DelegatingKeyValueStore(store)

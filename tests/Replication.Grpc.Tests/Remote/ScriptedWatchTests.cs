@@ -75,7 +75,7 @@ public sealed class ScriptedWatchTests
             Assert.All(await Task.WhenAll(readers), Assert.True);
 
             async Task<bool> MeetAsync(IAsyncEnumerator<ChangeBatch> watch) =>
-                await watch.MoveNextAsync().ConfigureAwait(false) && both.SignalAndWait(LoopbackCluster.Patience);
+                await watch.MoveNextAsync().ConfigureAwait(false) && both.SignalAndWait(Wait.Patience);
         });
 
     [Fact]
@@ -131,11 +131,11 @@ public sealed class ScriptedWatchTests
             Endpoints = { new($"http://127.0.0.1:{server.Address.Port}") },
             DiscoverMembers = false,
             ConnectionsPerNode = 1,
-            CallTimeout = LoopbackCluster.Patience,
-            AttemptTimeout = LoopbackCluster.Patience,
-            ConnectTimeout = LoopbackCluster.Patience,
+            CallTimeout = Wait.Patience,
+            AttemptTimeout = Wait.Patience,
+            ConnectTimeout = Wait.Patience,
         });
-        await test(client.KeyValueStore("kv")).WaitAsync(LoopbackCluster.Patience);
+        await test(client.KeyValueStore("kv")).WaitAsync(Wait.Patience);
     }
 
     private sealed class ScriptedHistory(Func<WatchCommand, WatchEvent[]> script) : History.HistoryBase

@@ -6,14 +6,13 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
 using Replication.Grpc.Tests.Api;
-using Replication.Grpc.Tests.Peers;
 
 namespace Replication.Grpc.Tests.Remote;
 
 /// <summary>Single attempts that outlast their timeout. The client's clock moves only when a test says so.</summary>
 public sealed class SlowLineTests : IAsyncLifetime
 {
-    private static readonly TimeSpan Patience = LoopbackCluster.Patience;
+    private static readonly TimeSpan Patience = Wait.Patience;
 
     // The node keeps these times on a real clock, so they are long.
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
@@ -27,7 +26,7 @@ public sealed class SlowLineTests : IAsyncLifetime
 
     private NodeChannelOptions Options => new() { Time = _time, StallTimeout = Timeout, ConnectTimeout = Patience };
 
-    public async Task InitializeAsync() => _node = await new ServedNode(1, TestNode.Members(1)).StartAsync();
+    public async Task InitializeAsync() => _node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync();
 
     public async Task DisposeAsync() => await _node.DisposeAsync();
 
@@ -40,7 +39,7 @@ public sealed class SlowLineTests : IAsyncLifetime
         using NodeChannel channel = Connect(_node.Channel.Address, Options with { IsNodeServing = () => serves });
         PutRequest request = new(Put) { Value = ByteString.CopyFrom(new byte[20_000]) };
         Task put = channel.UnaryAsync(KeyValueMethods.Put, request, Limits with { IsUpload = true });
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(_node.Host.Executed == 1));
+        await Wait.UntilAsync(() => _node.Host.Executed == 1);
 
         _time.Advance(Timeout / 2);
         if (reconnects)
@@ -64,7 +63,7 @@ public sealed class SlowLineTests : IAsyncLifetime
 
         await channel.UnaryAsync(KeyValueMethods.Put, Put, Limits with { IsUpload = true });
 
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(node.Checks == 8));
+        await Wait.UntilAsync(() => node.Checks == 8);
     }
 
     [LinuxFact("Other systems may take the whole request into a socket's buffer.")]
@@ -73,7 +72,7 @@ public sealed class SlowLineTests : IAsyncLifetime
         await using TcpRelay line = new(_node.Channel.Address.Port) { BytesPerSecond = 8192 };
         using NodeChannel channel = Connect(line.Address, Options);
         Task put = channel.UnaryAsync(KeyValueMethods.Put, Put, Limits with { IsUpload = true });
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(line.ForwardedBytes > 4096));
+        await Wait.UntilAsync(() => line.ForwardedBytes > 4096);
 
         _time.Advance(Limits.MaxTime);
         CallException failure = await Assert.ThrowsAsync<CallException>(() => put.WaitAsync(Patience));

@@ -16,7 +16,7 @@ public sealed class StampedWriteTests
     [Fact]
     public async Task A_lost_response_is_replayed_from_a_new_clients_first_write_on()
     {
-        await using PlacedCluster cluster = await StartAsync(1, "kv", "log");
+        await using TestCluster cluster = await StartAsync(1, "kv", "log");
         using LossyClient client = new(cluster.AddressOf(1));
         IKeyValueStore store = cluster[1].OpenStore("kv");
 
@@ -41,7 +41,7 @@ public sealed class StampedWriteTests
     [Fact]
     public async Task A_delayed_first_attempt_does_not_execute_after_its_resend()
     {
-        await using PlacedCluster cluster = await StartAsync(1, "kv");
+        await using TestCluster cluster = await StartAsync(1, "kv");
         using LossyClient client = new(cluster.AddressOf(1));
         Func<Task<WriteResponse>>? delayed = null;
 
@@ -57,7 +57,7 @@ public sealed class StampedWriteTests
     [Fact]
     public async Task A_refusal_is_final_only_after_an_attempt_that_may_have_executed()
     {
-        await using PlacedCluster cluster = await StartAsync(1, "kv");
+        await using TestCluster cluster = await StartAsync(1, "kv");
         using LossyClient client = new(cluster.AddressOf(1));
 
         // Older nodes refuse the stamp's session id, and a witness refuses every basis.
@@ -88,7 +88,7 @@ public sealed class StampedWriteTests
     [Fact]
     public async Task A_write_that_a_witness_could_not_serve_gets_a_stamp_again()
     {
-        await using PlacedCluster cluster = await StartAsync(1, "kv");
+        await using TestCluster cluster = await StartAsync(1, "kv");
         using LossyClient client = new(cluster.AddressOf(1));
         int attempts = 0;
 
@@ -107,7 +107,7 @@ public sealed class StampedWriteTests
     [Fact]
     public async Task A_lost_request_to_a_whole_partitioned_store_is_resent_in_each_layout()
     {
-        await using PlacedCluster cluster = await StartAsync(1);
+        await using TestCluster cluster = await StartAsync(1);
         using LossyClient client = new(cluster.AddressOf(1));
         foreach (int? count in new int?[] { 2, 3, null })
         {
@@ -123,14 +123,14 @@ public sealed class StampedWriteTests
             Assert.NotNull(result.Response);
             Assert.Equal(2, await LengthAsync(cluster, "a"));
             await cluster[1].DeleteStoreAsync("a");
-            await LoopbackCluster.UntilAsync(() => Task.FromResult(groups.All(at => cluster[1].FindGroup(at) is null)));
+            await Wait.UntilAsync(() => groups.All(at => cluster[1].FindGroup(at) is null));
         }
     }
 
     [Fact]
     public async Task A_forwarded_write_is_replayed_after_its_replica_has_moved()
     {
-        await using PlacedCluster cluster = await StartAsync(2);
+        await using TestCluster cluster = await StartAsync(2);
         await cluster.CreateAsync("a", replicas: 1);
         int replica = cluster.NodesOf("a")[0];
         await UntilStampedAsync(cluster, replica, "a");
@@ -146,8 +146,8 @@ public sealed class StampedWriteTests
     [Fact]
     public async Task An_embedded_write_is_replayed_by_another_node_after_its_own_replica_has_left()
     {
-        await using PlacedCluster cluster =
-            await PlacedCluster.StartAsync(2, node => node.Options.WriteTimeout = LoopbackCluster.Patience);
+        await using TestCluster cluster =
+            await TestCluster.StartOnLoopbackAsync(2, node => node.Options.WriteTimeout = Wait.Patience);
         await cluster.CreateAsync("a", replicas: 1);
         int replica = cluster.NodesOf("a")[0];
         await UntilStampedAsync(cluster, replica, "a");
@@ -173,14 +173,14 @@ public sealed class StampedWriteTests
     [Fact]
     public async Task A_write_is_not_resent_into_another_history_but_a_new_one_succeeds()
     {
-        await using PlacedCluster cluster = await StartAsync(1);
+        await using TestCluster cluster = await StartAsync(1);
         await CreateAsync();
         using LossyClient client = new(cluster.AddressOf(1));
 
         var lost = await client.LoseResponseAsync(KeyValueMethods.Append, Append("a"), async () =>
         {
             await cluster[1].DeleteStoreAsync("a");
-            await LoopbackCluster.UntilAsync(() => Task.FromResult(cluster[1].FindGroup("a") is null));
+            await Wait.UntilAsync(() => cluster[1].FindGroup("a") is null);
             await CreateAsync();
         });
         Assert.Equal((null, true, 0), (lost.Response, lost.MayHaveEntered, await LengthAsync(cluster, "a")));
@@ -228,16 +228,16 @@ public sealed class StampedWriteTests
     private static CallException Refusal(RejectReason reason) => ErrorDetails.ToException(ErrorDetails.ToFailure(
         ErrorDetails.ToException(new() { Reason = reason, Outcome = WriteOutcome.Rejected }, "Refused.")));
 
-    private static async Task<int> LengthAsync(PlacedCluster cluster, string group) =>
+    private static async Task<int> LengthAsync(TestCluster cluster, string group) =>
         (await cluster.Connect().KeyValueStore(group).GetAsync("k")).Value.Length;
 
-    private static async Task<PlacedCluster> StartAsync(int nodes, params string[] groups)
+    private static async Task<TestCluster> StartAsync(int nodes, params string[] groups)
     {
-        PlacedCluster cluster = await PlacedCluster.StartAsync(nodes, node => node.ReplicatedLogs.Add("log"));
+        TestCluster cluster = await TestCluster.StartOnLoopbackAsync(nodes, node => node.ReplicatedLogs.Add("log"));
         await Task.WhenAll(groups.Select(group => UntilStampedAsync(cluster, 1, group)));
         return cluster;
     }
 
-    private static Task UntilStampedAsync(PlacedCluster cluster, int node, string group) => LoopbackCluster.UntilAsync(
-        () => Task.FromResult(cluster[node].FindGroup(group)?.Client.WriteBasis.IsNone == false));
+    private static Task UntilStampedAsync(TestCluster cluster, int node, string group) => Wait.UntilAsync(
+        () => cluster[node].FindGroup(group)?.Client.WriteBasis.IsNone == false);
 }

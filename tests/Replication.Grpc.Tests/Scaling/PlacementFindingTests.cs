@@ -28,13 +28,13 @@ public sealed class PlacementFindingTests
     [Fact]
     public async Task An_empty_node_is_an_imbalance_until_the_rebalance()
     {
-        await using GrowingCluster cluster = await GrowingCluster.StartAsync(4, node => node.KeyValueStores.Clear());
-        await cluster.CreateAsync(partitions: 4);
+        await using TestCluster cluster = await Growth.StartAsync(4, node => node.KeyValueStores.Clear());
+        await cluster.CreateOrdersAsync(partitions: 4);
         await cluster.AddAsync(4);
 
         Assert.Equal(4, (await cluster.Client.ExpectAsync([FindingKind.Imbalance])).Nodes);
-        await LoopbackCluster.UntilAsync(
-            async () => (await cluster.Admin.RebalanceAsync()).Nodes.All(node => node.Replicas == 3));
+        await Wait.UntilAsync(
+            async () => (await cluster.Client.Cluster.RebalanceAsync()).Nodes.All(node => node.Replicas == 3));
 
         Assert.Equal(4, (await cluster.Client.ExpectHealthyAsync(Checkup.Quick with { Group = "orders" })).Groups);
         Assert.Equal(4, (await cluster.Client.GetGroupsAsync()).Count);

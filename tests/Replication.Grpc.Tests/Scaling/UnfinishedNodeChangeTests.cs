@@ -1,29 +1,29 @@
 using Replication.Errors;
-using Replication.Grpc.Tests.Peers;
 using Replication.Primitives;
 using Replication.Storage.Identity;
-using static Replication.Grpc.Tests.LoopbackCluster;
-using static Replication.Grpc.Tests.Scaling.GrowingCluster;
+using static Replication.Grpc.Tests.Scaling.Growth;
 
 namespace Replication.Grpc.Tests.Scaling;
 
 /// <summary>Node changes that meet an obstacle. Node 1 is the store's only voter, so it always leads.</summary>
 public sealed class UnfinishedNodeChangeTests
 {
-    private readonly ClusterMember[] _members = TestNode.Members(3);
+    private const string Store = "kv";
+
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(3);
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_canceled_addition_leaves_no_learner(bool holdsUpgrade)
     {
-        await using LoopbackCluster cluster = new(_members)
+        await using TestCluster cluster = new(_members)
         {
             Founders = 1,
             Define = node => (node.Options.ReadTimeout, node.Options.WriteTimeout, node.Options.HoldUpgrade) =
                 (Patience, Patience, holdsUpgrade),
         };
-        await cluster.StartAsync(1, 2);
+        await cluster.StartNodesAsync(1, 2);
         using CancellationTokenSource interrupt = new();
         Task adding = cluster[1].Cluster.AddNodeAsync(_members[2] with { NodeId = new(7) }, interrupt.Token);
         await UntilAsync(async () => adding.IsCompleted || MembersOf(cluster) == "(1 7:Learner)"
@@ -40,19 +40,19 @@ public sealed class UnfinishedNodeChangeTests
     public async Task A_learner_that_cannot_catch_up_is_named_and_can_be_removed()
     {
         SkippingClock clock = new();
-        await using LoopbackCluster cluster = new(_members)
+        await using TestCluster cluster = new(_members)
         {
             Founders = 1,
-            HostTimeOf = _ => clock,
+            TimeOf = _ => clock,
 
             // With the record, node 3 would host the store anyway.
             Define = node => (node.KeyValueStores[0], node.Options.HoldUpgrade) =
                 (node.Options.NodeId.Value == 3 ? "misspelled" : Store, true),
         };
-        await cluster.StartAsync(1, 2, 3);
+        await cluster.StartNodesAsync(1, 2, 3);
         await RepeatAsync(() => cluster[1].ChangeMembershipAsync(Store, new() { Learners = _members[1..] }));
-        await UntilAsync(() => Task.FromResult(
-            _members.Skip(1).All(node => cluster.Transports[1].IsConnectedTo(node.NodeId))));
+        await UntilAsync(() =>
+            _members.Skip(1).All(node => cluster.Transports[1].IsConnectedTo(node.NodeId)));
 
         // With three nodes, both learners are to vote.
         Task refused = RefusedAsync(
@@ -71,18 +71,18 @@ public sealed class UnfinishedNodeChangeTests
     public async Task With_the_record_a_learner_that_cannot_catch_up_stays_until_it_is_removed()
     {
         (SkippingClock clock, int started) = (new(), 0);
-        await using LoopbackCluster cluster = new(_members)
+        await using TestCluster cluster = new(_members)
         {
             Founders = 1,
-            HostTimeOf = node => node == 1 ? clock : TimeProvider.System,
+            TimeOf = node => node == 1 ? clock : TimeProvider.System,
 
             // Node 3 follows the catalog, but never responds in the store.
-            Decorate = transport => ++started < 3
+            WrapTransport = transport => ++started < 3
                 ? transport
                 : new Doctor.DamageFindingTests.Filter(transport, sent => sent.Group != GroupId.FromName(Store)),
         };
-        await cluster.StartAsync(1, 2, 3);
-        await UntilAsync(() => Task.FromResult(cluster[1].Placement.View.Placement.HasRecord));
+        await cluster.StartNodesAsync(1, 2, 3);
+        await UntilAsync(() => cluster[1].Placement.View.Placement.HasRecord);
         await RepeatAsync(() => cluster[1].Cluster.AddNodeAsync(_members[1]));
 
         // An attempt that ends names the obstacle, and may be repeated.
@@ -106,8 +106,8 @@ public sealed class UnfinishedNodeChangeTests
     [Fact]
     public async Task A_node_that_has_not_joined_does_not_report_a_store_as_unknown()
     {
-        await using LoopbackCluster cluster = new(_members) { Founders = 1 };
-        await cluster.StartAsync(2);
+        await using TestCluster cluster = new(_members) { Founders = 1 };
+        await cluster.StartNodesAsync(2);
         using ReplicationClient client =
             new(new() { Endpoints = { _members[1].Address }, CallTimeout = TimeSpan.FromSeconds(2) });
 
@@ -119,9 +119,9 @@ public sealed class UnfinishedNodeChangeTests
     [Fact]
     public async Task A_cluster_that_holds_its_upgrade_can_drain_and_remove_a_node()
     {
-        await using LoopbackCluster cluster =
+        await using TestCluster cluster =
             new(_members) { Founders = 1, Define = node => node.Options.HoldUpgrade = true };
-        await cluster.StartAsync(1, 2);
+        await cluster.StartNodesAsync(1, 2);
         await RepeatAsync(() => cluster[1].Cluster.AddNodeAsync(_members[1]));
 
         await RepeatAsync(() => cluster[1].Cluster.DrainNodeAsync(new(2)));
@@ -136,9 +136,9 @@ public sealed class UnfinishedNodeChangeTests
     [InlineData(2)]
     public async Task Unreachable_learners_can_be_listed_and_removed_while_the_upgrade_is_held(int learners)
     {
-        await using LoopbackCluster cluster =
+        await using TestCluster cluster =
             new(_members) { Founders = 1, Define = node => node.Options.HoldUpgrade = true };
-        await cluster.StartAsync(1);
+        await cluster.StartNodesAsync(1);
         ClusterMember[] absent = _members[1..(1 + learners)];
         await RepeatAsync(() => cluster[1].ChangeMembershipAsync(Store, new() { Learners = absent }));
         using ReplicationClient client = new(new() { Endpoints = { _members[0].Address }, CallTimeout = Patience });
@@ -158,8 +158,8 @@ public sealed class UnfinishedNodeChangeTests
     [Fact]
     public async Task Without_a_majority_of_voters_a_held_cluster_lists_the_nodes_that_it_knows()
     {
-        await using LoopbackCluster cluster = new(_members) { Define = node => node.Options.HoldUpgrade = true };
-        await cluster.StartAsync(1, 2, 3);
+        await using TestCluster cluster = new(_members) { Define = node => node.Options.HoldUpgrade = true };
+        await cluster.StartNodesAsync(1, 2, 3);
         await Task.WhenAll(cluster[2].DisposeAsync().AsTask(), cluster[3].DisposeAsync().AsTask());
 
         Hosting.ClusterPlacement placement = await cluster[1].Cluster.GetPlacementAsync();
@@ -167,18 +167,5 @@ public sealed class UnfinishedNodeChangeTests
         Assert.Equal((3, false), (placement.Nodes.Count, placement.IsCurrent));
     }
 
-    private static string MembersOf(LoopbackCluster cluster) => cluster[1].Status(Store).Raft.Membership.ToString();
-
-    private sealed class SkippingClock : TimeProvider
-    {
-        private long _ticks;
-
-        private TimeSpan Skipped => new(Interlocked.Read(ref _ticks));
-
-        public void Skip(TimeSpan time) => Interlocked.Add(ref _ticks, time.Ticks);
-
-        public override long GetTimestamp() => base.GetTimestamp() + (long)(Skipped.TotalSeconds * TimestampFrequency);
-
-        public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + Skipped;
-    }
+    private static string MembersOf(TestCluster cluster) => cluster[1].Status(Store).Raft.Membership.ToString();
 }

@@ -2,26 +2,25 @@ using System.Net;
 using System.Net.Sockets;
 using Replication.Errors;
 using Replication.Grpc.Tests.Linking;
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Security;
 using Replication.Storage.Identity;
-using static Replication.Grpc.Tests.Scaling.GrowingCluster;
+using static Replication.Grpc.Tests.Scaling.Growth;
 
 namespace Replication.Grpc.Tests.Scaling;
 
 /// <summary>An address at which something other than the new node replies. Silence would give another error.</summary>
 public sealed class WrongReplyTests : IAsyncLifetime
 {
-    private readonly ClusterMember[] _members = TestNode.Members(1);
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(1);
 
     public WrongReplyTests() => Cluster = new(_members);
 
-    private LoopbackCluster Cluster { get; }
+    private TestCluster Cluster { get; }
 
     public async Task InitializeAsync()
     {
-        await Cluster.StartAsync(1);
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(Cluster[1].Placement.View.Placement.HasRecord));
+        await Cluster.StartNodesAsync(1);
+        await Wait.UntilAsync(() => Cluster[1].Placement.View.Placement.HasRecord);
     }
 
     public Task DisposeAsync() => Cluster.DisposeAsync().AsTask();
@@ -43,9 +42,9 @@ public sealed class WrongReplyTests : IAsyncLifetime
     [Fact]
     public async Task A_node_of_anotherCluster_is_refused()
     {
-        ClusterMember[] strangers = TestNode.Members(1);
-        await using LoopbackCluster other = new(strangers) { ClusterId = Guid.NewGuid() };
-        await other.StartAsync(1);
+        ClusterMember[] strangers = TestCluster.OnLoopback(1);
+        await using TestCluster other = new(strangers) { Id = Guid.NewGuid() };
+        await other.StartNodesAsync(1);
 
         await AssertRefusedAsync(strangers[0].Address, "belongs to cluster", "is of cluster");
     }
@@ -64,7 +63,7 @@ public sealed class WrongReplyTests : IAsyncLifetime
         await RefusedAsync(
             ClusterError.Refused, "It does not use TLS",
             () => secured.Client.Cluster.AddNodeAsync(new Uri($"https://{_members[0].Address.Authority}")));
-        using ReplicationClient client = new(new() { Endpoints = { plain }, CallTimeout = LoopbackCluster.Patience });
+        using ReplicationClient client = new(new() { Endpoints = { plain }, CallTimeout = Wait.Patience });
         ReplicationException error = await Assert.ThrowsAsync<ReplicationException>(() => client.BootstrapAsync());
         Assert.Contains("It uses TLS", error.Message, StringComparison.Ordinal);
     }

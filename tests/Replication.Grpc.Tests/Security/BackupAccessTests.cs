@@ -15,16 +15,16 @@ public sealed class BackupAccessTests : IDisposable
     public async Task Only_operators_take_backups_over_TLS()
     {
         using TestAuthority authority = new();
-        ClusterMember[] members = TestNode.Members(2, "https");
-        await using LoopbackCluster cluster = new(members[..1])
+        ClusterMember[] members = TestCluster.OnLoopback(2, "https");
+        await using TestCluster cluster = new(members[..1])
         {
-            Configure = (node, options) =>
+            ConfigureTransport = (node, options) =>
             {
                 options.Certificate = authority.IssueNode(MemoryJudge.Cluster, node);
                 options.Authorities.Add(authority.Certificate);
             },
         };
-        await cluster.StartAsync(1);
+        await cluster.StartNodesAsync(1);
         long revision = (await cluster[1].KeyValueStore("kv").PutAsync("k", "v")).Revision;
 
         X509Certificate2?[] others =
@@ -51,7 +51,7 @@ public sealed class BackupAccessTests : IDisposable
                 Certificate = certificate,
                 ClusterId = MemoryJudge.Cluster,
                 ConnectTimeout = TimeSpan.FromSeconds(20),
-                CallTimeout = LoopbackCluster.Patience,
+                CallTimeout = Wait.Patience,
             });
             return await client.BackupAsync(new DirectoryBackupStorage(_folder), new() { Groups = ["kv"] });
         }

@@ -21,7 +21,7 @@ public class CertificateDownloadTests
         using TestAuthority foreign = new("foreign");
         foreign.Extensions.Add(new X509AuthorityInformationAccessExtension(urls, urls));
         foreign.Extensions.Add(CertificateRevocationListBuilder.BuildCrlDistributionPointExtension(urls));
-        ClusterMember[] members = TestNode.Members(2, "https");
+        ClusterMember[] members = TestCluster.OnLoopback(2, "https");
 
         // Node 1 sees an unknown issuer both when it dials and when it accepts.
         await using TestNode one = await Node(1, ours).StartAsync();

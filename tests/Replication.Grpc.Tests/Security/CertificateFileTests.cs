@@ -36,7 +36,7 @@ public sealed class CertificateFileTests : IDisposable
     [InlineData("pfx")]
     public async Task Peers_and_clients_present_their_chains(string format)
     {
-        ClusterMember[] members = TestNode.Members(2, "https");
+        ClusterMember[] members = TestCluster.OnLoopback(2, "https");
         await using TestNode one = await new TestNode(1, members, options =>
             (options.CertificateFiles, options.RequireClientCertificate) = (Save("one", Issue(1), format), true))
             .StartAsync();
@@ -144,8 +144,8 @@ public sealed class CertificateFileTests : IDisposable
         Endpoints = { node.Transport.Address! },
         ClusterId = MemoryJudge.Cluster,
         CertificateFiles = files,
-        ConnectTimeout = LoopbackCluster.Patience,
-        CallTimeout = LoopbackCluster.Patience,
+        ConnectTimeout = Wait.Patience,
+        CallTimeout = Wait.Patience,
     };
 
     private static async Task<(string Server, string Client)> HandshakeAsync(TestNode node, ClientTls client)
@@ -158,7 +158,7 @@ public sealed class CertificateFileTests : IDisposable
     private X509Certificate2 Issue(int node) => _issuer.IssueNode(MemoryJudge.Cluster, node);
 
     private TestNode Node(CertificateFiles files) =>
-        new(1, TestNode.Members(1, "https"), options => options.CertificateFiles = files, time: _time);
+        new(1, TestCluster.OnLoopback(1, "https"), options => options.CertificateFiles = files, time: _time);
 
     private void Refused(
         string reason, X509Certificate2 leaf, Action<CertificateFiles>? change = null, string format = "chain")

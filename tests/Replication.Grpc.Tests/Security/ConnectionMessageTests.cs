@@ -9,7 +9,7 @@ public sealed class ConnectionMessageTests
     public async Task A_certificate_for_another_host_is_reported_with_the_remedy()
     {
         using TestAuthority authority = new();
-        ClusterMember[] members = TestNode.Members(1, "https");
+        ClusterMember[] members = TestCluster.OnLoopback(1, "https");
         await using TestNode node = await new TestNode(1, members, options =>
         {
             options.Certificate = authority.IssueNode(MemoryJudge.Cluster, 1);
@@ -20,7 +20,7 @@ public sealed class ConnectionMessageTests
             Endpoints = { members[0].Address },
             Authorities = { authority.Certificate },
             CallTimeout = TimeSpan.FromMilliseconds(300),
-            ConnectTimeout = LoopbackCluster.Patience,
+            ConnectTimeout = Wait.Patience,
         });
 
         await ExplainsAsync(() => client.KeyValueStore("kv").GetStringAsync("a"));
@@ -28,7 +28,7 @@ public sealed class ConnectionMessageTests
         await ExplainsAsync(() => client.GetStatusAsync(members[0].Address));
 
         // On a busy machine a call may time out before the handshake fails.
-        static Task ExplainsAsync(Func<Task> call) => LoopbackCluster.UntilAsync(async () =>
+        static Task ExplainsAsync(Func<Task> call) => Wait.UntilAsync(async () =>
             (await Record.ExceptionAsync(call))?.Message is { } message
             && message.Contains("isn't for host '127.0.0.1'", StringComparison.Ordinal)
             && message.Contains("ClusterId (--cluster-id)", StringComparison.Ordinal));
@@ -37,7 +37,7 @@ public sealed class ConnectionMessageTests
     [Fact]
     public async Task The_reason_for_an_unreachable_peer_ends_its_sentence()
     {
-        await using TestNode node = await new TestNode(1, TestNode.Members(2)).StartAsync();
+        await using TestNode node = await new TestNode(1, TestCluster.OnLoopback(2)).StartAsync();
         Assert.Matches(@"[^.]\. Further failures", await node.Log.LineAsync(2032));
     }
 }

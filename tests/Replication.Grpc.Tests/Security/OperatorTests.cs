@@ -11,7 +11,7 @@ namespace Replication.Grpc.Tests.Security;
 public sealed class OperatorTests : IDisposable
 {
     private readonly TestAuthority _authority = new();
-    private readonly ClusterMember[] _members = TestNode.Members(1, "https");
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(1, "https");
 
     public void Dispose() => _authority.Dispose();
 
@@ -43,25 +43,25 @@ public sealed class OperatorTests : IDisposable
     [Fact]
     public async Task A_removed_node_can_neither_start_nor_continue_a_change()
     {
-        const string Store = LoopbackCluster.Store;
-        ClusterMember[] absent = TestNode.Members(3, "https")[1..];
-        await using LoopbackCluster cluster = new(_members)
+        const string Store = "kv";
+        ClusterMember[] absent = TestCluster.OnLoopback(3, "https")[1..];
+        await using TestCluster cluster = new(_members)
         {
-            Configure = (node, options) =>
+            ConfigureTransport = (node, options) =>
             {
                 options.Certificate = _authority.IssueNode(MemoryJudge.Cluster, node);
                 options.Authorities.Add(_authority.Certificate);
             },
         };
-        await cluster.StartAsync(1);
+        await cluster.StartNodesAsync(1);
         await cluster[1].ChangeMembershipAsync(Store, new() { Learners = [absent[0]] });
         using ReplicationClient two = Client(_authority.IssueNode(MemoryJudge.Cluster, 2));
 
         // This call adds node 3 as a learner and then waits, because neither node ever catches up.
         Task waiting = two.ChangeMembershipAsync(Store, new() { Voters = absent });
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(Members().Length == 3));
+        await Wait.UntilAsync(() => Members().Length == 3);
         await cluster[1].ChangeMembershipAsync(Store, new() { Removed = [new NodeId(2)] })
-            .WaitAsync(LoopbackCluster.Patience);
+            .WaitAsync(Wait.Patience);
 
         Task removal = two.ChangeMembershipAsync(Store, new() { Removed = [new NodeId(3)] });
         foreach (Task call in new[] { waiting, removal, two.TransferLeadershipAsync(Store, new NodeId(1)) })
@@ -102,6 +102,6 @@ public sealed class OperatorTests : IDisposable
         Certificate = certificate,
         ClusterId = MemoryJudge.Cluster,
         ConnectTimeout = TimeSpan.FromSeconds(20),
-        CallTimeout = LoopbackCluster.Patience,
+        CallTimeout = Wait.Patience,
     });
 }

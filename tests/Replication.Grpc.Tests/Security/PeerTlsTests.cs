@@ -21,7 +21,7 @@ public sealed class PeerTlsTests : IDisposable
 {
     private readonly TestAuthority _authority = new();
     private readonly TestAuthority _stranger = new("another root");
-    private readonly ClusterMember[] _members = TestNode.Members(2, "https");
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(2, "https");
 
     [Fact]
     public async Task Two_nodes_with_their_own_certificates_talk()

@@ -53,19 +53,19 @@ internal sealed class HandleRig(GroupKind kind, int groups) : IAsyncDisposable
     }
 
     private static void BePatient(ReplicaHostOptions options) =>
-        options.ReadTimeout = options.WriteTimeout = LoopbackCluster.Patience;
+        options.ReadTimeout = options.WriteTimeout = Wait.Patience;
 
-    private static ReplicationClientOptions OptionsOf(PlacedCluster cluster) => new()
+    private static ReplicationClientOptions OptionsOf(TestCluster cluster) => new()
     {
         Endpoints = { cluster.AddressOf(1) },
-        CallTimeout = LoopbackCluster.Patience,
-        AttemptTimeout = LoopbackCluster.Patience,
-        ConnectTimeout = LoopbackCluster.Patience,
+        CallTimeout = Wait.Patience,
+        AttemptTimeout = Wait.Patience,
+        ConnectTimeout = Wait.Patience,
     };
 
     private async Task<object[]> DeclareAsync(HandleKind handle)
     {
-        PlacedCluster cluster = Own(await PlacedCluster.StartAsync(1, node =>
+        TestCluster cluster = Own(await TestCluster.StartOnLoopbackAsync(1, node =>
         {
             BePatient(node.Options);
             Array.ForEach(_names, name => (IsLog ? node.ReplicatedLogs : node.KeyValueStores).Add(name));
@@ -78,7 +78,7 @@ internal sealed class HandleRig(GroupKind kind, int groups) : IAsyncDisposable
                 return Each(client.KeyValueStore, client.ReplicatedLog);
             case HandleKind.TwoClusters:
                 // The other cluster lacks the groups, as before their links are created.
-                _geo = new(OptionsOf(Own(await PlacedCluster.StartAsync(1))), OptionsOf(cluster));
+                _geo = new(OptionsOf(Own(await TestCluster.StartOnLoopbackAsync(1))), OptionsOf(cluster));
                 return Each(_geo.KeyValueStore, _geo.ReplicatedLog);
             case HandleKind.View:
                 return [.. _names.Select(name => host.KeyValueStore(name).WithConsistency(default))];
@@ -93,7 +93,8 @@ internal sealed class HandleRig(GroupKind kind, int groups) : IAsyncDisposable
 
     private async Task<object[]> PlaceAsync(bool isHere)
     {
-        PlacedCluster cluster = Own(await PlacedCluster.StartAsync(isHere ? 1 : 2, node => BePatient(node.Options)));
+        TestCluster cluster =
+            Own(await TestCluster.StartOnLoopbackAsync(isHere ? 1 : 2, node => BePatient(node.Options)));
         await Task.WhenAll(_names.Select(name => cluster.CreateAsync(name, replicas: 1, kind: kind)));
         return Each(name => HostOf(name).OpenStore(name), name => HostOf(name).OpenLog(name));
 

@@ -44,7 +44,7 @@ public sealed class KeyWatcherTests : SingleNodeTest
             long revision = (await store.PutAsync(key, key)).Revision;
             foreach (int i in Enumerable.Range(0, watches.Length).Where(i => watches[i].Range.Contains(key)))
             {
-                Assert.True(await next[i].WaitAsync(LoopbackCluster.Patience));
+                Assert.True(await next[i].WaitAsync(Wait.Patience));
                 Assert.Equal(revision, watches[i].Changes.Current.Revision);
                 next[i] = watches[i].Changes.MoveNextAsync().AsTask();
             }
@@ -54,5 +54,5 @@ public sealed class KeyWatcherTests : SingleNodeTest
     private static Task<long[]> WatchAsync(KeyValueStore store, KeyRange keys, StorePosition at, int changes) => store
         .WatchAsync(new ChangeQuery(keys).ContinueAfter(at)).SelectMany(batch => batch.Changes)
         .Select(change => change.Item.ModRevision).Take(changes).ToArrayAsync().AsTask()
-        .WaitAsync(LoopbackCluster.Patience);
+        .WaitAsync(Wait.Patience);
 }

@@ -1,7 +1,6 @@
 using Replication.Hosting;
 using Replication.Log;
 using Replication.Primitives;
-using static Replication.Grpc.Tests.LoopbackCluster;
 
 namespace Replication.Grpc.Tests.Stores;
 

@@ -2,7 +2,6 @@ using Grpc.Core;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Log;
-using static Replication.Grpc.Tests.LoopbackCluster;
 
 namespace Replication.Grpc.Tests.Stores;
 

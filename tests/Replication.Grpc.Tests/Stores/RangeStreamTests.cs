@@ -5,7 +5,6 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
 using Replication.Kv;
-using static Replication.Grpc.Tests.LoopbackCluster;
 
 namespace Replication.Grpc.Tests.Stores;
 
@@ -102,7 +101,7 @@ public sealed class RangeStreamTests : SingleNodeTest
                 Assert.Equal(read++, page.Items.Single().Key.Span[0]);
                 if (read == 2)
                 {
-                    await UntilAsync(() => Task.FromResult(Host.RequestMemory is { UsedBytes: 0 }));
+                    await UntilAsync(() => Host.RequestMemory is { UsedBytes: 0 });
                     await Local.CompactAsync((await Local.PutAsync("later", "")).Revision);
                 }
             }
@@ -122,7 +121,7 @@ public sealed class RangeStreamTests : SingleNodeTest
         full.Force(Host.RequestMemory.LimitBytes);
 
         Task<bool> second = items.MoveNextAsync().AsTask();
-        await UntilAsync(() => Task.FromResult(Host.RequestMemory.Waiting == 1));
+        await UntilAsync(() => Host.RequestMemory.Waiting == 1);
         full.Dispose();
 
         Assert.True(await second);

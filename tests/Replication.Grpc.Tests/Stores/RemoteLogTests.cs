@@ -3,21 +3,19 @@ using Grpc.Core;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
-using Replication.Grpc.Tests.Peers;
 using Replication.Log;
 using Replication.Storage.Identity;
-using static Replication.Grpc.Tests.LoopbackCluster;
 
 namespace Replication.Grpc.Tests.Stores;
 
 public sealed class RemoteLogTests
 {
-    private readonly ClusterMember[] _members = TestNode.Members(3);
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(3);
 
     [Fact]
     public async Task A_subscription_resumes_on_another_node_and_ends_with_its_client()
     {
-        await using LoopbackCluster cluster = await StartAsync(3);
+        await using TestCluster cluster = await StartAsync(3);
         using ReplicationClient client = Client(Patience);
         IAsyncEnumerator<LogRecord> records = client.ReplicatedLog("log").SubscribeAsync(1).GetAsyncEnumerator();
         Task<bool> next = records.MoveNextAsync().AsTask();
@@ -32,7 +30,7 @@ public sealed class RemoteLogTests
             Assert.True(await next.WaitAsync(Patience));
             Assert.Equal((node, node), (records.Current.Position, records.Current.Value.Span[0]));
             next = records.MoveNextAsync().AsTask();
-            await cluster.StartAsync(node);
+            await cluster.StartNodesAsync(node);
         }
 
         client.Dispose();
@@ -42,7 +40,7 @@ public sealed class RemoteLogTests
     [Fact]
     public async Task A_subscription_outlasts_an_outage_but_does_not_start_during_one()
     {
-        await using LoopbackCluster cluster = await StartAsync(1);
+        await using TestCluster cluster = await StartAsync(1);
         await cluster[1].ReplicatedLog("log").AppendStringAsync("a");
         using ReplicationClient client = Client(TimeSpan.FromMilliseconds(500));
         IAsyncEnumerator<LogRecord> records = null!;
@@ -53,7 +51,7 @@ public sealed class RemoteLogTests
         Task<bool> next = records.MoveNextAsync().AsTask();
         await Assert.ThrowsAsync<QuorumUnavailableException>(() => Subscribe().FirstAsync().AsTask());
         await Task.Delay(300);
-        await cluster.StartAsync(1);
+        await cluster.StartNodesAsync(1);
         ReplicatedLog log = cluster[1].ReplicatedLog("log");
         await log.AppendStringAsync("b");
 
@@ -67,7 +65,7 @@ public sealed class RemoteLogTests
     [Fact]
     public async Task The_stream_follows_the_log_and_ends_when_its_node_loses_the_quorum()
     {
-        await using LoopbackCluster cluster = await StartAsync(2);
+        await using TestCluster cluster = await StartAsync(2);
         using ReplicationClient client = Client(Patience);
         using NodeChannel channel = new(new DnsEndPoint("127.0.0.1", _members[0].Address.Port), new());
         await Recipes.LogRecipes.AppendOnceAsync(client.ReplicatedLog("log"), [1]);
@@ -89,10 +87,10 @@ public sealed class RemoteLogTests
         }
     }
 
-    private async Task<LoopbackCluster> StartAsync(int nodes)
+    private async Task<TestCluster> StartAsync(int nodes)
     {
-        LoopbackCluster cluster = new(_members[..nodes]) { Define = host => host.ReplicatedLogs.Add("log") };
-        await cluster.StartAsync([.. Enumerable.Range(1, nodes)]);
+        TestCluster cluster = new(_members[..nodes]) { Define = host => host.ReplicatedLogs.Add("log") };
+        await cluster.StartNodesAsync([.. Enumerable.Range(1, nodes)]);
         return cluster;
     }
 

@@ -33,7 +33,7 @@ public sealed class RemoteWatchTests : SingleNodeTest
             batch => Assert.Equal(revision, Assert.Single(batch.Changes).Revision));
 
         await watches[0].DisposeAsync();
-        await LoopbackCluster.UntilAsync(
+        await Wait.UntilAsync(
             async () => await Record.ExceptionAsync(() => Watches.StartAsync(Remote)) is null);
     }
 

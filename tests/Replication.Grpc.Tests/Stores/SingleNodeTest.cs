@@ -1,5 +1,4 @@
 using Replication.Grpc.Calls;
-using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
 using Replication.Storage.Identity;
 
@@ -10,15 +9,15 @@ public abstract class SingleNodeTest : IAsyncLifetime
 {
     protected SingleNodeTest()
     {
-        ClusterMember[] members = TestNode.Members(1);
-        Cluster = new(members) { Define = Define, Configure = (_, options) => Configure(options) };
+        ClusterMember[] members = TestCluster.OnLoopback(1);
+        Cluster = new(members) { Define = Define, ConfigureTransport = (_, options) => Configure(options) };
         Channel = new(new("127.0.0.1", members[0].Address.Port), new());
         Client = new(new()
         {
             Endpoints = { members[0].Address },
-            CallTimeout = LoopbackCluster.Patience,
-            AttemptTimeout = LoopbackCluster.Patience,
-            ConnectTimeout = LoopbackCluster.Patience,
+            CallTimeout = Wait.Patience,
+            AttemptTimeout = Wait.Patience,
+            ConnectTimeout = Wait.Patience,
         });
     }
 
@@ -28,9 +27,9 @@ public abstract class SingleNodeTest : IAsyncLifetime
 
     private protected NodeChannel Channel { get; }
 
-    private LoopbackCluster Cluster { get; }
+    private TestCluster Cluster { get; }
 
-    public Task InitializeAsync() => Cluster.StartAsync(1);
+    public Task InitializeAsync() => Cluster.StartNodesAsync(1);
 
     public async Task DisposeAsync()
     {

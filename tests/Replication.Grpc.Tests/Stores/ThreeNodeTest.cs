@@ -1,4 +1,3 @@
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Remote;
 using Replication.Kv;
 using Replication.Storage.Identity;
@@ -8,7 +7,7 @@ namespace Replication.Grpc.Tests.Stores;
 /// <summary>Three real nodes that allow one watch each. Node 3 reaches its peers and clients through relays.</summary>
 public abstract class ThreeNodeTest : IAsyncLifetime
 {
-    private readonly ClusterMember[] _members = TestNode.Members(3);
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(3);
     private readonly TcpRelay[] _peerRelays;
     private readonly List<ReplicationClient> _clients = [];
 
@@ -19,7 +18,7 @@ public abstract class ThreeNodeTest : IAsyncLifetime
         Cluster = new(_members)
         {
             Define = Define,
-            Configure = (node, options) =>
+            ConfigureTransport = (node, options) =>
             {
                 foreach (int peer in node == 3 ? [1, 2] : new[] { 3 })
                 {
@@ -33,15 +32,15 @@ public abstract class ThreeNodeTest : IAsyncLifetime
 
     protected ReplicationClient LastClient => _clients[^1];
 
-    private protected LoopbackCluster Cluster { get; }
+    private protected TestCluster Cluster { get; }
 
     private protected TcpRelay ClientRelay { get; }
 
     public async Task InitializeAsync()
     {
-        await Cluster.StartAsync(1, 2, 3);
+        await Cluster.StartNodesAsync(1, 2, 3);
         long revision = (await Writer.FillAsync("k")).Revision;
-        await LoopbackCluster.UntilAsync(async () => (await Cluster[3].KeyValueStore("kv")
+        await Wait.UntilAsync(async () => (await Cluster[3].KeyValueStore("kv")
             .GetAsync("k"u8.ToArray(), ReadConsistency.ConsistentPrefix)).Revision >= revision);
     }
 
@@ -63,7 +62,7 @@ public abstract class ThreeNodeTest : IAsyncLifetime
         Array.ForEach(nodes, n => options.Endpoints.Add(n == 3 ? ClientRelay.Address : _members[n - 1].Address));
         _clients.Add(new(options));
         RemoteKeyValueStore store = _clients[^1].KeyValueStore("kv");
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
             (await store.GetAsync("k"u8.ToArray(), ReadConsistency.ConsistentPrefix)).Node.Value == nodes[0]);
         return store;
     }

@@ -44,7 +44,7 @@ public sealed class WatchFailoverTests : ThreeNodeTest
     private static async Task<List<long>> ReadThroughAsync(IAsyncEnumerator<ChangeBatch> watch, long revision)
     {
         List<long> seen = [];
-        await LoopbackCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             seen.AddRange((await watch.NextAsync()).Changes.Select(change => change.Revision));
             return watch.Current.Revision >= revision;

@@ -71,7 +71,7 @@ public sealed class WatchProtocolTests : SingleNodeTest
 
     private async Task ReadUntilAsync(Func<bool> holds)
     {
-        using CancellationTokenSource patience = new(LoopbackCluster.Patience);
+        using CancellationTokenSource patience = new(Wait.Patience);
         while (!holds())
         {
             Assert.True(await _call!.ResponseStream.MoveNext(patience.Token));

@@ -14,7 +14,7 @@ internal static class Watches
 
     public static async Task<ChangeBatch> NextAsync(this IAsyncEnumerator<ChangeBatch> watch)
     {
-        Assert.True(await watch.MoveNextAsync().AsTask().WaitAsync(LoopbackCluster.Patience));
+        Assert.True(await watch.MoveNextAsync().AsTask().WaitAsync(Wait.Patience));
         return watch.Current;
     }
 
@@ -22,7 +22,7 @@ internal static class Watches
     public static async Task<KeyValueWriteResult> FillAsync(this IKeyValueStore store, StoreBytes key, int bytes = 1)
     {
         KeyValueWriteResult result = default;
-        await LoopbackCluster.UntilAsync(
+        await Wait.UntilAsync(
             async () => (result = await store.PutAsync(key.Memory, new byte[bytes])).Revision > 0);
         return result;
     }

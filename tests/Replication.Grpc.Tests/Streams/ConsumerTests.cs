@@ -26,7 +26,7 @@ public sealed class ConsumerTests : SingleNodeTest
         await using RunningConsumer first = new(
             log, options => (options.MaxRetries, options.DeadLetterLog) = (0, Host.ReplicatedLog("dead")), HangAtB);
         await first.ExpectAsync("a b");
-        await LoopbackCluster.UntilAsync(async () => (await log.GetInfoAsync()).Consumers[0].Lag == 2);
+        await Wait.UntilAsync(async () => (await log.GetInfoAsync()).Consumers[0].Lag == 2);
         TaskCompletionSource asked = Signal();
         await using RunningConsumer second = new(new InterceptedLog(log) { OnClaim = _ => asked.TrySetResult() });
         await asked.Task;
@@ -245,7 +245,7 @@ public sealed class ConsumerTests : SingleNodeTest
         await using RunningConsumer consumer =
             new(log, options => (options.Instance, options.SkipTrimmed, options.StopAtEnd) = ("only", true, !isRemote));
 
-        await LoopbackCluster.UntilAsync(async () => (await log.GetInfoAsync()).Consumers[0].Lag == 0);
+        await Wait.UntilAsync(async () => (await log.GetInfoAsync()).Consumers[0].Lag == 0);
         Assert.Equal((seen, first - 1L), (consumer.Seen, skipped));
     }
 
@@ -312,7 +312,7 @@ public sealed class ConsumerTests : SingleNodeTest
         {
             await events.CountAsync(3746, 2);
             await trimmed.ResetConsumerAsync("c", LogStart.Beginning);
-            await LoopbackCluster.UntilAsync(
+            await Wait.UntilAsync(
                 async () => (await log.GetInfoAsync()).All(info => info.Consumers is [{ Lag: 0 }]));
             await stop.CancelAsync();
             await run;

@@ -26,7 +26,7 @@ internal sealed class RunningConsumer : IAsyncDisposable
 
     public async Task ExpectAsync(string text)
     {
-        await StreamCalls.UntilAsync(() => Seen.Length >= text.Length || Run.IsCompleted);
+        await UntilAsync(() => Seen.Length >= text.Length || Run.IsCompleted);
         Assert.Null(Run.Exception);
         Assert.Equal(text, Seen);
     }

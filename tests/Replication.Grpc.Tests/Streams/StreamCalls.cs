@@ -11,8 +11,6 @@ internal static class StreamCalls
 
     public static TaskCompletionSource Signal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public static Task UntilAsync(Func<bool> holds) => LoopbackCluster.UntilAsync(() => Task.FromResult(holds()));
-
     public static Task<LogAppendResult> SendAsync(this LogProducer producer, string text) =>
         producer.AppendAsync(Encoding.UTF8.GetBytes(text)).AsTask();
 

@@ -1,5 +1,4 @@
 using Replication.Grpc.Tests.Continuity;
-using Replication.Grpc.Tests.Peers;
 using Replication.Log;
 using Replication.Primitives;
 using Replication.Storage.Identity;
@@ -13,10 +12,10 @@ public sealed class StreamFailoverTests
     [Fact(Timeout = Limit)]
     public async Task A_leader_change_repeats_and_reorders_nothing()
     {
-        ClusterMember[] members = TestNode.Members(3);
-        await using LoopbackCluster cluster = new(members) { Define = host => host.ReplicatedLogs.Add("log") };
-        await cluster.StartAsync(1, 2, 3);
-        ReplicationClientOptions options = new() { CallTimeout = LoopbackCluster.Patience };
+        ClusterMember[] members = TestCluster.OnLoopback(3);
+        await using TestCluster cluster = new(members) { Define = host => host.ReplicatedLogs.Add("log") };
+        await cluster.StartNodesAsync(1, 2, 3);
+        ReplicationClientOptions options = new() { CallTimeout = Wait.Patience };
         Array.ForEach(members, member => options.Endpoints.Add(member.Address));
         using ReplicationClient client = new(options);
         InterceptedLog log = new(client.ReplicatedLog("log"));
@@ -45,7 +44,7 @@ public sealed class StreamFailoverTests
         await using LogProducer idle = real.CreateProducer();
         await using RunningConsumer consumer = new(real);
         await idle.SendAsync("a");
-        await LoopbackCluster.UntilAsync(async () => (await real.GetInfoAsync()).Consumers is [{ Lag: 0 }]);
+        await Wait.UntilAsync(async () => (await real.GetInfoAsync()).Consumers is [{ Lag: 0 }]);
         LoseNextResponse(log, async _ =>
         {
             await scene.CopyAsync();
@@ -77,7 +76,7 @@ public sealed class StreamFailoverTests
         InterceptedLog log = new(scene.Log);
         ChainedBatchTests.ManualClock time = new();
         await using LogProducer producer = log.CreateProducer(new() { TimeProvider = time });
-        await LoopbackCluster.UntilAsync(async () => (await producer.SendAsync("0")).IsChained);
+        await Wait.UntilAsync(async () => (await producer.SendAsync("0")).IsChained);
         await scene.CopyAsync();
         TaskCompletionSource promoted = Signal();
         List<Task<LogAppendResult>> appends = [];

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Grpc.Tests.Linking;
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Stores;
 using Replication.Kv;
@@ -15,17 +14,17 @@ public sealed class ClusterMetricTests
     [Fact]
     public async Task Consensus_metrics_follow_the_loss_of_a_follower_and_then_of_the_quorum()
     {
-        await using LoopbackCluster cluster = new(TestNode.Members(3))
+        await using TestCluster cluster = new(TestCluster.OnLoopback(3))
         {
-            ClusterId = Guid.NewGuid(),
+            Id = Guid.NewGuid(),
             Define = node =>
             {
-                LoopbackCluster.PreferFirstNode(node);
+                TestCluster.PreferFirstNode(node);
                 node.Options.ReadTimeout = TimeSpan.FromMilliseconds(200);
             },
         };
-        using Measurements metrics = new(cluster.ClusterId);
-        await cluster.StartAsync(1, 2, 3);
+        using Measurements metrics = new(cluster.Id);
+        await cluster.StartNodesAsync(1, 2, 3);
         KeyValueStore store = cluster[1].KeyValueStore("kv");
         await LeadAsync(cluster, 2);
         await LeadAsync(cluster, 1);
@@ -60,14 +59,14 @@ public sealed class ClusterMetricTests
     [Fact]
     public async Task Latencies_are_seconds_and_quotas_and_watches_follow_their_use()
     {
-        await using LoopbackCluster cluster = new(TestNode.Members(1))
+        await using TestCluster cluster = new(TestCluster.OnLoopback(1))
         {
-            ClusterId = Guid.NewGuid(),
+            Id = Guid.NewGuid(),
             Define = node => (node.Options.LogBytesMax, node.Options.StoreDefaults.MaxWatchers) = (1L << 30, 7),
         };
-        using Measurements metrics = new(cluster.ClusterId);
+        using Measurements metrics = new(cluster.Id);
         Stopwatch elapsed = Stopwatch.StartNew();
-        await cluster.StartAsync(1);
+        await cluster.StartNodesAsync(1);
         KeyValueStore store = cluster[1].KeyValueStore("kv");
         await store.FillAsync("k");
 
@@ -114,7 +113,7 @@ public sealed class ClusterMetricTests
         await metrics.UntilAsync(MetricNames.LinkRpo, 1, "kv dr", rpo => rpo > 2);
     }
 
-    private static Task LeadAsync(LoopbackCluster cluster, int node) => LoopbackCluster.UntilAsync(async () =>
+    private static Task LeadAsync(TestCluster cluster, int node) => Wait.UntilAsync(async () =>
     {
         NodeId leader = cluster[node].Status("kv").Raft.Leader;
         if (!leader.IsNone && leader.Value != node)

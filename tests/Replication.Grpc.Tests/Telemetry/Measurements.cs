@@ -45,8 +45,8 @@ internal sealed class Measurements : IDisposable
     }
 
     public Task UntilAsync(string name, int node, string tags, Func<double, bool> condition) =>
-        LoopbackCluster.UntilAsync(
-            () => Task.FromResult(Gauge(name, node).TryGetValue(tags, out double value) && condition(value)));
+        Wait.UntilAsync(
+            () => Gauge(name, node).TryGetValue(tags, out double value) && condition(value));
 
     public void Dispose() => _listener.Dispose();
 

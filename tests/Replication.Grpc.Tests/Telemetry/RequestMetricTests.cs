@@ -2,7 +2,6 @@ using System.Diagnostics.CodeAnalysis;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Federation;
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Stores;
 using Replication.Kv;
 using Replication.Primitives;
@@ -14,19 +13,19 @@ namespace Replication.Grpc.Tests.Telemetry;
 [SuppressMessage("Design", "CA1001", Justification = "xUnit disposes it through IAsyncLifetime.")]
 public sealed class RequestMetricTests : IAsyncLifetime
 {
-    private readonly LoopbackCluster _cluster;
+    private readonly TestCluster _cluster;
     private readonly ReplicationClient _client;
 
     public RequestMetricTests()
     {
-        ClusterMember[] members = TestNode.Members(1);
-        _cluster = new(members) { ClusterId = Guid.NewGuid(), Define = node => node.ReplicatedLogs.Add("log") };
+        ClusterMember[] members = TestCluster.OnLoopback(1);
+        _cluster = new(members) { Id = Guid.NewGuid(), Define = node => node.ReplicatedLogs.Add("log") };
         _client = new(new()
         {
             Endpoints = { members[0].Address },
-            CallTimeout = LoopbackCluster.Patience,
-            AttemptTimeout = LoopbackCluster.Patience,
-            ConnectTimeout = LoopbackCluster.Patience,
+            CallTimeout = Wait.Patience,
+            AttemptTimeout = Wait.Patience,
+            ConnectTimeout = Wait.Patience,
         });
     }
 
@@ -36,7 +35,7 @@ public sealed class RequestMetricTests : IAsyncLifetime
 
     public async Task InitializeAsync()
     {
-        await _cluster.StartAsync(1);
+        await _cluster.StartNodesAsync(1);
         await Local.FillAsync("k");
     }
 
@@ -54,7 +53,7 @@ public sealed class RequestMetricTests : IAsyncLifetime
         IKeyValueStore store = isRemote ? _client.KeyValueStore("kv") : Local;
         IReplicatedLog log = isRemote ? _client.ReplicatedLog("log") : _cluster[1].ReplicatedLog("log");
         KeyValueTransaction put = new KeyValueTransaction().Then(TxnOperation.Put("k", "v"));
-        using Measurements metrics = new(_cluster.ClusterId);
+        using Measurements metrics = new(_cluster.Id);
 
         KeyValueWriteResult written = await store.PutAsync(Key, new byte[1]);
         await store.PutAsync(Key, new byte[200_000]);
@@ -92,7 +91,7 @@ public sealed class RequestMetricTests : IAsyncLifetime
     {
         RemoteKeyValueStore store = _client.KeyValueStore("kv");
         await Local.FillAsync("large", 300_000);
-        using Measurements metrics = new(_cluster.ClusterId);
+        using Measurements metrics = new(_cluster.Id);
 
         // The large values make the server defer the rest of a shared read.
         await Task.WhenAll(Enumerable.Range(0, 200).Select(i => store.GetStringAsync(i % 10 == 0 ? "large" : "k")));
@@ -110,7 +109,7 @@ public sealed class RequestMetricTests : IAsyncLifetime
         await using FederatedReader reader = new(options =>
         {
             options.Store = name;
-            options.AddSource(name, StoreSource.Primary(Local)).Timeout = LoopbackCluster.Patience;
+            options.AddSource(name, StoreSource.Primary(Local)).Timeout = Wait.Patience;
             options.Mount("a/", name).Required = false;
         });
 

@@ -4,7 +4,6 @@ using System.Diagnostics.CodeAnalysis;
 using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Federation;
-using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Stores;
 using Replication.Kv;
 using Replication.Raft.Primitives;
@@ -21,11 +20,11 @@ public sealed class TraceTests : IAsyncLifetime
 {
     private const string Secret = "secret-key";
 
-    private readonly ClusterMember[] _members = TestNode.Members(2);
+    private readonly ClusterMember[] _members = TestCluster.OnLoopback(2);
     private readonly ConcurrentQueue<Activity> _spans = new();
     private readonly ConcurrentQueue<ForwardedProposal> _forwarded = new();
     private readonly ActivityListener _listener;
-    private readonly LoopbackCluster _cluster;
+    private readonly TestCluster _cluster;
     private readonly ReplicationClient _follower;
     private int _peerVersion = PeerMessageCodec.VersionMax;
 
@@ -43,15 +42,15 @@ public sealed class TraceTests : IAsyncLifetime
         ActivitySource.AddActivityListener(_listener);
         _cluster = new(_members)
         {
-            Decorate = transport => new ObservedTransport(transport, this),
-            Define = LoopbackCluster.PreferFirstNode,
+            WrapTransport = transport => new ObservedTransport(transport, this),
+            Define = TestCluster.PreferFirstNode,
         };
         _follower = Connect(_members[1].Address);
     }
 
     public async Task InitializeAsync()
     {
-        await _cluster.StartAsync(1, 2);
+        await _cluster.StartNodesAsync(1, 2);
         await _cluster[2].KeyValueStore("kv").FillAsync(Secret);
         await _follower.KeyValueStore("kv").FillAsync(Secret);
     }
@@ -93,7 +92,7 @@ public sealed class TraceTests : IAsyncLifetime
         await using FederatedReader reader = new(options =>
         {
             options.AddSource("eu", StoreSource.Primary(_follower.KeyValueStore("kv"))).Timeout =
-                LoopbackCluster.Patience;
+                Wait.Patience;
             options.Mount("", "eu");
         });
         await using GatewayServer gateway = new(new() { StopGrace = default }, "kv");
@@ -110,9 +109,9 @@ public sealed class TraceTests : IAsyncLifetime
     {
         Endpoints = { address },
         DiscoverMembers = false,
-        CallTimeout = LoopbackCluster.Patience,
-        AttemptTimeout = LoopbackCluster.Patience,
-        ConnectTimeout = LoopbackCluster.Patience,
+        CallTimeout = Wait.Patience,
+        AttemptTimeout = Wait.Patience,
+        ConnectTimeout = Wait.Patience,
     });
 
     private static string Describe(Activity span) =>
@@ -132,8 +131,8 @@ public sealed class TraceTests : IAsyncLifetime
         IEnumerable<Activity> trace = _spans.Where(span => span.TraceId == root.TraceId
             && span.DisplayName is not ("grpc.health.v1.Health/Check" or "replication.v1.KeyValue/Status"));
         Stopwatch waited = Stopwatch.StartNew();
-        await LoopbackCluster.UntilAsync(() =>
-            Task.FromResult(trace.Count() >= expected.Length || waited.Elapsed > LoopbackCluster.Patience / 4));
+        await Wait.UntilAsync(() =>
+            trace.Count() >= expected.Length || waited.Elapsed > Wait.Patience / 4);
 
         List<Activity> chain = [root];
         while (trace.FirstOrDefault(span => span.ParentSpanId == chain[^1].SpanId) is { } child)
@@ -163,26 +162,19 @@ public sealed class TraceTests : IAsyncLifetime
             throw new NotSupportedException();
     }
 
-    private sealed class ObservedTransport(ITransport inner, TraceTests test) : ITransport
+    private sealed class ObservedTransport(ITransport inner, TraceTests test) : DelegatingTransport(inner)
     {
-        public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken) =>
-            inner.StartAsync(handler, cancellationToken);
-
-        public void Send(NodeId receiver, PeerMessage message)
+        public override void Send(NodeId receiver, PeerMessage message)
         {
             if (message is ForwardedProposal proposal)
             {
                 test._forwarded.Enqueue(proposal);
             }
 
-            inner.Send(receiver, message);
+            base.Send(receiver, message);
         }
 
-        public void SetMembers(IReadOnlyList<ClusterMember> members) => inner.SetMembers(members);
-
-        public int ProtocolVersionOf(NodeId peer) =>
-            Math.Min(inner.ProtocolVersionOf(peer), Volatile.Read(ref test._peerVersion));
-
-        public ValueTask DisposeAsync() => inner.DisposeAsync();
+        public override int ProtocolVersionOf(NodeId peer) =>
+            Math.Min(base.ProtocolVersionOf(peer), Volatile.Read(ref test._peerVersion));
     }
 }

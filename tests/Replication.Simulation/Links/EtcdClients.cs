@@ -3,7 +3,6 @@ using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Testing.Checkers;
-using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 
 namespace Replication.Simulation.Links;

@@ -4,7 +4,6 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Testing.Checkers.Geo;
 using Replication.Testing.Histories;
-using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;

@@ -4,7 +4,6 @@ using Replication.Log.Consuming;
 using Replication.Simulation.Links;
 using Replication.Testing.Checkers.Streams;
 using Replication.Testing.Histories;
-using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
 

@@ -6,7 +6,6 @@ using Replication.Primitives;
 using Replication.Sessions;
 using Replication.Simulation.Links;
 using Replication.Testing.Checkers.Streams;
-using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
 

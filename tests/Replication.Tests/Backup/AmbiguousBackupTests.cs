@@ -4,7 +4,6 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Tests.Geo;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Backup;
 
@@ -52,7 +51,7 @@ public sealed class AmbiguousBackupTests : BackupTestBase
         Assert.Contains(warning, (await BackupArchive.VerifyAsync(Location))[1].Warnings);
         Assert.Empty((await west.Host.BackupAsync(Location)).Warnings);
         Assert.Equal(warning, await WarningsAsync(new()));
-        Assert.Empty(await WarningsAsync(new() { Groups = [HostCluster.Store] }));
+        Assert.Empty(await WarningsAsync(new() { Groups = [TestCluster.Store] }));
     }
 
     [Fact]
@@ -88,7 +87,7 @@ public sealed class AmbiguousBackupTests : BackupTestBase
     }
 
     // A log gets its history id with the upgrade.
-    private static Task UpgradedAsync(ReplicaHost host, string log) => HostCluster.UntilAsync(
+    private static Task UpgradedAsync(ReplicaHost host, string log) => Wait.UntilAsync(
         async () => await Record.ExceptionAsync(() => host.Links(log).RaiseEpochAsync(1)) is null);
 
     private async Task<string> WarningsAsync(RestoreOptions options) =>

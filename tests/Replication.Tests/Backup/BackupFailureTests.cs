@@ -4,7 +4,6 @@ using Replication.Kv;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Testing.Files;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Backup;
 
@@ -178,7 +177,7 @@ public sealed class BackupFailureTests : BackupTestBase
         {
             var before = Source.Status("kv").AppliedId.Index;
             await Store.CompactAsync((await FillAsync('b')).Max(write => write.Revision));
-            await HostCluster.UntilAsync(() => Source.Status("kv").CheckpointId.Index > before);
+            await Wait.UntilAsync(() => Source.Status("kv").CheckpointId.Index > before);
         }));
         Assert.Equal(expected, await DumpAsync((await RestoreAsync()).KeyValueStore("kv")));
 

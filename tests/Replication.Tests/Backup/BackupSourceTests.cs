@@ -7,7 +7,6 @@ using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Tests.Geo;
 using Replication.Tests.Geo.Merging;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Backup;
 
@@ -51,7 +50,7 @@ public sealed class BackupSourceTests : BackupTestBase
     {
         await using Sites sites = new();
         Site east = await sites.AddAsync("east");
-        Site west = await sites.AddAsync("west", configure: options => options.ReadTimeout = HostCluster.Patience);
+        Site west = await sites.AddAsync("west", configure: options => options.ReadTimeout = Wait.Patience);
         await west.FollowAsync(east);
         west.OnMessage = _ => Task.Delay(200);
         await east.Store.PutAsync("k", "shipped");
@@ -88,7 +87,7 @@ public sealed class BackupSourceTests : BackupTestBase
     {
         await using Sites sites = new();
         (Site primary, Site edge) = (await sites.AddAsync("east"), await sites.AddAsync("shop"));
-        await edge.FollowAsync(primary, edge.From(primary) with { Prefix = HostCluster.Bytes("shop/") });
+        await edge.FollowAsync(primary, edge.From(primary) with { Prefix = TestCluster.Bytes("shop/") });
         await FullAsync(edge);
         await primary.Store.PutAsync("k", "first");
         await FailsAsync(BackupError.FullBackupRequired, "gap", primary.Host.BackupAsync(Location, Increment));
@@ -114,9 +113,9 @@ public sealed class BackupSourceTests : BackupTestBase
     {
         await using Sites sites = new();
         (Site primary, Site edge) = (await sites.AddAsync("east"), await sites.AddAsync("shop"));
-        await edge.FollowAsync(primary, edge.From(primary) with { Prefix = HostCluster.Bytes("shop/") });
+        await edge.FollowAsync(primary, edge.From(primary) with { Prefix = TestCluster.Bytes("shop/") });
         GroupHead head = edge.Store.Replica.Head!;
-        BackupOptions store = new() { Groups = [HostCluster.Store] };
+        BackupOptions store = new() { Groups = [TestCluster.Store] };
         await edge.Host.BackupAsync(Location, store);
         await edge.Links.DeleteAsync(Site.Link);
         ReplicaHost former = isRestored ? await RestoreAsync() : edge.Host;
@@ -189,7 +188,7 @@ public sealed class BackupSourceTests : BackupTestBase
         BackupWriter.CreateAsync(source, Location, new(), TimeProvider.System, default);
 
     private async Task<string?> RestoredValueAsync(int? backup = null) =>
-        await (await RestoreAsync(new() { Backup = backup })).KeyValueStore(HostCluster.Store).GetStringAsync("k");
+        await (await RestoreAsync(new() { Backup = backup })).KeyValueStore(TestCluster.Store).GetStringAsync("k");
 
     private sealed class AlteredSource(IBackupSource inner) : IBackupSource
     {

@@ -4,10 +4,8 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 using Replication.Tests.Hosting;
 using Replication.Tests.StateMachines;
-using Replication.Transport.InMemory;
 
 namespace Replication.Tests.Backup;
 
@@ -34,7 +32,7 @@ public abstract class BackupTestBase : IAsyncLifetime
 
     protected static async Task<string[]> DumpAsync(IKeyValueStore store, ReadConsistency level = default) =>
         await store.EnumerateAsync("", level).Select(item => string.Join(
-            ' ', HostCluster.Text(item.Key), HostCluster.Text(item.Value), item.CreateRevision, item.ModRevision,
+            ' ', TestCluster.Text(item.Key), TestCluster.Text(item.Value), item.CreateRevision, item.ModRevision,
             item.ChangeCount, item.LeaseId)).ToArrayAsync();
 
     protected static async Task FailsAsync(BackupError expected, string text, Task call)
@@ -47,7 +45,7 @@ public abstract class BackupTestBase : IAsyncLifetime
     protected Task<ReplicaHost> StartNewAsync(Action<KeyValueStoreOptions>? configure = null)
     {
         InMemoryFileSystem disk = new();
-        DataDirectory.Initialize(disk, HostCluster.ClusterId, new(1), [HostCluster.Member(1)], Guid.NewGuid());
+        DataDirectory.Initialize(disk, TestCluster.ClusterId, new(1), [TestCluster.Member(1)], Guid.NewGuid());
         return StartAsync(disk, configure);
     }
 
@@ -55,7 +53,7 @@ public abstract class BackupTestBase : IAsyncLifetime
         Source.BackupAsync(Location, new() { Incremental = incremental });
 
     protected Task<IReadOnlyList<RestoredGroup>> RestoreToAsync(IFileSystem disk, RestoreOptions? options = null) =>
-        BackupArchive.RestoreAsync(Location, disk, HostCluster.ClusterId, HostCluster.Member(1), options);
+        BackupArchive.RestoreAsync(Location, disk, TestCluster.ClusterId, TestCluster.Member(1), options);
 
     protected async Task<ReplicaHost> RestoreAsync(RestoreOptions? options = null)
     {
@@ -71,8 +69,8 @@ public abstract class BackupTestBase : IAsyncLifetime
         {
             await Store.PutAsync(round, "leased", leaseId: (await Store.GrantLeaseAsync(TimeSpan.FromHours(1))).Id);
             await Store.PutAsync("k", round);
-            await Source.ReplicatedLog("log").AppendAsync(HostCluster.Bytes(round));
-            await Source.StateMachine<CountingMachine>("machine").ProposeAsync(HostCluster.Bytes(round));
+            await Source.ReplicatedLog("log").AppendAsync(TestCluster.Bytes(round));
+            await Source.StateMachine<CountingMachine>("machine").ProposeAsync(TestCluster.Bytes(round));
             await BackUpAsync(incremental: true);
         }
     }
@@ -80,21 +78,23 @@ public abstract class BackupTestBase : IAsyncLifetime
     protected async Task<ReplicaHost> StartAsync(
         IFileSystem disk, Action<KeyValueStoreOptions>? configure = null, IKeyWrapper? keys = null)
     {
-        ReplicaHostOptions options = new() { ReadTimeout = HostCluster.Patience, WriteTimeout = HostCluster.Patience };
-        SingleNode.Configure(options);
-        options.KeyWrapper = keys;
-        configure?.Invoke(options.StoreDefaults);
-        _hosts.Add(await ReplicaHost.StartAsync(new()
+        _hosts.Add(await new TestCluster
         {
-            Options = options,
-            Directory = DataDirectory.Open(disk, options.ClusterId, options.NodeId),
-            Records = new SegmentRecordLogFactory(),
-            Transport = new InMemoryNetwork().CreateTransport(options.NodeId),
-            KeyValueStores = { "kv" },
-            ReplicatedLogs = { "log" },
-            StateMachines = { ["machine"] = new CountingMachine() },
-            StateMachineTypes = { ["counter"] = _ => new CountingMachine() },
-        }));
+            Configure = options =>
+            {
+                SingleNode.Configure(options);
+                (options.ReadTimeout, options.WriteTimeout, options.KeyWrapper) = (Patience, Patience, keys);
+                configure?.Invoke(options.StoreDefaults);
+            },
+            Define = node =>
+            {
+                TestCluster.DefineNothing(node);
+                node.KeyValueStores.Add("kv");
+                node.ReplicatedLogs.Add("log");
+                node.StateMachines["machine"] = new CountingMachine();
+                node.StateMachineTypes["counter"] = _ => new CountingMachine();
+            },
+        }.StartNodeAsync(1, disk));
         return _hosts[^1];
     }
 }

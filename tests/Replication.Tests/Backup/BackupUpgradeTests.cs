@@ -5,7 +5,6 @@ using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Storage.Files;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Backup;
 
@@ -15,17 +14,17 @@ public sealed class BackupUpgradeTests : BackupTestBase
     public async Task Format_2_and_long_holds_wait_for_the_upgrade_and_the_chain_continues()
     {
         bool isHeldBack = true;
-        await using HostCluster cluster = await HostCluster.StartAsync(
-            options => options.HoldUpgrade = isHeldBack, founders: [HostCluster.Member(1)]);
+        await using TestCluster cluster = await TestCluster.StartAsync(
+            options => options.HoldUpgrade = isHeldBack, founders: [TestCluster.Member(1)]);
         Source = await cluster.LeaderAsync();
-        KeyValueStore store = Source.KeyValueStore(HostCluster.Store);
+        KeyValueStore store = Source.KeyValueStore(TestCluster.Store);
         await store.PutAsync("old", "1");
         KeyValueStoreException error = await Assert.ThrowsAsync<KeyValueStoreException>(
             () => store.HoldHistoryAsync(1, 2, TimeSpan.FromHours(25)).AsTask());
         Assert.Equal(StoreError.UpgradePending, error.Error);
 
         // A replica of release 0.2 would skip this entry as malformed.
-        await Source.FindGroup(HostCluster.Store)!.Client.ProposeAsync(
+        await Source.FindGroup(TestCluster.Store)!.Client.ProposeAsync(
             StoreCommand.Of(StoreCommandKind.Hold, 1, 2, RevisionMachine.MaxHoldMilliseconds + 1).ToPayload(), default);
         Assert.Matches("only 1 day", Assert.Single((await BackUpAsync()).Warnings));
         Assert.Equal((1, 1), (FormatOf(1), await HeldDaysAsync()));
@@ -33,8 +32,8 @@ public sealed class BackupUpgradeTests : BackupTestBase
         isHeldBack = false;
         await cluster.StopNodeAsync(Source);
         Source = await cluster.StartNodeAsync(1);
-        await HostCluster.UntilAsync(() => HeadOf(Source) is { IsUpgraded: true });
-        store = Source.KeyValueStore(HostCluster.Store);
+        await Wait.UntilAsync(() => HeadOf(Source) is { IsUpgraded: true });
+        store = Source.KeyValueStore(TestCluster.Store);
         await store.PutAsync("new", "2");
         Assert.True(await BackUpAsync(incremental: true) is { Warnings: [], Groups: [_, { IsIncremental: true }] });
         Assert.Equal((2, 8), (FormatOf(2), await HeldDaysAsync()));
@@ -47,19 +46,19 @@ public sealed class BackupUpgradeTests : BackupTestBase
         {
             InMemoryFileSystem disk = new();
             await RestoreToAsync(disk, new RestoreOptions { Backup = backup });
-            await using HostCluster restored = new() { Configure = options => options.HoldUpgrade = true };
+            await using TestCluster restored = new() { Configure = options => options.HoldUpgrade = true };
             ReplicaHost host = await restored.StartNodeAsync(1, disk);
-            Assert.Equal(backup == 3 ? 2 : 1, (await DumpAsync(host.KeyValueStore(HostCluster.Store))).Length);
+            Assert.Equal(backup == 3 ? 2 : 1, (await DumpAsync(host.KeyValueStore(TestCluster.Store))).Length);
             Assert.Equal(backup == 3, HeadOf(host)!.IsUpgraded);
         }
     }
 
     private static StoreHead? HeadOf(ReplicaHost host) =>
-        host.FindGroup(HostCluster.Store)!.Duties!.Machine.PublishedHead;
+        host.FindGroup(TestCluster.Store)!.Duties!.Machine.PublishedHead;
 
     private async Task<int> HeldDaysAsync()
     {
-        await Source.ReadBarrierAsync(HostCluster.Store);
+        await Source.ReadBarrierAsync(TestCluster.Store);
         var until = DateTimeOffset.FromUnixTimeMilliseconds(Assert.Single(HeadOf(Source)!.Holds).Until);
         return (int)Math.Round((until - DateTimeOffset.UtcNow).TotalDays);
     }

@@ -8,7 +8,6 @@ using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Tests.Geo;
-using Replication.Tests.Hosting;
 using Replication.Tests.Log;
 using Replication.Tests.StateMachines;
 
@@ -43,7 +42,7 @@ public sealed class EncryptedBackupTests : BackupTestBase
         Assert.Equal(await DumpAsync(Store), await DumpAsync(host.KeyValueStore("kv")));
         Assert.Equal(await Source.ReplicatedLog("log").RecordsAsync(), await host.ReplicatedLog("log").RecordsAsync());
         Assert.Equal(Marker + Marker, await host.StateMachine<CountingMachine>("machine")
-            .QueryAsync(machine => string.Concat(machine.Commands.Select(command => HostCluster.Text(command)))));
+            .QueryAsync(machine => string.Concat(machine.Commands.Select(command => TestCluster.Text(command)))));
     }
 
     [Fact]
@@ -254,7 +253,7 @@ public sealed class EncryptedBackupTests : BackupTestBase
         {
             await Store.PutAsync($"{Marker}{round}", Marker.PadRight(20_000), TimeSpan.FromHours(1));
             await Source.ReplicatedLog("log").AppendBatchAsync(LogStreams.Batch(1, header: Marker));
-            await Source.StateMachine<CountingMachine>("machine").ProposeAsync(HostCluster.Bytes(Marker));
+            await Source.StateMachine<CountingMachine>("machine").ProposeAsync(TestCluster.Bytes(Marker));
             await IncrementAsync(keys, compress);
         }
     }

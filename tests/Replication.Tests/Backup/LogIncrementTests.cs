@@ -4,7 +4,6 @@ using Replication.Hosting;
 using Replication.Log;
 using Replication.Primitives;
 using Replication.Tests.Geo;
-using Replication.Tests.Hosting;
 using Replication.Tests.Log;
 using static Replication.Tests.Log.LogStreams;
 
@@ -126,8 +125,8 @@ public sealed class LogIncrementTests : BackupTestBase
     public async Task Records_from_before_the_upgrade_are_part_of_a_later_chain()
     {
         bool isHeldBack = true;
-        await using HostCluster cluster = await HostCluster.StartAsync(
-            options => options.HoldUpgrade = isHeldBack, founders: [HostCluster.Member(1)]);
+        await using TestCluster cluster = await TestCluster.StartAsync(
+            options => options.HoldUpgrade = isHeldBack, founders: [TestCluster.Member(1)]);
         Source = await cluster.LeaderAsync(LogSites.Name);
         await Source.ReplicatedLog(LogSites.Name).AppendStringAsync("old");
         await IncrementAsync(Source, LogSites.Name);
@@ -137,7 +136,7 @@ public sealed class LogIncrementTests : BackupTestBase
         await cluster.StopNodeAsync(Source);
         Source = await cluster.StartNodeAsync(1);
         ReplicatedLog log = Source.ReplicatedLog(LogSites.Name);
-        await HostCluster.UntilAsync(async () => (await IncrementAsync(Source, LogSites.Name)).IsIncremental);
+        await Wait.UntilAsync(async () => (await IncrementAsync(Source, LogSites.Name)).IsIncremental);
         await log.AppendBatchAsync(Batch(2, header: "new"));
         await IncrementAsync(Source, LogSites.Name);
 

@@ -10,10 +10,8 @@ using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Tests.Backup.Scheduling;
 using Replication.Tests.Catalog;
-using Replication.Tests.Hosting;
 using Replication.Tests.Placement;
 using Replication.Transport;
 using static Replication.Tests.Catalog.CatalogCluster;
@@ -27,7 +25,7 @@ public sealed class PlacedBackupTests
     [Fact]
     public async Task A_chain_continues_after_a_move_and_restores_as_a_store_that_spreads_again()
     {
-        await using (HostCluster cluster = await PlacedCluster.StartAsync(3))
+        await using (TestCluster cluster = await PlacedCluster.StartAsync(3))
         {
             await cluster.CreatePlacedAsync("items", 2, 3);
             await cluster.CreatePlacedAsync("events", 1, 2, GroupKind.ReplicatedLog);
@@ -43,12 +41,12 @@ public sealed class PlacedBackupTests
             Assert.Equal([true, true, true], backup.Groups[1].Partitions.Select(part => part.IsIncremental));
         }
 
-        await using HostCluster restored = await RestoreAsync(new());
+        await using TestCluster restored = await RestoreAsync(new());
         ReplicaHost first = restored.Node(1);
         StoreInfo items = (await RetryAsync(() => first.ListStoresAsync())).Single(store => store.Name == "items");
         Assert.Equal((2, 3), (items.Replicas, items.Partitions));
         await restored.AddNodeAsync(2);
-        await HostCluster.UntilAsync(() => first.Placement.Status.Nodes.Count(node => node.IsReachable) == 2);
+        await Wait.UntilAsync(() => first.Placement.Status.Nodes.Count(node => node.IsReachable) == 2);
         await RetryAsync(() => first.Cluster.RebalanceAsync());
 
         Assert.All(PartitionName.GroupsOf("items", 3), group => Assert.Equal(2, restored.HostsOf(group).Length));
@@ -59,7 +57,7 @@ public sealed class PlacedBackupTests
     [Fact]
     public async Task A_store_is_selected_and_rolled_back_as_a_whole()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(1);
         await cluster.CreatePlacedAsync("items", 1, 12);
         ReplicaHost host = cluster.Node(1);
         BackupOptions items = new() { Groups = ["items"] };
@@ -69,7 +67,7 @@ public sealed class PlacedBackupTests
         await FillAsync(host, "new");
         await BackUpAsync(host, items);
 
-        await using HostCluster restored = await RestoreAsync(new() { Groups = ["items"], Timestamp = new(end) });
+        await using TestCluster restored = await RestoreAsync(new() { Groups = ["items"], Timestamp = new(end) });
 
         await AssertFilledAsync(restored.Node(1), "old");
         await FailsAsync("its own revisions", RestoreAsync(new() { Revision = 2 }));
@@ -88,7 +86,7 @@ public sealed class PlacedBackupTests
     [Fact]
     public async Task A_store_that_is_created_again_during_a_backup_fails_it()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(1);
         await cluster.CreatePlacedAsync("items", 1, 2);
         OnFirstFile(async () =>
         {
@@ -104,7 +102,7 @@ public sealed class PlacedBackupTests
     [Fact]
     public async Task A_default_backup_leaves_out_a_store_that_is_deleted_meanwhile()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(1);
         await cluster.CreatePlacedAsync("gone", 1, 2);
         await cluster.CreatePlacedAsync("items", 1, 2);
         await FillAsync(cluster.Node(1), "kept");
@@ -119,9 +117,9 @@ public sealed class PlacedBackupTests
     [Fact]
     public async Task A_schedule_copies_only_the_partition_in_full_that_cannot_continue()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(1);
         await cluster.CreatePlacedAsync("items", 1, 2);
-        BackupOptions scheduled = new() { Incremental = true, ScheduledBy = HostCluster.ClusterId };
+        BackupOptions scheduled = new() { Incremental = true, ScheduledBy = TestCluster.ClusterId };
         await FillAsync(cluster.Node(1), "old");
         await BackUpAsync(cluster.Node(1), scheduled);
         await cluster.Node(1).Links("items#1/2").RaiseEpochAsync(9);
@@ -130,14 +128,14 @@ public sealed class PlacedBackupTests
         BackupInfo backup = await BackUpAsync(cluster.Node(1), scheduled);
 
         Assert.Equal([true, false], backup.Groups[0].Partitions.Select(part => part.IsIncremental));
-        await using HostCluster restored = await RestoreAsync(new());
+        await using TestCluster restored = await RestoreAsync(new());
         await AssertFilledAsync(restored.Node(1), "new");
     }
 
     [Fact]
     public async Task An_export_survives_the_move_of_its_replica()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(2);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(2);
         await cluster.CreatePlacedAsync("items", 1, 1);
         ReplicaHost source = cluster.HostsOf("items#0/1")[0];
         string large = new('x', 400_000);
@@ -148,14 +146,14 @@ public sealed class PlacedBackupTests
 
         Assert.Null(source.Fault);
         Assert.Null(source.FindGroup("items#0/1"));
-        await using HostCluster restored = await RestoreAsync(new());
+        await using TestCluster restored = await RestoreAsync(new());
         await AssertFilledAsync(restored.Node(1), large);
     }
 
     [Fact]
     public async Task An_interrupted_export_starts_again_without_its_earlier_bytes()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(1);
         await cluster.CreatePlacedAsync("items", 1, 2);
         await FillAsync(cluster.Node(1), "kept");
 
@@ -164,16 +162,16 @@ public sealed class PlacedBackupTests
             TimeProvider.System, default);
 
         Assert.DoesNotContain(BackupLocation.DataName(1, 2), _storage.Files.Keys);
-        await using HostCluster restored = await RestoreAsync(new());
+        await using TestCluster restored = await RestoreAsync(new());
         await AssertFilledAsync(restored.Node(1), "kept");
     }
 
     [Fact]
     public async Task One_node_runs_the_schedule_and_any_can_continue_it()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(3);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(3);
         await cluster.CreatePlacedAsync("all", 1, 2);
-        await HostCluster.UntilAsync(() => cluster.Hosts.Count(host => host.NodeFor(new()).IsLeader) == 1);
+        await Wait.UntilAsync(() => cluster.Hosts.Count(host => host.NodeFor(new()).IsLeader) == 1);
         ReplicaHost idle = cluster.Hosts.First(host => host.Groups.Count == 0);
         Clock clock = new();
 
@@ -204,10 +202,10 @@ public sealed class PlacedBackupTests
     [Fact]
     public async Task A_schedule_goes_on_without_a_store_whose_only_node_is_down()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(3);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(3);
         await cluster.CreatePlacedAsync("items", 3, 1);
         await cluster.CreatePlacedAsync("scratch", 1);
-        await HostCluster.UntilAsync(() => cluster.Hosts.All(host => host.Placement.View.Placement.HasRecord));
+        await Wait.UntilAsync(() => cluster.Hosts.All(host => host.Placement.View.Placement.HasRecord));
         (ReplicaHost doomed, Clock clock) = (cluster.HostsOf("scratch")[0], new());
         BackupScheduler scheduler =
             new(cluster.Hosts.First(h => h != doomed).NodeFor(new()), _storage, new(), clock, NullLogger.Instance);
@@ -240,7 +238,7 @@ public sealed class PlacedBackupTests
     public async Task Only_a_node_in_an_allowed_region_takes_backups()
     {
         NodeId allowed = default;
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await PlacedCluster.StartAsync(3, wrap: transport => new OneRegion(transport, () => allowed));
         await RetryAsync(() => cluster.Node(1).Placement.FoundAsync(default));
         NodeId leader = cluster.Node(1).CatalogGroup!.Client.Status.Raft.Leader;
@@ -248,7 +246,7 @@ public sealed class PlacedBackupTests
         allowed = inside.NodeId;
         await cluster.CreatePlacedAsync("items", 1, 2, via: inside);
 
-        await HostCluster.UntilAsync(() => cluster.Hosts.All(host => host.NodeFor(new()).IsLeader == (host == inside)));
+        await Wait.UntilAsync(() => cluster.Hosts.All(host => host.NodeFor(new()).IsLeader == (host == inside)));
         await Assert.ThrowsAsync<AccessDeniedException>(() => BackUpAsync(cluster.Hosts.First(host => host != inside)));
 
         Assert.Equal(1, (await BackUpAsync(inside)).Number);
@@ -260,7 +258,7 @@ public sealed class PlacedBackupTests
     private static async Task<long> AppendAsync(IReplicatedLog log)
     {
         long position = 0;
-        await HostCluster.UntilAsync(async () => (position = (await log.AppendAsync(new byte[1])).Position) > 0);
+        await Wait.UntilAsync(async () => (position = (await log.AppendAsync(new byte[1])).Position) > 0);
         return position;
     }
 
@@ -277,10 +275,10 @@ public sealed class PlacedBackupTests
     {
         PartitionedStore store = await host.OpenPartitionedStoreAsync("items");
         Assert.Equal(Enumerable.Repeat(value, 30), await RetryAsync(
-            () => store.EnumerateAsync("").Select(item => HostCluster.Text(item.Value)).ToListAsync().AsTask()));
+            () => store.EnumerateAsync("").Select(item => TestCluster.Text(item.Value)).ToListAsync().AsTask()));
     }
 
-    private static async Task<ReplicaHost> MoveAsync(HostCluster cluster, string group)
+    private static async Task<ReplicaHost> MoveAsync(TestCluster cluster, string group)
     {
         ReplicaHost[] hosts = cluster.HostsOf(group);
         ReplicaHost target = cluster.Hosts.Except(hosts).First();
@@ -304,11 +302,11 @@ public sealed class PlacedBackupTests
         }
     });
 
-    private async Task<HostCluster> RestoreAsync(RestoreOptions options)
+    private async Task<TestCluster> RestoreAsync(RestoreOptions options)
     {
         InMemoryFileSystem disk = new();
-        await BackupArchive.RestoreAsync(_storage, disk, HostCluster.ClusterId, HostCluster.Member(1), options);
-        HostCluster cluster = new() { Configure = CatalogCluster.Configure, Define = PlacedCluster.DefineNothing };
+        await BackupArchive.RestoreAsync(_storage, disk, TestCluster.ClusterId, TestCluster.Member(1), options);
+        TestCluster cluster = new() { Configure = CatalogCluster.Configure, Define = TestCluster.DefineNothing };
         await cluster.StartNodeAsync(1, disk);
         return cluster;
     }
@@ -320,20 +318,10 @@ public sealed class PlacedBackupTests
         public override DateTimeOffset GetUtcNow() => Now;
     }
 
-    private sealed class OneRegion(ITransport inner, Func<NodeId> allowed) : ITransport, IPlacementPolicy
+    private sealed class OneRegion(ITransport inner, Func<NodeId> allowed)
+        : DelegatingTransport(inner), IPlacementPolicy
     {
         public bool AllowsPlacement(string group, NodeId peer) => peer == allowed();
-
-        public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken) =>
-            inner.StartAsync(handler, cancellationToken);
-
-        public void Send(NodeId receiver, PeerMessage message) => inner.Send(receiver, message);
-
-        public int ProtocolVersionOf(NodeId peer) => inner.ProtocolVersionOf(peer);
-
-        public void SetMembers(IReadOnlyList<ClusterMember> members) => inner.SetMembers(members);
-
-        public ValueTask DisposeAsync() => inner.DisposeAsync();
     }
 
     /// <summary>Breaks off its first export in the middle of a later file.</summary>
@@ -341,7 +329,7 @@ public sealed class PlacedBackupTests
     {
         private int _exports;
 
-        public TimeSpan RetryTime => HostCluster.Patience;
+        public TimeSpan RetryTime => Wait.Patience;
 
         public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken token) => inner.GetGroupsAsync(token);
 

@@ -3,7 +3,6 @@ using Replication.Backup;
 using Replication.Encryption;
 using Replication.Hosting;
 using Replication.Kv;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Backup;
 
@@ -35,7 +34,7 @@ public sealed class ReleasedBackupTests : BackupTestBase
             Assert.Equal(rounds, await ValuesAsync(host.KeyValueStore("created"), ""));
             Assert.Equal(rounds[^1..], await ValuesAsync(store, "newest/"));
             Assert.Equal(rounds, await host.ReplicatedLog("log").ReadAsync(1)
-                .Select(record => HostCluster.Text(record.Value)).ToArrayAsync());
+                .Select(record => TestCluster.Text(record.Value)).ToArrayAsync());
             foreach (string prefix in (string[])["leased/", "ttl/"])
             {
                 Assert.Equal(rounds, await ValuesAsync(store, prefix));
@@ -48,5 +47,5 @@ public sealed class ReleasedBackupTests : BackupTestBase
     }
 
     private static ValueTask<string[]> ValuesAsync(KeyValueStore store, string prefix) =>
-        store.EnumerateAsync(prefix).Select(item => HostCluster.Text(item.Value)).ToArrayAsync();
+        store.EnumerateAsync(prefix).Select(item => TestCluster.Text(item.Value)).ToArrayAsync();
 }

@@ -8,7 +8,6 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Geo;
 using Replication.Tests.Geo.Merging;
-using Replication.Tests.Hosting;
 using Replication.Tests.StateMachines;
 
 namespace Replication.Tests.Backup;
@@ -38,7 +37,7 @@ public sealed class RestoreTests : BackupTestBase
         ReplicaHost host = await RestoreAsync();
         Assert.Equal(
             ["a leased 2 2 1 1", "b leased 4 4 1 2", "k b 3 5 2 0"], await DumpAsync(host.KeyValueStore("kv")));
-        Assert.Equal(3, (await host.ReplicatedLog("log").AppendAsync(HostCluster.Bytes("c"))).Position);
+        Assert.Equal(3, (await host.ReplicatedLog("log").AppendAsync(TestCluster.Bytes("c"))).Position);
         Assert.Equal("abc"u8.ToArray(), await LogOfAsync(host));
         Assert.Equal("ab"u8.ToArray(), await CommandsOfAsync(host, "machine"));
 
@@ -134,9 +133,9 @@ public sealed class RestoreTests : BackupTestBase
     {
         Source = await StartNewAsync(store => store.EnableRevisions = false);
         await Source.CreateGroupAsync(
-            new("late", GroupKind.StateMachine) { StateMachineType = "counter", Members = [HostCluster.Member(1)] });
-        await Source.StateMachine<CountingMachine>("late").ProposeAsync(HostCluster.Bytes("x"));
-        await Store.PutAsync(HostCluster.Bytes("k"), HostCluster.Bytes("v"));
+            new("late", GroupKind.StateMachine) { StateMachineType = "counter", Members = [TestCluster.Member(1)] });
+        await Source.StateMachine<CountingMachine>("late").ProposeAsync(TestCluster.Bytes("x"));
+        await Store.PutAsync(TestCluster.Bytes("k"), TestCluster.Bytes("v"));
         await BackUpAsync();
 
         ReplicaHost host = await RestoreAsync();
@@ -175,9 +174,9 @@ public sealed class RestoreTests : BackupTestBase
         await standby.Host.BackupAsync(Location, new() { Incremental = true });
 
         ReplicaHost host = await RestoreAsync();
-        Assert.True(await host.Links(HostCluster.Store).GetStatusAsync() is { Role: GeoRole.Primary, Links: [] });
-        Assert.Equal(await DumpAsync(primary.Store), await DumpAsync(host.KeyValueStore(HostCluster.Store)));
-        Assert.Equal(4, (await host.KeyValueStore(HostCluster.Store).PutAsync("own", "3")).Revision);
+        Assert.True(await host.Links(TestCluster.Store).GetStatusAsync() is { Role: GeoRole.Primary, Links: [] });
+        Assert.Equal(await DumpAsync(primary.Store), await DumpAsync(host.KeyValueStore(TestCluster.Store)));
+        Assert.Equal(4, (await host.KeyValueStore(TestCluster.Store).PutAsync("own", "3")).Revision);
     }
 
     // A standby refuses a source in an earlier epoch.
@@ -194,7 +193,7 @@ public sealed class RestoreTests : BackupTestBase
 
         ReplicaHost host = await RestoreAsync();
 
-        Assert.Equal(2, (await host.Links(HostCluster.Store).GetStatusAsync()).Epoch);
+        Assert.Equal(2, (await host.Links(TestCluster.Store).GetStatusAsync()).Epoch);
         Assert.Equal(2, (await host.Links(LogSites.Name).GetStatusAsync()).Epoch);
     }
 
@@ -227,7 +226,7 @@ public sealed class RestoreTests : BackupTestBase
         await ActiveActiveTests.ExpectAsync("c=7", east);
         await east.Host.BackupAsync(Location, new() { Incremental = true });
 
-        KeyValueStore store = (await RestoreAsync()).KeyValueStore(HostCluster.Store);
+        KeyValueStore store = (await RestoreAsync()).KeyValueStore(TestCluster.Store);
 
         Assert.Equal(("7", 8), (await store.GetStringAsync("c"), await store.IncrementAsync("c")));
     }
@@ -238,7 +237,7 @@ public sealed class RestoreTests : BackupTestBase
         InMemoryFileSystem disk = new();
         await BackUpAsync();
         await RestoreToAsync(disk);
-        Assert.Null(FoundingDirectory.Open(disk, IdentityFile.Read(disk).Identity, [HostCluster.Member(1)]));
+        Assert.Null(FoundingDirectory.Open(disk, IdentityFile.Read(disk).Identity, [TestCluster.Member(1)]));
         using DataDirectory directory = DataDirectory.OpenOffline(disk);
         Assert.False(directory.TryEnterIncarnation(1) || directory.TryEnterIncarnation(2));
     }

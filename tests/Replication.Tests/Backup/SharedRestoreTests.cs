@@ -11,12 +11,11 @@ using Replication.Storage.Identity;
 using Replication.Tests.Backup.Scheduling;
 using Replication.Tests.Catalog;
 using Replication.Tests.Encrypting;
-using Replication.Tests.Hosting;
 using Replication.Tests.Log;
 using Replication.Tests.Placement;
 using Replication.Transport;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Backup;
 
@@ -37,7 +36,7 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
         Assert.Equal(Partitions, disks.SelectMany(ShareOn).Order(StringComparer.Ordinal));
         Assert.Equal(nodes == 3 ? 2 : 1, disks.Max(disk => ShareOn(disk).Length));
 
-        await using HostCluster cluster = NewCluster();
+        await using TestCluster cluster = NewCluster();
         foreach ((int at, InMemoryFileSystem disk) in disks.Index())
         {
             await cluster.StartNodeAsync(at + 1, disk);
@@ -59,7 +58,7 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
     public async Task A_partitioned_log_keeps_its_records_and_consumers()
     {
         List<string[]> expected = [];
-        await using (HostCluster old = await StartSourceAsync(GroupKind.ReplicatedLog))
+        await using (TestCluster old = await StartSourceAsync(GroupKind.ReplicatedLog))
         {
             PartitionedLog log = await old.Node(1).OpenPartitionedLogAsync("data");
             foreach (IReplicatedLog partition in log.Partitions)
@@ -74,7 +73,7 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
             await old.Node(1).BackupAsync(_storage, new() { Incremental = true });
         }
 
-        await using HostCluster cluster = NewCluster();
+        await using TestCluster cluster = NewCluster();
         await StartAndSpreadAsync(cluster, await RestoreAllAsync(new() { Members = [Member(1), Member(2)] }));
 
         // Each node has restored one partition, and has copied the other.
@@ -99,7 +98,7 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
         InMemoryFileSystem[] disks = await RestoreAllAsync(options);
         Assert.Empty(disks.SelectMany(Marker.Find));
 
-        await using (HostCluster cluster = NewCluster(node => node.KeyWrapper = keys))
+        await using (TestCluster cluster = NewCluster(node => node.KeyWrapper = keys))
         {
             await StartAndSpreadAsync(cluster, disks);
             await AssertReplicasAsync(cluster);
@@ -120,12 +119,12 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
         InMemoryFileSystem[] disks = await RestoreAllAsync(
             new() { Members = [Member(1) with { Region = "east" }, Member(2) with { Region = "west" }] });
         CopyRule rule = CopyRule.Parse("copies=2, regions=2");
-        await using HostCluster strict = NewCluster(node => node.CommitRule = rule);
+        await using TestCluster strict = NewCluster(node => node.CommitRule = rule);
 
         ArgumentException error = await Assert.ThrowsAsync<ArgumentException>(() => strict.StartNodeAsync(1, disks[0]));
 
         Assert.Contains("start without the rule", error.Message, StringComparison.Ordinal);
-        await using (HostCluster relaxed = NewCluster())
+        await using (TestCluster relaxed = NewCluster())
         {
             await StartAndSpreadAsync(relaxed, disks);
         }
@@ -179,7 +178,7 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
         InMemoryFileSystem disk = await RestoreAsync(1, options);
         string group = Partitions[PartitionKey.PartitionOf("k", Partitions.Length)];
         Assert.Contains(group, ShareOn(disk));
-        await using HostCluster cluster = NewCluster();
+        await using TestCluster cluster = NewCluster();
         ReplicaHost first = await cluster.StartNodeAsync(1, disk);
         await cluster.LeaderAsync(group);
 
@@ -201,7 +200,7 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
     {
         RestoreOptions options = await PlanAsync(3);
         string[] missing = ShareOn(await RestoreAsync(3, options));
-        await using HostCluster cluster = NewCluster();
+        await using TestCluster cluster = NewCluster();
         await cluster.StartNodeAsync(1, await RestoreAsync(1, options));
         await cluster.StartNodeAsync(2, await RestoreAsync(2, options));
         ReplicaHost empty = await cluster.StartJoinerAsync(3);
@@ -306,19 +305,19 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
         int Next() => random.Next(1, int.MaxValue);
     }
 
-    private static HostCluster NewCluster(Action<ReplicaHostOptions>? configure = null) =>
-        new() { Configure = CatalogCluster.Configure + configure, Define = PlacedCluster.DefineNothing };
+    private static TestCluster NewCluster(Action<ReplicaHostOptions>? configure = null) =>
+        new() { Configure = CatalogCluster.Configure + configure, Define = TestCluster.DefineNothing };
 
     // One node has no elections. The two partitions of "data" grow to three replicas in a larger cluster.
-    private static async Task<HostCluster> StartSourceAsync(GroupKind kind)
+    private static async Task<TestCluster> StartSourceAsync(GroupKind kind)
     {
-        HostCluster cluster =
+        TestCluster cluster =
             await PlacedCluster.StartAsync(1, node => node.ReadTimeout = node.WriteTimeout = Patience);
         await cluster.CreatePlacedAsync("data", replicas: null, partitions: 2, kind);
         return cluster;
     }
 
-    private static async Task StartAndSpreadAsync(HostCluster cluster, InMemoryFileSystem[] disks)
+    private static async Task StartAndSpreadAsync(TestCluster cluster, InMemoryFileSystem[] disks)
     {
         foreach ((int at, InMemoryFileSystem disk) in disks.Index())
         {
@@ -328,11 +327,11 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
         await UntilSpreadAsync(cluster);
     }
 
-    private static Task UntilSpreadAsync(HostCluster cluster) => UntilAsync(() => cluster.Hosts.All(host =>
+    private static Task UntilSpreadAsync(TestCluster cluster) => UntilAsync(() => cluster.Hosts.All(host =>
         host.Placement.View.Placement.Groups.Count(group => group.Nodes.Count == cluster.Hosts.Count
             && host.FindGroup(group.Name) is { Client.Presence.IsServingVoter: true }) == 2));
 
-    private static async Task AssertReplicasAsync(HostCluster cluster)
+    private static async Task AssertReplicasAsync(TestCluster cluster)
     {
         foreach (ReplicaHost host in cluster.Hosts)
         {
@@ -364,7 +363,7 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
 
     private async Task BackUpStoreAsync(TestKeys? keys = null)
     {
-        await using HostCluster old = await StartSourceAsync(GroupKind.KeyValueStore);
+        await using TestCluster old = await StartSourceAsync(GroupKind.KeyValueStore);
         PartitionedStore store = await old.Node(1).OpenPartitionedStoreAsync("data");
         for (int i = 0; i < 10; i++)
         {
@@ -396,7 +395,7 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
 
         public async Task InitializeAsync()
         {
-            await using HostCluster cluster = await PlacedCluster.StartAsync(2);
+            await using TestCluster cluster = await PlacedCluster.StartAsync(2);
             ReplicaHost host = cluster.Node(1);
             await cluster.CreatePlacedAsync("items", 2, 6);
             await CreateAsync(host, "plain");
@@ -421,7 +420,7 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
 
         internal async Task<RestoreOptions> PlanAsync(int nodes)
         {
-            RestoreOptions options = new() { Members = [.. Enumerable.Range(1, nodes).Select(Member)] };
+            RestoreOptions options = new() { Members = InMemory(nodes) };
             options.PlanId = (await BackupArchive.PlanRestoreAsync(Storage, ClusterId, options)).Id;
             return options;
         }

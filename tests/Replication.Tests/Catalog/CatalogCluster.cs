@@ -3,15 +3,14 @@ using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Identity;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Catalog;
 
 /// <summary>Helpers for tests of the catalog on real hosts.</summary>
 internal static class CatalogCluster
 {
-    public static Task<HostCluster> StartAsync(params ClusterMember[] founders) =>
-        HostCluster.StartAsync(Configure, founders: founders.Length > 0 ? founders : null);
+    public static Task<TestCluster> StartAsync(params ClusterMember[] founders) =>
+        TestCluster.StartAsync(Configure, founders: founders.Length > 0 ? founders : null);
 
     /// <summary>Shortens elections, because every creation waits for one.</summary>
     public static void Configure(ReplicaHostOptions options)
@@ -28,7 +27,7 @@ internal static class CatalogCluster
         options.MaxLevel = ClusterLevel.Placement;
     }
 
-    public static ReplicaHost Node(this HostCluster cluster, int id) =>
+    public static ReplicaHost Node(this TestCluster cluster, int id) =>
         cluster.Hosts.Single(host => host.NodeId.Value == id);
 
     public static Task<StoreInfo> CreateAsync(
@@ -43,12 +42,15 @@ internal static class CatalogCluster
         ' ',
         (await RetryAsync(() => host.ListStoresAsync())).Select(each => each.Name + (each.IsInCatalog ? "*" : "")));
 
+    public static Task UntilRecordedAsync(this TestCluster cluster) => UntilAsync(() =>
+        cluster.Hosts.All(host => host.Placement.View is { Catalog.HasRecord: true, Placement.HasRecord: true }));
+
     public static string MembersOfCatalog(ReplicaHost host) => $"{host.CatalogGroup?.Client.Status.Raft.Membership}";
 
     /// <summary>Changes the members of every group, as <c>replication members</c> does.</summary>
     public static async Task ChangeAllAsync(ReplicaHost via, MembershipChange change)
     {
-        using CancellationTokenSource patience = new(HostCluster.Patience);
+        using CancellationTokenSource patience = new(Wait.Patience);
         foreach (string group in via.Groups)
         {
             await RetryAsync(() => via.ChangeMembershipAsync(group, change, patience.Token));
@@ -56,22 +58,8 @@ internal static class CatalogCluster
     }
 
     /// <summary>Repeats a call that an election interrupted.</summary>
-    public static async Task<T> RetryAsync<T>(Func<Task<T>> call)
-    {
-        using CancellationTokenSource patience = new(HostCluster.Patience);
-        while (true)
-        {
-            try
-            {
-                return await call().WaitAsync(HostCluster.Patience);
-            }
-            catch (Exception e)
-                when (e is QuorumUnavailableException or WriteFailedException && !patience.IsCancellationRequested)
-            {
-                await Task.Delay(20);
-            }
-        }
-    }
+    public static Task<T> RetryAsync<T>(Func<Task<T>> call) =>
+        Wait.RetryAsync(call, error => error is QuorumUnavailableException or WriteFailedException);
 
     public static Task PutAsync(ReplicaHost host, string store, string value) =>
         RetryAsync(() => host.KeyValueStore(store).PutAsync("k", value));

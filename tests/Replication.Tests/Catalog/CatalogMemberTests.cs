@@ -1,9 +1,8 @@
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
-using Replication.Tests.Hosting;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Catalog;
 
@@ -14,7 +13,7 @@ public sealed class CatalogMemberTests
     [InlineData(true)]
     public async Task The_catalog_works_after_every_founder_is_replaced(bool holdsUpgrade)
     {
-        await using HostCluster cluster = await StartNodesAsync(3, holdsUpgrade);
+        await using TestCluster cluster = await StartNodesAsync(3, holdsUpgrade);
         await CreateAsync(cluster.Node(1), "a");
         await PutAsync(cluster.Node(1), "a", "kept");
 
@@ -36,7 +35,7 @@ public sealed class CatalogMemberTests
     [InlineData(true)]
     public async Task A_node_can_be_stopped_as_soon_as_it_has_removed_itself(bool holdsUpgrade)
     {
-        await using HostCluster cluster = await StartNodesAsync(2, holdsUpgrade);
+        await using TestCluster cluster = await StartNodesAsync(2, holdsUpgrade);
         await CreateAsync(cluster.Node(1), "a");
 
         await ChangeAllAsync(cluster.Node(2), new() { Removed = [new(2)] });
@@ -49,7 +48,7 @@ public sealed class CatalogMemberTests
     [Fact]
     public async Task A_new_store_starts_with_the_learners_and_witnesses_even_if_they_are_down()
     {
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await CatalogCluster.StartAsync(Member(1), Member(2), Member(3) with { IsWitness = true });
         ReplicaHost one = cluster.Node(1);
         await cluster.StartJoinerAsync(4);
@@ -78,7 +77,7 @@ public sealed class CatalogMemberTests
     [Fact]
     public async Task A_cluster_without_defined_groups_grows_through_the_catalog()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(
+        await using TestCluster cluster = await TestCluster.StartAsync(
             CatalogCluster.Configure,
             definition =>
             {
@@ -105,11 +104,11 @@ public sealed class CatalogMemberTests
         Assert.Equal("value", await GetAsync(two, "a"));
     }
 
-    private static Task<HostCluster> StartNodesAsync(int nodes, bool holdsUpgrade) => HostCluster.StartAsync(
+    private static Task<TestCluster> StartNodesAsync(int nodes, bool holdsUpgrade) => TestCluster.StartAsync(
         options =>
         {
             CatalogCluster.Configure(options);
             options.HoldUpgrade = holdsUpgrade;
         },
-        founders: [.. Enumerable.Range(1, nodes).Select(Member)]);
+        founders: InMemory(nodes));
 }

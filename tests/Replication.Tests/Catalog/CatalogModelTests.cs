@@ -6,7 +6,6 @@ using Replication.Raft.Primitives;
 using Replication.Runtime;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Tests.Hosting;
 using Replication.Tests.Storage.Engine;
 
 namespace Replication.Tests.Catalog;
@@ -57,7 +56,7 @@ public sealed class CatalogModelTests
         public Node(int id)
         {
             Id = new(id);
-            DataDirectory.Initialize(_disk, HostCluster.ClusterId, Id, [HostCluster.Member(id)], Guid.NewGuid());
+            DataDirectory.Initialize(_disk, TestCluster.ClusterId, Id, [TestCluster.Member(id)], Guid.NewGuid());
             Restart();
         }
 
@@ -89,7 +88,7 @@ public sealed class CatalogModelTests
                     throw new OperationCanceledException("The power is lost.");
                 }
             });
-            using DataDirectory directory = DataDirectory.Open(Files, HostCluster.ClusterId, Id);
+            using DataDirectory directory = DataDirectory.Open(Files, TestCluster.ClusterId, Id);
             Records = new(directory);
             (Vote, Round, State) = (Records.Vote, null, CatalogState.Empty);
         }

@@ -7,10 +7,9 @@ using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
-using Replication.Tests.Hosting;
 using Replication.Tests.Storage.Engine;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Catalog;
 
@@ -27,7 +26,7 @@ public sealed class CatalogRecoveryTests : IDisposable
         DataDirectory.Initialize(disk, ClusterId, new(1), [Member(1)], Guid.NewGuid());
         ConcurrentQueue<(int Before, InMemoryFileSystem Disk, int After)> crashes = [];
         int step = -1;
-        await using (HostCluster cluster = new() { Configure = CatalogCluster.Configure })
+        await using (TestCluster cluster = new() { Configure = CatalogCluster.Configure })
         {
             ReplicaHost host = await cluster.StartNodeAsync(1, new InterceptingFileSystem(disk, change =>
             {
@@ -56,7 +55,7 @@ public sealed class CatalogRecoveryTests : IDisposable
         foreach ((int before, InMemoryFileSystem crash, int after) in crashes.Where(crash => crash.Before >= 0))
         {
             Assert.False(DataDirectoryInspection.Read(crash, Store, "audit").IsDamaged);
-            await using HostCluster cluster = new() { Configure = CatalogCluster.Configure };
+            await using TestCluster cluster = new() { Configure = CatalogCluster.Configure };
             ReplicaHost host = await cluster.StartNodeAsync(1, crash);
             bool isListed = (await ListAsync(host)).Contains("a*", StringComparison.Ordinal);
             await CreateAsync(host, "a");
@@ -73,7 +72,7 @@ public sealed class CatalogRecoveryTests : IDisposable
     [Fact]
     public async Task Quorum_recovery_keeps_what_the_node_had_and_new_nodes_get_it()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync();
+        await using TestCluster cluster = await CatalogCluster.StartAsync();
         await Task.WhenAll(CreateAsync(cluster.Node(1), "a"), CreateAsync(cluster.Node(1), "b"));
         await PutAsync(cluster.Node(1), "a", "kept");
         await cluster.StopNodeAsync(cluster.Node(1));
@@ -97,7 +96,7 @@ public sealed class CatalogRecoveryTests : IDisposable
     public async Task A_restore_keeps_the_catalog_and_new_members_get_its_groups()
     {
         DirectoryBackupStorage storage = new(_root);
-        await using (HostCluster source = await CatalogCluster.StartAsync(Member(1)))
+        await using (TestCluster source = await CatalogCluster.StartAsync(Member(1)))
         {
             ReplicaHost host = source.Node(1);
             await host.CreateStoreAsync("a");
@@ -116,7 +115,7 @@ public sealed class CatalogRecoveryTests : IDisposable
 
         InMemoryFileSystem disk = new();
         await BackupArchive.RestoreAsync(storage, disk, ClusterId, Member(1));
-        await using HostCluster cluster = new() { Configure = CatalogCluster.Configure };
+        await using TestCluster cluster = new() { Configure = CatalogCluster.Configure };
         ReplicaHost one = await cluster.StartNodeAsync(1, disk);
         Assert.Equal("a* audit log* orders", await ListAsync(one));
 
@@ -148,7 +147,7 @@ public sealed class CatalogRecoveryTests : IDisposable
         }
 
         PhysicalFileSystem disk = new(_root);
-        await using HostCluster cluster = new() { Configure = CatalogCluster.Configure };
+        await using TestCluster cluster = new() { Configure = CatalogCluster.Configure };
         ReplicaHost host = await cluster.StartNodeAsync(1, disk);
 
         Assert.Equal(host.CatalogGroup!.Record, CatalogVote.Read(disk, 1).Accepted);
@@ -166,7 +165,7 @@ public sealed class CatalogRecoveryTests : IDisposable
     {
         PhysicalFileSystem disk = new(_root);
         DataDirectory.Initialize(disk, ClusterId, new(1), [Member(1)], Guid.NewGuid());
-        await using HostCluster cluster = new() { Configure = CatalogCluster.Configure };
+        await using TestCluster cluster = new() { Configure = CatalogCluster.Configure };
         ReplicaHost host = await cluster.StartNodeAsync(1, disk);
         await host.CreateGroupAsync(new("own", GroupKind.KeyValueStore));
         await CreateAsync(host, "own");

@@ -5,9 +5,8 @@ using Replication.Log;
 using Replication.Primitives;
 using Replication.Sessions;
 using Replication.Storage.Files;
-using Replication.Tests.Hosting;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Catalog;
 
@@ -16,7 +15,7 @@ public sealed class CatalogTests
     [Fact]
     public async Task Before_the_gate_the_first_use_needs_every_member_and_a_refusal_writes_nothing()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(options =>
+        await using TestCluster cluster = await TestCluster.StartAsync(options =>
         {
             WithoutRecord(options);
             options.WriteTimeout = TimeSpan.FromSeconds(3);
@@ -40,7 +39,7 @@ public sealed class CatalogTests
     [Fact]
     public async Task Concurrent_first_calls_found_one_catalog()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(WithoutRecord);
+        await using TestCluster cluster = await TestCluster.StartAsync(WithoutRecord);
 
         Task<StoreInfo[]> own = Task.WhenAll(cluster.Hosts.Select(host => CreateAsync(host, $"n{host.NodeId}")));
         StoreInfo[] shared = await Task.WhenAll(cluster.Hosts.Select(host => CreateAsync(host, "a")));
@@ -55,7 +54,7 @@ public sealed class CatalogTests
     [Fact]
     public async Task A_node_that_was_down_during_delete_and_create_gets_only_the_new_store()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync();
+        await using TestCluster cluster = await CatalogCluster.StartAsync();
         ReplicaHost one = cluster.Node(1);
         StoreInfo old = await CreateAsync(one, "a");
         await PutAsync(one, "a", "old");
@@ -77,7 +76,7 @@ public sealed class CatalogTests
     [Fact]
     public async Task Nothing_of_a_deleted_store_applies_to_its_successor()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync(Member(1));
+        await using TestCluster cluster = await CatalogCluster.StartAsync(Member(1));
         ReplicaHost host = cluster.Node(1);
         (KeyValueStore old, long lease, ClientSession session, SessionToken token) = await UseAsync();
         ChangeQuery query = new(KeyRange.All) { FromRevision = 2 };
@@ -125,7 +124,7 @@ public sealed class CatalogTests
     [InlineData(3)]
     public async Task A_cursor_of_a_deleted_log_fails_in_its_successor(int records)
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync(Member(1));
+        await using TestCluster cluster = await CatalogCluster.StartAsync(Member(1));
         ReplicaHost host = cluster.Node(1);
         ReplicatedLog old = await FillAsync(2);
         LogCursor cursor = old.ReadPage(1, long.MaxValue, [], default);
@@ -156,8 +155,8 @@ public sealed class CatalogTests
     [InlineData(false)]
     public async Task Bad_calls_are_refused_and_do_not_found_the_catalog(bool hasRecord)
     {
-        await using HostCluster cluster =
-            await HostCluster.StartAsync(hasRecord ? CatalogCluster.Configure : WithoutRecord, founders: [Member(1)]);
+        await using TestCluster cluster =
+            await TestCluster.StartAsync(hasRecord ? CatalogCluster.Configure : WithoutRecord, founders: [Member(1)]);
         ReplicaHost host = cluster.Node(1);
 
         foreach (string name in (string[])["", "-a", "a b", "(catalog)", "a\n", new('a', 129)])
@@ -179,7 +178,7 @@ public sealed class CatalogTests
     [Fact]
     public async Task Groups_created_per_node_are_left_alone_until_they_are_added()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync();
+        await using TestCluster cluster = await CatalogCluster.StartAsync();
         ReplicaHost one = cluster.Node(1);
         await CreateAsync(one, "a");
         await cluster.CreateAsync(new("own", GroupKind.KeyValueStore));
@@ -198,7 +197,7 @@ public sealed class CatalogTests
     [Fact]
     public async Task A_full_disk_refuses_a_creation_and_admits_a_deletion()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync(Member(1));
+        await using TestCluster cluster = await CatalogCluster.StartAsync(Member(1));
         (ReplicaHost host, InMemoryFileSystem disk) = (cluster.Node(1), cluster.DiskOf(1));
         await host.CreateStoreAsync("a");
         disk.CapacityBytes += (128 << 20) - disk.GetFreeBytes();

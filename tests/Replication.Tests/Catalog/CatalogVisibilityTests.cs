@@ -4,9 +4,8 @@ using Replication.Diagnostics;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Inspection;
-using Replication.Tests.Hosting;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Catalog;
 
@@ -19,7 +18,7 @@ public sealed class CatalogVisibilityTests
         Guid id = Guid.NewGuid();
         ConcurrentDictionary<string, bool> measured = new();
         using MeterListener listener = Listen(id, group => measured[group] = true);
-        await using HostCluster cluster = await HostCluster.StartAsync(founders: [Member(1)], id: id);
+        await using TestCluster cluster = await TestCluster.StartAsync(founders: [Member(1)], id: id);
         await cluster.Node(1).ListStoresAsync();
 
         await AssertGroupsAsync("audit", Store);
@@ -39,7 +38,7 @@ public sealed class CatalogVisibilityTests
     [Fact]
     public async Task No_node_lists_a_declared_store_as_one_that_programs_may_delete()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(
+        await using TestCluster cluster = await TestCluster.StartAsync(
             CatalogCluster.Configure,
             node => node.KeyValueStores[0] = node.Options.NodeId.Value == 1 ? Store : "next",
             founders: [Member(1), Member(2)]);

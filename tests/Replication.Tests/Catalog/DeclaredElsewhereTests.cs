@@ -4,8 +4,7 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Storage.Files;
 using Replication.Tests.Geo;
-using Replication.Tests.Hosting;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Catalog;
 
@@ -22,7 +21,7 @@ public sealed class DeclaredElsewhereTests : IDisposable
     [Fact]
     public async Task A_restored_cluster_grows_and_gets_a_new_store_on_all_nodes()
     {
-        await using HostCluster cluster = await StartAsync(define: Define, founders: [Member(1)]);
+        await using TestCluster cluster = await StartAsync(define: Define, founders: [Member(1)]);
         await cluster.Node(1).KeyValueStore(Store).PutStringAsync("1", "tea");
         await cluster.Node(1).BackupAsync(new DirectoryBackupStorage(_folder));
         await cluster.StopNodeAsync(cluster.Node(1));
@@ -60,7 +59,7 @@ public sealed class DeclaredElsewhereTests : IDisposable
         }
     }
 
-    private async Task<ReplicaHost> GrowAndDeployAsync(HostCluster cluster)
+    private async Task<ReplicaHost> GrowAndDeployAsync(TestCluster cluster)
     {
         foreach (int id in Enumerable.Range(2, 2))
         {

@@ -7,7 +7,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Hosting;
 using Replication.Tests.StateMachines;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Catalog;
 
@@ -17,7 +17,7 @@ public sealed class DeclaredGroupTests : IAsyncLifetime, IDisposable
     private const string Added = "invoices";
 
     private readonly TornTailTests.LineLog _log = new();
-    private HostCluster _cluster = null!;
+    private TestCluster _cluster = null!;
     private bool _isNextVersion;
     private bool _hasMachine;
     private bool _holds;
@@ -102,7 +102,7 @@ public sealed class DeclaredGroupTests : IAsyncLifetime, IDisposable
 
         _holds = false;
         await DeployAsync(1, isNextVersion: false);
-        await UntilRecordedAsync();
+        await _cluster.UntilRecordedAsync();
         await AddAsync(2);
 
         Assert.Equal("(1 2:Learner)", $"{Node(1).Status(Added).Raft.Membership}");
@@ -250,7 +250,7 @@ public sealed class DeclaredGroupTests : IAsyncLifetime, IDisposable
         await UntilAsync(() => Node(1).Record.WaitingFor is [{ Value: 3 }]);
         Assert.Equal(ClusterLevel.None, CatalogVote.Read(_cluster.DiskOf(1), incarnation: 1).Level);
         await DeployAsync(3, isNextVersion: true);
-        await UntilRecordedAsync();
+        await _cluster.UntilRecordedAsync();
 
         Assert.Equal(
             [Added],
@@ -278,14 +278,11 @@ public sealed class DeclaredGroupTests : IAsyncLifetime, IDisposable
 
     private ReplicaHost Node(int id) => _cluster.Hosts.Single(host => host.NodeId.Value == id);
 
-    private Task UntilRecordedAsync() => UntilAsync(() => _cluster.Hosts.All(
-        host => host.Placement.View.Placement.HasRecord));
-
     private async Task StartAsync(int founders)
     {
-        _cluster = await HostCluster.StartAsync(
-            options => options.HoldUpgrade = _holds, Define, founders: [.. Enumerable.Range(1, founders).Select(Member)]);
-        await (_holds ? _cluster.LeaderAsync() : UntilRecordedAsync());
+        _cluster = await TestCluster.StartAsync(
+            options => options.HoldUpgrade = _holds, Define, founders: InMemory(founders));
+        await (_holds ? _cluster.LeaderAsync() : _cluster.UntilRecordedAsync());
     }
 
     private void Define(ReplicaHostDefinition definition)

@@ -3,10 +3,8 @@ using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
-using Replication.Storage.Identity;
-using Replication.Tests.Hosting;
 using Replication.Transport;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Catalog;
 
@@ -21,7 +19,7 @@ public sealed class DeclaredRuleTests
     public async Task A_new_store_starts_only_on_the_nodes_that_the_declaring_version_allows()
     {
         (NodeId excluded, NodeId late) = (default, default);
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             define: Define,
             wrap: inner => _isNextVersion ? new Residency(inner, excluded, id => id != late) : inner);
         await UntilAsync(() => cluster.Hosts.All(host => host.Placement.View.Placement.HasRecord));
@@ -51,7 +49,7 @@ public sealed class DeclaredRuleTests
     [Fact]
     public async Task A_store_that_only_the_founder_may_hold_is_pinned()
     {
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             define: Define, founders: [Member(1)],
             wrap: inner => _isNextVersion ? new Residency(inner, new(2), _ => true) : inner);
         await UntilAsync(() => cluster.Node(1).Placement.View.Placement.HasRecord);
@@ -70,7 +68,7 @@ public sealed class DeclaredRuleTests
     [Fact]
     public async Task A_forwarded_write_waits_for_a_commit_rule_that_the_leader_lacks()
     {
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             options =>
             {
                 if (_isNextVersion)
@@ -104,7 +102,7 @@ public sealed class DeclaredRuleTests
         }
     }
 
-    private async Task<ReplicaHost> DeployAsync(HostCluster cluster, int id)
+    private async Task<ReplicaHost> DeployAsync(TestCluster cluster, int id)
     {
         await cluster.StopNodeAsync(cluster.Node(id));
         _isNextVersion = true;
@@ -113,22 +111,11 @@ public sealed class DeclaredRuleTests
 
     /// <summary>Keeps the new store off one node, and off those whose region no connection has proved.</summary>
     private sealed class Residency(ITransport inner, NodeId excluded, Func<NodeId, bool> isConnected)
-        : ITransport, IPlacementPolicy
+        : DelegatingTransport(inner), IPlacementPolicy
     {
         public bool AllowsPlacement(string group, NodeId peer) =>
             group != Added || (peer != excluded && isConnected(peer));
 
-        public bool IsConnectedTo(NodeId peer) => isConnected(peer);
-
-        public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken) =>
-            inner.StartAsync(handler, cancellationToken);
-
-        public void Send(NodeId receiver, PeerMessage message) => inner.Send(receiver, message);
-
-        public int ProtocolVersionOf(NodeId peer) => inner.ProtocolVersionOf(peer);
-
-        public void SetMembers(IReadOnlyList<ClusterMember> members) => inner.SetMembers(members);
-
-        public ValueTask DisposeAsync() => inner.DisposeAsync();
+        public override bool IsConnectedTo(NodeId peer) => isConnected(peer);
     }
 }

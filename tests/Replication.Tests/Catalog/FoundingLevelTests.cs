@@ -5,10 +5,9 @@ using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Tests.Hosting;
 using Replication.Tests.Placement;
 using Replication.Transport;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Catalog;
 
@@ -18,15 +17,15 @@ public sealed class FoundingLevelTests
     [Fact]
     public async Task A_majority_of_founders_starts_with_every_feature_and_the_late_one_follows()
     {
-        await using HostCluster cluster = await StartAsync(founders: []);
+        await using TestCluster cluster = await StartAsync(founders: []);
         await cluster.StartNodeAsync(1, Prepare(1, ClusterLevel.None));
         await cluster.StartNodeAsync(2, Prepare(2, ClusterLevel.None));
 
         Assert.Equal(GroupFormat.Recorded, await WriteAsync(cluster));
-        await UntilRecordedAsync(cluster);
+        await cluster.UntilRecordedAsync();
 
         ReplicaHost late = await cluster.StartNodeAsync(3, Prepare(3, ClusterLevel.None));
-        await UntilRecordedAsync(cluster);
+        await cluster.UntilRecordedAsync();
         Assert.Equal("new", await late.KeyValueStore(Store).GetStringAsync("1"));
     }
 
@@ -34,7 +33,7 @@ public sealed class FoundingLevelTests
     public async Task Founders_that_restart_between_their_first_election_and_the_gate_do_not_wait_for_a_late_one()
     {
         bool dropsReports = true;
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             CatalogCluster.Configure, founders: [],
             wrap: inner => new FilteredPeers(inner) { Drops = (_, sent) => dropsReports && sent is CatalogMessage });
         InMemoryFileSystem[] disks = [Prepare(1, ClusterLevel.Record), Prepare(2, ClusterLevel.Record)];
@@ -47,14 +46,14 @@ public sealed class FoundingLevelTests
         await cluster.StartNodeAsync(1, disks[0]);
         await cluster.StartNodeAsync(2, disks[1]);
 
-        await UntilRecordedAsync(cluster);
+        await cluster.UntilRecordedAsync();
         Assert.Equal(GroupFormat.Recorded, await WriteAsync(cluster));
     }
 
     [Fact]
     public async Task A_late_founder_that_held_the_upgrade_in_the_bootstrap_keeps_the_level_down()
     {
-        await using HostCluster cluster = await StartAsync(CatalogCluster.Configure, founders: []);
+        await using TestCluster cluster = await StartAsync(CatalogCluster.Configure, founders: []);
         await cluster.StartNodeAsync(1, Prepare(1, ClusterLevel.Revisions));
         await cluster.StartNodeAsync(2, Prepare(2, ClusterLevel.Revisions));
 
@@ -67,7 +66,7 @@ public sealed class FoundingLevelTests
     [InlineData(false)]
     public async Task An_older_witness_cannot_join_once_a_node_has_agreed_to_the_gate(bool hasRecord)
     {
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             CatalogCluster.Configure, founders: [Member(1), Member(2)],
             wrap: inner => new FilteredPeers(inner)
             {
@@ -77,7 +76,7 @@ public sealed class FoundingLevelTests
             });
         ReplicaHost one = cluster.Node(1);
         await (hasRecord
-            ? UntilRecordedAsync(cluster)
+            ? cluster.UntilRecordedAsync()
             : UntilAsync(() => one.FindGroup(Store)!.Gate!.Level.Promised == ClusterLevel.Record));
         MembershipChange change = new() { Voters = [Member(3) with { IsWitness = true }] };
 
@@ -99,13 +98,10 @@ public sealed class FoundingLevelTests
     }
 
     // Returns the format in which the store took the write.
-    private static async Task<int> WriteAsync(HostCluster cluster)
+    private static async Task<int> WriteAsync(TestCluster cluster)
     {
         ReplicaHost leader = await cluster.LeaderAsync();
         await leader.KeyValueStore(Store).PutStringAsync("1", "new");
         return leader.FindGroup(Store)!.Gate!.Format;
     }
-
-    private static Task UntilRecordedAsync(HostCluster cluster) =>
-        UntilAsync(() => cluster.Hosts.All(host => host.Placement.View.Placement.HasRecord));
 }

@@ -8,10 +8,8 @@ using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
-using Replication.Tests.Hosting;
-using Replication.Tests.Placement;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Catalog;
 
@@ -44,8 +42,8 @@ public sealed class RecordFixtureTests : IDisposable
 
         // It is only a copy, which must not stand in for the catalog's snapshot and log.
         files.Delete(SavedRecord.FileName);
-        await using HostCluster cluster =
-            new() { Configure = CatalogCluster.Configure, Define = PlacedCluster.DefineNothing };
+        await using TestCluster cluster =
+            new() { Configure = CatalogCluster.Configure, Define = TestCluster.DefineNothing };
         ReplicaHost host = await cluster.StartNodeAsync(2, files);
 
         IReadOnlyList<StoreInfo> stores = await RetryAsync(() => host.ListStoresAsync());
@@ -85,7 +83,7 @@ public sealed class RecordFixtureTests : IDisposable
     private async Task WriteFixtureAsync()
     {
         List<string> declared = [];
-        await using HostCluster cluster = await HostCluster.StartAsync(
+        await using TestCluster cluster = await TestCluster.StartAsync(
             CatalogCluster.Configure, node => declared.ForEach(node.KeyValueStores.Add), founders: [Member(1)]);
         await PutAsync(cluster.Node(1), Store, "placed");
         PhysicalFileSystem files = new(_root);

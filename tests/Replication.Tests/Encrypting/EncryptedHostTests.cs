@@ -9,7 +9,7 @@ using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
 using Replication.Storage.Records;
 using Replication.Transport.InMemory;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Encrypting;
 

@@ -10,7 +10,6 @@ using Replication.Storage.Records;
 using Replication.Storage.Wal;
 using Replication.Testing.Disks;
 using Replication.Testing.Files;
-using Replication.Tests.Hosting;
 using Xunit.Abstractions;
 
 namespace Replication.Tests.Encrypting;
@@ -101,7 +100,7 @@ public sealed class EncryptionCrashTests(ITestOutputHelper output)
     private static SimulatedDisk CreatePlain()
     {
         SimulatedDisk disk = new(1);
-        DataDirectory.Initialize(disk, HostCluster.ClusterId, new(1), [HostCluster.Member(1)], Guid.NewGuid());
+        DataDirectory.Initialize(disk, TestCluster.ClusterId, new(1), [TestCluster.Member(1)], Guid.NewGuid());
         foreach (string path in Paths)
         {
             FilePath.CreateDurableDirectory(disk, FilePath.Parent(path));
@@ -137,7 +136,7 @@ public sealed class EncryptionCrashTests(ITestOutputHelper output)
 
     private void Encrypt(IFileSystem disk, IRecordLogFactory? records = null)
     {
-        using DataDirectory directory = DataDirectory.Open(disk, HostCluster.ClusterId, new(1));
+        using DataDirectory directory = DataDirectory.Open(disk, TestCluster.ClusterId, new(1));
         EncryptedFileSystem files = _keys.Open(disk);
         directory.Encrypt(files);
         using WriteAheadLog log = WriteAheadLog.Open(records ?? new SegmentRecordLogFactory(), files, Options);

@@ -11,8 +11,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Catalog;
 using Replication.Tests.Geo;
-using Replication.Tests.Hosting;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Encrypting;
 
@@ -140,13 +139,13 @@ public sealed class MarkerTests : IDisposable
         await host.BackupAsync(location, new() { KeyWrapper = _keys, Incremental = true });
         Marker.Watch disk = new(new InMemoryFileSystem(), _written);
         await BackupArchive.RestoreAsync(location, disk, ClusterId, Member(1), new() { KeyWrapper = _keys });
-        await using HostCluster cluster = new() { Configure = Configure, Define = Define };
+        await using TestCluster cluster = new() { Configure = Configure, Define = Define };
         ReplicaHost restored = await cluster.StartNodeAsync(1, disk);
         Assert.False(restored.Encryption is { HasPlainText: true });
         await AssertEqualAsync(host, restored);
     }
 
-    private async Task CatchUpAndRepairAsync(HostCluster cluster, ReplicaHost leader)
+    private async Task CatchUpAndRepairAsync(TestCluster cluster, ReplicaHost leader)
     {
         Marker.Watch disk = new(new InMemoryFileSystem(), _written);
         DataDirectory.InitializeToJoin(disk, cluster.Id, new(2), [Member(1), Member(2)], Guid.NewGuid());

@@ -5,9 +5,8 @@ using Replication.Kv.History;
 using Replication.Log;
 using Replication.Storage.Inspection;
 using Replication.Tests.Geo;
-using Replication.Tests.Hosting;
 using Replication.Tests.Kv.Revisions;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Epochs;
 
@@ -20,8 +19,8 @@ public sealed class CursorTests
     [InlineData(true)]
     public async Task A_recovery_that_keeps_another_write_in_the_same_place_fails_the_readers(bool holdsUpgrade)
     {
-        ShiftedWallClock clock = new();
-        await using HostCluster cluster = await StartAsync(
+        SkippingClock clock = new();
+        await using TestCluster cluster = await StartAsync(
             options => (options.HoldUpgrade, options.ReadTimeout) = (holdsUpgrade, Patience), time: clock);
         ReplicaHost old = await cluster.LeaderAsync();
         await (await cluster.LeaderAsync("audit")).TransferLeadershipAsync("audit", old.NodeId);
@@ -95,7 +94,7 @@ public sealed class CursorTests
     [InlineData(5)]
     public async Task A_watch_continues_a_list_during_which_the_history_overflowed(int keys)
     {
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await StoreClusters.StartAsync(1, options => options.StoreDefaults.MaxHistoryBytes = 64 << 10);
         MovingStore store = new((await cluster.LeaderAsync()).Kv);
         await FillAsync(store, keys);
@@ -122,7 +121,7 @@ public sealed class CursorTests
     [Fact]
     public async Task Finished_scans_give_way_to_other_holds()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1);
         KeyValueStore store = await cluster.KvAsync();
         await store.HoldHistoryAsync(1, 1, ScanHolds.Linger);
         await Task.WhenAll(Enumerable.Range(1, HistoryWriter.MaxHolds - 1).Select(scan => store

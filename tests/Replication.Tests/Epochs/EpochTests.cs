@@ -15,9 +15,8 @@ using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
 using Replication.Tests.Catalog;
 using Replication.Tests.Geo;
-using Replication.Tests.Hosting;
 using Replication.Tests.Kv.Revisions;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Epochs;
 
@@ -104,7 +103,7 @@ public sealed class EpochTests
     [Fact]
     public async Task Raising_the_epoch_ends_held_locks()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1);
         KeyValueStore store = await cluster.KvAsync();
         await using LockHandle held = await store.AcquireLockAsync("lock", TimeSpan.FromHours(1));
 
@@ -118,7 +117,7 @@ public sealed class EpochTests
     [Fact]
     public async Task A_store_that_is_created_again_continues_above_its_predecessor()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync();
+        await using TestCluster cluster = await CatalogCluster.StartAsync();
         await CatalogCluster.CreateAsync(cluster.Node(1), "locks");
         await CatalogCluster.PutAsync(cluster.Node(1), "locks", "v");
         await CatalogCluster.RetryAsync(() => cluster.Node(1).Links("locks").RaiseEpochAsync(7));
@@ -139,7 +138,7 @@ public sealed class EpochTests
     [Fact]
     public async Task A_name_whose_epochs_are_used_up_is_refused()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync(Member(1));
+        await using TestCluster cluster = await CatalogCluster.StartAsync(Member(1));
         ReplicaHost host = cluster.Node(1);
         await CatalogCluster.CreateAsync(host, "locks");
         await host.Links("locks").RaiseEpochAsync(EpochFloors.Max);
@@ -153,7 +152,7 @@ public sealed class EpochTests
     [Fact]
     public async Task A_held_upgrade_records_no_epochs()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(1, options => options.HoldUpgrade = true);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1, options => options.HoldUpgrade = true);
         ReplicaHost host = cluster.Node(1);
         await CatalogCluster.CreateAsync(host, "locks");
         await CatalogCluster.DeleteAsync(host, "locks");
@@ -180,7 +179,7 @@ public sealed class EpochTests
     [Fact]
     public async Task A_recovery_reaches_the_chosen_epoch_before_its_first_write()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1);
         await IssueAsync(await cluster.KvAsync());
         await cluster.StopAllAsync();
 
@@ -199,7 +198,7 @@ public sealed class EpochTests
     public async Task A_held_upgrade_accepts_no_write_below_the_chosen_epoch()
     {
         bool holds = true;
-        await using HostCluster cluster = await StoreClusters.StartAsync(1, options => options.HoldUpgrade = holds);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1, options => options.HoldUpgrade = holds);
         await IssueAsync(await cluster.KvAsync());
         await cluster.StopAllAsync();
         QuorumRecovery.Execute(cluster.DiskOf(1), ClusterId, "test", epoch: 30, Store);

@@ -23,10 +23,10 @@ public sealed class RestoredFloorTests : BackupTestBase
         await BackUpAsync();
         InMemoryFileSystem disk = new();
         await RestoreToAsync(disk, new() { Groups = ["kept"], Epoch = epoch });
-        await using HostCluster cluster = new() { Configure = Configure };
+        await using TestCluster cluster = new() { Configure = Configure };
         ReplicaHost one = await cluster.StartNodeAsync(1, disk);
         ReplicaHost two = await cluster.StartJoinerAsync(2);
-        await ChangeAllAsync(one, new() { Voters = [HostCluster.Member(2)] });
+        await ChangeAllAsync(one, new() { Voters = [TestCluster.Member(2)] });
 
         await CreateAsync(two, "locks");
 
@@ -37,31 +37,31 @@ public sealed class RestoredFloorTests : BackupTestBase
     public async Task A_held_store_takes_writes_and_any_leader_raises_it_at_the_upgrade()
     {
         bool isHeld = true;
-        await using HostCluster source = await HostCluster.StartAsync(Hold, founders: [HostCluster.Member(1)]);
+        await using TestCluster source = await TestCluster.StartAsync(Hold, founders: [TestCluster.Member(1)]);
         await CreateAsync(source.Node(1), "locks");
         await WriteEpochAsync(source.Node(1));
         await source.Node(1).BackupAsync(Location);
         InMemoryFileSystem disk = new();
         await RestoreToAsync(disk);
         using TornTailTests.LineLog log = new();
-        await using HostCluster cluster = new() { Configure = Hold, Loggers = log };
+        await using TestCluster cluster = new() { Configure = Hold, Loggers = log };
         ReplicaHost one = await cluster.StartNodeAsync(1, disk);
 
         await DeleteAsync(one, "locks");
         await CreateAsync(one, "locks");
 
         Assert.Equal(1, await WriteEpochAsync(one));
-        await HostCluster.UntilAsync(
+        await Wait.UntilAsync(
             () => log.Lines.Any(line => line.Contains("below epoch 2", StringComparison.Ordinal)));
         Assert.Equal(1, CatalogCodec.WriteChanges(((CatalogMachine)one.CatalogGroup!.Own!).State.Changes)[0]);
 
         isHeld = false;
         ReplicaHost two = await cluster.StartJoinerAsync(2);
-        await ChangeAllAsync(one, new() { Voters = [HostCluster.Member(2)] });
+        await ChangeAllAsync(one, new() { Voters = [TestCluster.Member(2)] });
         await RetryAsync(() => one.ChangeMembershipAsync("locks", new() { Removed = [one.NodeId] }));
         await cluster.StopNodeAsync(one);
         await cluster.StartNodeAsync(1, disk);
-        await HostCluster.UntilAsync(async () => await WriteEpochAsync(two) == 2);
+        await Wait.UntilAsync(async () => await WriteEpochAsync(two) == 2);
 
         void Hold(ReplicaHostOptions options)
         {

@@ -3,7 +3,6 @@ using Replication.Log;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Backup;
-using Replication.Tests.Hosting;
 using static Replication.Tests.Epochs.CursorTests;
 
 namespace Replication.Tests.Epochs;
@@ -36,7 +35,7 @@ public sealed class RestoredHistoryTests : BackupTestBase
     public async Task A_backup_from_before_histories_loses_later_cursors_and_exceeds_later_epochs()
     {
         InMemoryFileSystem disk = new();
-        DataDirectory.Initialize(disk, HostCluster.ClusterId, new(1), [HostCluster.Member(1)], Guid.NewGuid());
+        DataDirectory.Initialize(disk, TestCluster.ClusterId, new(1), [TestCluster.Member(1)], Guid.NewGuid());
         Source = await StartAsync(disk, options => options.EnableRevisions = false);
         LogCursor kept = await AppendAsync(Source.ReplicatedLog("log"), "kept");
         await BackUpAsync();

@@ -10,7 +10,6 @@ using Replication.Storage.Inspection;
 using Replication.Tests.Backup;
 using Replication.Tests.Catalog;
 using Replication.Tests.Geo;
-using Replication.Tests.Hosting;
 using Replication.Tests.Kv.Revisions;
 
 namespace Replication.Tests.Epochs;
@@ -108,17 +107,17 @@ public sealed class RevisionJumpTests : BackupTestBase
     [InlineData(30, 30)]
     public async Task A_recovery_is_served_only_after_its_jump(int chosen, int epoch)
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1);
         KeyValueStore store = await cluster.KvAsync();
         await store.Etcd.EnableAsync(default);
         long cut = await PutAsync(store, "kept");
         StoreHead before = store.Replica.Head!;
         await cluster.StopAllAsync();
 
-        QuorumRecovery.Execute(cluster.DiskOf(1), HostCluster.ClusterId, "test", chosen, HostCluster.Store);
+        QuorumRecovery.Execute(cluster.DiskOf(1), TestCluster.ClusterId, "test", chosen, TestCluster.Store);
         store = (await cluster.StartNodeAsync(1)).Kv();
 
-        await HostCluster.UntilAsync(() => Serves(store));
+        await Wait.UntilAsync(() => Serves(store));
         Assert.Equal(cut + ((epoch - 1) * Step), store.Replica.Head!.Revision);
         Assert.False(EtcdServing.MayServe(store.Replica, before));
         Assert.Equal(chosen == 1, EtcdServing.MayServe(store.Replica, before with { Incarnation = int.MaxValue }));
@@ -128,7 +127,7 @@ public sealed class RevisionJumpTests : BackupTestBase
     [Fact]
     public async Task A_store_that_is_created_again_passes_its_predecessor()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync(HostCluster.Member(1));
+        await using TestCluster cluster = await CatalogCluster.StartAsync(TestCluster.Member(1));
         ReplicaHost host = cluster.Node(1);
         foreach (long jumps in (long[])[0, 1])
         {

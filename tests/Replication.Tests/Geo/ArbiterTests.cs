@@ -2,9 +2,8 @@ using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Kv.Shell;
-using Replication.Tests.Hosting;
 using Replication.Tests.Kv.Revisions;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Geo;
 
@@ -13,7 +12,7 @@ public sealed class ArbiterTests
     [Fact]
     public async Task A_node_without_a_leader_refuses_a_claim_before_the_write_timeout()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(3, node => node.WriteTimeout = 4 * Patience);
+        await using TestCluster cluster = await StoreClusters.StartAsync(3, node => node.WriteTimeout = 4 * Patience);
         ReplicaHost cutOff = await cluster.FollowerAsync();
         await UntilAsync(() => cutOff.Kv().Replica.Head is { IsRecorded: true });
         cluster.Network.Isolate(cutOff.NodeId);

@@ -1,7 +1,6 @@
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Kv;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Geo;
 
@@ -16,7 +15,7 @@ public sealed class FailoverTests
         LeaseInfo lease = await east.Store.GrantLeaseAsync(TimeSpan.FromHours(1));
         TransactionResult held = await east.Store.PutAsync("held", "", leaseId: lease.Id);
         await west.FollowAsync(east);
-        await edge.FollowAsync(east, edge.From(east, "edge") with { Prefix = HostCluster.Bytes("n") });
+        await edge.FollowAsync(east, edge.From(east, "edge") with { Prefix = TestCluster.Bytes("n") });
         long count = 0;
         Task load = Assert.ThrowsAsync<NotPrimaryException>(async () =>
         {
@@ -50,7 +49,7 @@ public sealed class FailoverTests
         await using Sites sites = new();
         Site[] all = await Task.WhenAll(sites.AddAsync("east"), sites.AddAsync("west"), sites.AddAsync("edge"));
         (Site east, Site west, Site edge) = (all[0], all[1], all[2]);
-        LinkDefinition link = edge.From(east, "edge") with { Prefix = HostCluster.Bytes("n") };
+        LinkDefinition link = edge.From(east, "edge") with { Prefix = TestCluster.Bytes("n") };
         await west.FollowAsync(east);
         await edge.FollowAsync(east, link);
         edge.IsCutOff = true;
@@ -91,7 +90,7 @@ public sealed class FailoverTests
         await east.RestartAsync();
         await Assert.ThrowsAsync<NotPrimaryException>(() => east.Store.PutStringAsync("late", ""));
 
-        DivergenceReport? report = await east.Links.FailbackAsync(Site.Link).WaitAsync(HostCluster.Patience);
+        DivergenceReport? report = await east.Links.FailbackAsync(Site.Link).WaitAsync(Wait.Patience);
 
         (long, string, bool)[] expected = isCompacted
             ? [(cut + 2, "lost", false), (0, "kept", true)]
@@ -99,7 +98,7 @@ public sealed class FailoverTests
         Assert.Equal(new DivergenceReport(1, Site.Link, cut + 1, cut + 3, expected.Length, !isCompacted), report);
         await east.RestartAsync();
         Assert.Equal(expected, await east.Links.ReadDivergenceAsync(1)
-            .Select(change => (change.Revision, HostCluster.Text(change.Key), change.IsDelete)).ToArrayAsync());
+            .Select(change => (change.Revision, TestCluster.Text(change.Key), change.IsDelete)).ToArrayAsync());
         await west.Store.PutAsync("newer", "1", durability: WriteDurability.GeoAcked(Site.Link));
         Assert.Equal(await west.DumpAsync(), await east.DumpAsync());
         await east.Links.SwitchoverAsync(Site.Link);
@@ -113,10 +112,8 @@ public sealed class FailoverTests
     public async Task With_an_arbiter_the_primary_stops_before_the_standby_promotes_itself()
     {
         await using Sites sites = new();
-        (Site east, Site west) = (await sites.AddAsync("east"), await sites.AddAsync("west"));
-        Site third = await sites.AddAsync("third");
-        await west.FollowAsync(
-            east, west.From(east) with { Arbiter = new(third.Address, HostCluster.Store, TimeSpan.FromSeconds(5)) });
+        (Site east, Site west, Site third) =
+            await LinkedClusters.StartAsync(name => sites.AddAsync(name), TestCluster.Store, TimeSpan.FromSeconds(5));
         await LinkTests.RefusedAsync(LinkError.WrongState, west.Links.FailoverAsync(Site.Link));
         await east.Store.PutAsync("a", "1", durability: WriteDurability.GeoAcked(Site.Link));
 
@@ -127,7 +124,7 @@ public sealed class FailoverTests
         await Assert.ThrowsAsync<NotPrimaryException>(() => east.Store.GetStringAsync("a"));
         Assert.Equal(2, await west.Store.IncrementAsync("a"));
         east.IsCutOff = false;
-        Assert.Null(await east.Links.FailbackAsync(Site.Link).WaitAsync(HostCluster.Patience));
+        Assert.Null(await east.Links.FailbackAsync(Site.Link).WaitAsync(Wait.Patience));
         await east.Links.SwitchoverAsync(Site.Link);
         Assert.Equal(3, await east.Store.IncrementAsync("a"));
     }

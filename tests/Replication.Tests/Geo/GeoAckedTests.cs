@@ -2,7 +2,6 @@ using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Primitives;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Geo;
 
@@ -14,7 +13,7 @@ public sealed class GeoAckedTests
     public async Task Waiting_writes_share_calls_and_each_gets_its_own_outcome(WriteOutcome ofLaterWrites)
     {
         await using Sites sites = new();
-        Site east = await sites.AddAsync("east", configure: options => options.WriteTimeout = HostCluster.Patience);
+        Site east = await sites.AddAsync("east", configure: options => options.WriteTimeout = Wait.Patience);
         Site west = await sites.AddAsync("west");
         await west.FollowAsync(east);
         TaskCompletionSource release = new(TaskCreationOptions.RunContinuationsAsynchronously);

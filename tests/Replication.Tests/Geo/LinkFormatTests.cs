@@ -1,7 +1,6 @@
 using System.IO.Compression;
 using Replication.Geo;
 using Replication.Kv;
-using Replication.Tests.Hosting;
 using static Replication.Tests.Geo.Merging.ActiveActiveTests;
 
 namespace Replication.Tests.Geo;
@@ -36,12 +35,12 @@ public sealed class LinkFormatTests : IDisposable
         foreach (GroupLinks links in new[] { east.Links, east.LogLinks() })
         {
             Assert.True(await links.GetStatusAsync() is { Role: GeoRole.Standby, Epoch: 2 });
-            Assert.Equal("lost", HostCluster.Text((await links.ReadDivergenceAsync(1).SingleAsync()).Value));
+            Assert.Equal("lost", TestCluster.Text((await links.ReadDivergenceAsync(1).SingleAsync()).Value));
         }
 
         Assert.Equal(["kept", "padding", "tail"], (await east.DumpAsync()).Select(line => line.Split(' ')[0]));
         Assert.Equal(3, (await east.Log().RecordsAsync()).Length);
-        Assert.Equal("north", HostCluster.Text((await north.Links.ReadConflictsAsync().SingleAsync()).Loser.Value));
+        Assert.Equal("north", TestCluster.Text((await north.Links.ReadConflictsAsync().SingleAsync()).Loser.Value));
         await ExpectAsync("c=7 r=south s1=", south);
 
         Array.ForEach(all, site => site.IsCutOff = false);
@@ -51,7 +50,7 @@ public sealed class LinkFormatTests : IDisposable
         await ExpectAsync("c=17 r=south s1=", north, south);
     }
 
-    private static Task CheckpointedAsync(Site site, string group) => HostCluster.UntilAsync(() =>
+    private static Task CheckpointedAsync(Site site, string group) => Wait.UntilAsync(() =>
         site.Host.Status(group).CheckpointId.Index.Value > 0);
 
     private Task<Site[]> OpenAsync(Sites sites, int minute)
@@ -84,7 +83,7 @@ public sealed class LinkFormatTests : IDisposable
         await Task.WhenAll(
             west.Store.PutAsync("padding", padding), north.Store.PutAsync("padding", padding),
             west.AppendManyAsync(1, padding.Length));
-        await Task.WhenAll(all[..3].Select(site => CheckpointedAsync(site, HostCluster.Store)));
+        await Task.WhenAll(all[..3].Select(site => CheckpointedAsync(site, TestCluster.Store)));
         await Task.WhenAll(all[..2].Select(site => CheckpointedAsync(site, LogSites.Name)));
         await west.Store.PutAsync("tail", "", durability: WriteDurability.GeoAcked(Site.Link));
         await west.GeoLog().AppendStringAsync("tail");

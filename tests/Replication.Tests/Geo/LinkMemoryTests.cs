@@ -1,7 +1,6 @@
 using Replication.Geo.Shell;
 using Replication.Groups.Resources;
 using Replication.Tests.Geo.Merging;
-using static Replication.Tests.Hosting.HostCluster;
 
 namespace Replication.Tests.Geo;
 

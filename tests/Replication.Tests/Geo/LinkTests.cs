@@ -2,7 +2,6 @@ using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Kv;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Geo;
 
@@ -77,7 +76,7 @@ public sealed class LinkTests
         await using Sites sites = new();
         (Site hub, Site edge) = (await sites.AddAsync("hub"), await sites.AddAsync("edge"));
         await hub.Store.PutAsync("secret", "1");
-        await edge.FollowAsync(hub, edge.From(hub) with { Prefix = HostCluster.Bytes("shop/") });
+        await edge.FollowAsync(hub, edge.From(hub) with { Prefix = TestCluster.Bytes("shop/") });
         await hub.Store.PutAsync("shop/tea", "2", durability: WriteDurability.GeoAcked(Site.Link));
         await Assert.ThrowsAsync<ArgumentException>(
             () => hub.Store.PutAsync("other", "", durability: WriteDurability.GeoAcked(Site.Link)));
@@ -90,7 +89,7 @@ public sealed class LinkTests
         await edge.RestartAsync();
 
         KeyValueReadResult read = await edge.Store.GetAsync("shop/tea", Local);
-        Assert.Equal(("2", null, hub.Status.Revision), (HostCluster.Text(read.Value), read.Staleness, read.Revision));
+        Assert.Equal(("2", null, hub.Status.Revision), (TestCluster.Text(read.Value), read.Staleness, read.Revision));
         Assert.Equal(StoreError.NotReplicated, await ErrorAsync(edge.Store.GetStringAsync("secret", Local)));
         Assert.Equal(StoreError.NotReplicated, await ErrorAsync(edge.DumpAsync()));
         Assert.Equal(StoreError.TooStale, await ErrorAsync(
@@ -139,7 +138,7 @@ public sealed class LinkTests
         await using Sites sites = new();
         (Site east, Site west) = (await sites.AddAsync("east"), await sites.AddAsync("west"));
         await east.Store.IncrementAsync("n");
-        await west.FollowAsync(east, west.From(east) with { Prefix = HostCluster.Bytes("other") });
+        await west.FollowAsync(east, west.From(east) with { Prefix = TestCluster.Bytes("other") });
         await west.Links.DeleteAsync(Site.Link);
         west.OnMessage = _ => throw new ReplicationException("The snapshot does not arrive.");
 

@@ -2,7 +2,6 @@ using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Kv;
-using Replication.Tests.Hosting;
 using static Replication.Tests.Geo.LinkTests;
 using static Replication.Tests.Geo.Merging.ActiveActiveTests;
 
@@ -17,7 +16,7 @@ public sealed class LinkUpdateTests
     {
         await using Sites sites = new();
         (Site east, Site west, Site third) = await ThreeAsync(sites);
-        LinkArbiter arbiter = new(third.Address, HostCluster.Store, TimeSpan.FromMinutes(10));
+        LinkArbiter arbiter = new(third.Address, TestCluster.Store, TimeSpan.FromMinutes(10));
         await west.FollowAsync(east, west.From(east) with { Arbiter = arbiter });
         RefuseSnapshots(west);
         LinkUpdate update = new(Site.Link) { Source = east.Move(), Target = west.Move(), Arbiter = third.Move() };
@@ -66,7 +65,7 @@ public sealed class LinkUpdateTests
         await AssertCopiesAsync(south, west, Second);
 
         async Task AssertRefusedAsync(string reason) => Assert.Matches(reason, (await Assert.ThrowsAsync<LinkException>(
-            () => south.Links.UpdateAsync(To(east, discards: true)).WaitAsync(HostCluster.Patience))).Message);
+            () => south.Links.UpdateAsync(To(east, discards: true)).WaitAsync(Wait.Patience))).Message);
     }
 
     [Theory]
@@ -77,7 +76,7 @@ public sealed class LinkUpdateTests
         await using Sites sites = new();
         (Site east, Site west, Site south) = await ThreeAsync(sites);
         await west.FollowAsync(east);
-        await south.FollowAsync(east, south.From(east, Second) with { Prefix = HostCluster.Bytes(prefix) });
+        await south.FollowAsync(east, south.From(east, Second) with { Prefix = TestCluster.Bytes(prefix) });
         west.IsCutOff = true;
         await east.Store.PutAsync("k-ahead", "1", durability: WriteDurability.GeoAcked(Second));
         await west.Links.FailoverAsync(Site.Link);
@@ -100,7 +99,7 @@ public sealed class LinkUpdateTests
         south.OnMessage = _ => Task.CompletedTask;
         await south.CatchUpAsync(west);
 
-        Assert.Equal("k-ahead", HostCluster.Text((await south.Links.ReadDivergenceAsync(1).SingleAsync()).Key));
+        Assert.Equal("k-ahead", TestCluster.Text((await south.Links.ReadDivergenceAsync(1).SingleAsync()).Key));
         await AssertCopiesAsync(south, west, Second, prefix);
     }
 
@@ -115,7 +114,7 @@ public sealed class LinkUpdateTests
         await RefusedAsync(LinkError.Diverged, west.Links.UpdateAsync(To(other)));
         Assert.Equal(1, (await west.Links.UpdateAsync(To(other, discards: true)))?.Changes);
 
-        Assert.Equal("east", HostCluster.Text((await west.Links.ReadDivergenceAsync(1).SingleAsync()).Value));
+        Assert.Equal("east", TestCluster.Text((await west.Links.ReadDivergenceAsync(1).SingleAsync()).Value));
         Assert.Empty(east.Status.Links);
         await AssertCopiesAsync(west, other, Second);
     }
@@ -235,7 +234,7 @@ public sealed class LinkUpdateTests
         west.IsCutOff = south.IsCutOff = false;
 
         await west.CatchUpAsync(east);
-        await HostCluster.UntilAsync(async () => (await south.DumpAsync()).Length == 20);
+        await Wait.UntilAsync(async () => (await south.DumpAsync()).Length == 20);
 
         static async Task FillAsync(Site site)
         {

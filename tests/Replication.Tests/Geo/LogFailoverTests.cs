@@ -5,7 +5,6 @@ using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;
 using Replication.Storage.Inspection;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Geo;
 
@@ -34,7 +33,7 @@ public sealed class LogFailoverTests
         Assert.Equal(new Promotion(2, count, TimeSpan.Zero), promotion);
         Assert.Equal(count + 1, await west.Log().AppendStringAsync("west"));
         await east.AssertMirrorsAsync(west);
-        foreach (LogRecord[] read in await Task.WhenAll(readers).WaitAsync(HostCluster.Patience))
+        foreach (LogRecord[] read in await Task.WhenAll(readers).WaitAsync(Wait.Patience))
         {
             Assert.Equal(count + 1, read.Length);
             Assert.True(read[^1].Timestamp > read[^2].Timestamp);
@@ -62,17 +61,17 @@ public sealed class LogFailoverTests
         await west.AppendManyAsync(5);
         east.IsCutOff = false;
 
-        DivergenceReport? report = await east.LogLinks().FailbackAsync(Site.Link).WaitAsync(HostCluster.Patience);
+        DivergenceReport? report = await east.LogLinks().FailbackAsync(Site.Link).WaitAsync(Wait.Patience);
 
         (long, string)[] lost = isTrimmed ? [(3, "b")] : [(2, "a"), (3, "b")];
         Assert.Equal(new DivergenceReport(1, Site.Link, 2, 3, lost.Length, !isTrimmed), report);
-        Assert.Equal(StoreError.SessionLost, await LinkTests.ErrorAsync(delivered.WaitAsync(HostCluster.Patience)));
-        Assert.Equal(StoreError.SessionLost, await LinkTests.ErrorAsync(resumed.WaitAsync(HostCluster.Patience)));
+        Assert.Equal(StoreError.SessionLost, await LinkTests.ErrorAsync(delivered.WaitAsync(Wait.Patience)));
+        Assert.Equal(StoreError.SessionLost, await LinkTests.ErrorAsync(resumed.WaitAsync(Wait.Patience)));
         await behind.MoveNextAsync();
         Assert.Equal((2, "0"), (behind.Current.Position, behind.Current.ReadString()));
         await east.RestartLogAsync();
         Assert.Equal(lost, await east.LogLinks().ReadDivergenceAsync(1)
-            .Select(change => (change.Revision, HostCluster.Text(change.Value))).ToArrayAsync());
+            .Select(change => (change.Revision, TestCluster.Text(change.Value))).ToArrayAsync());
         await east.AssertMirrorsAsync(west);
     }
 
@@ -87,13 +86,13 @@ public sealed class LogFailoverTests
         await west.FollowLogAsync(east);
         await west.LogLinks().PauseAsync(Site.Link);
         var write = isTrim ? east.GeoLog().TrimAsync(3).AsTask() : east.GeoLog().AppendAsync(new byte[1]).AsTask();
-        await HostCluster.UntilAsync(async () => (await east.Log().RecordsAsync()).Length != 3);
+        await Wait.UntilAsync(async () => (await east.Log().RecordsAsync()).Length != 3);
 
         await west.LogLinks().FailoverAsync(Site.Link);
         await west.AppendManyAsync(2);
 
         Assert.Equal(WriteOutcome.Indeterminate, (await write).Outcome);
-        await east.LogLinks().FailbackAsync(Site.Link).WaitAsync(HostCluster.Patience);
+        await east.LogLinks().FailbackAsync(Site.Link).WaitAsync(Wait.Patience);
         await east.AssertMirrorsAsync(west);
     }
 
@@ -116,14 +115,14 @@ public sealed class LogFailoverTests
         await Task.WhenAll(east.Cluster.Hosts.ToArray().Select(east.Cluster.StopNodeAsync));
 
         QuorumRecovery.Execute(
-            east.Cluster.DiskOf(survivor.NodeId.Value), east.Cluster.Id, "test", [HostCluster.Store, LogSites.Name]);
+            east.Cluster.DiskOf(survivor.NodeId.Value), east.Cluster.Id, "test", [TestCluster.Store, LogSites.Name]);
         await east.Cluster.StartNodeAsync(survivor.NodeId.Value);
         Assert.Equal(2, await east.Log().AppendStringAsync("new"));
         east.IsCutOff = false;
 
         await west.UntilLogAsync(status => isPaused || status.Role == GeoRole.Fenced);
-        await west.LogLinks().FailbackAsync(Site.Link).WaitAsync(HostCluster.Patience);
-        Assert.Equal("lost", HostCluster.Text((await west.LogLinks().ReadDivergenceAsync(1).SingleAsync()).Value));
+        await west.LogLinks().FailbackAsync(Site.Link).WaitAsync(Wait.Patience);
+        Assert.Equal("lost", TestCluster.Text((await west.LogLinks().ReadDivergenceAsync(1).SingleAsync()).Value));
         await west.AssertMirrorsAsync(east);
     }
 
@@ -132,7 +131,7 @@ public sealed class LogFailoverTests
     {
         await using Sites sites = new();
         (Site east, Site west) = (await sites.AddAsync("east"), await sites.AddAsync("west"));
-        LinkArbiter arbiter = new((await sites.AddAsync("third")).Address, HostCluster.Store, TimeSpan.FromSeconds(3));
+        LinkArbiter arbiter = new((await sites.AddAsync("third")).Address, TestCluster.Store, TimeSpan.FromSeconds(3));
         await west.LogLinks().CreateAsync(west.From(east) with { Arbiter = arbiter });
         await west.UntilLogAsync(status => !status.IsSeeding);
 

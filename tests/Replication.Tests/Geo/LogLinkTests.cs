@@ -25,11 +25,11 @@ public sealed class LogLinkTests
         await east.AppendManyAsync(3, 1 << 20);
         await east.GeoLog().TrimAsync(9);
         Assert.Equal(9, (await west.Log().RecordsAsync())[0].Position);
-        await HostCluster.UntilAsync(() => west.Host.Status(LogSites.Name).Raft.CompactedIndex.Value > 3);
+        await Wait.UntilAsync(() => west.Host.Status(LogSites.Name).Raft.CompactedIndex.Value > 3);
         await west.RestartLogAsync();
 
         ReplicaHost joiner = await west.Cluster.StartJoinerAsync(2);
-        await west.Host.ChangeMembershipAsync(LogSites.Name, new() { Voters = [HostCluster.Member(2)] });
+        await west.Host.ChangeMembershipAsync(LogSites.Name, new() { Voters = [TestCluster.Member(2)] });
         await west.AssertMirrorsAsync(east);
 
         await joiner.ReadBarrierAsync(LogSites.Name);
@@ -60,7 +60,7 @@ public sealed class LogLinkTests
         foreach (Site site in new[] { east, west })
         {
             LogAppendResult last = await site.Log().AppendAsync(new byte[100_000]);
-            await HostCluster.UntilAsync(() => site.Host.Status(LogSites.Name).CheckpointId.Index >= last.Id.Index);
+            await Wait.UntilAsync(() => site.Host.Status(LogSites.Name).CheckpointId.Index >= last.Id.Index);
             Assert.Equal(1, FormatOf(site));
         }
 
@@ -99,7 +99,7 @@ public sealed class LogLinkTests
         Site west = await sites.AddAsync("west", nodes: 2, wrap: inner => new OlderPeers(inner, () => 200_000));
         await west.Cluster.LeaderAsync(LogSites.Name);
         await west.FollowLogAsync(east);
-        await HostCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             await east.AppendManyAsync(1000);
             GeoStatus status = await west.LogLinks().GetStatusAsync();
@@ -121,13 +121,13 @@ public sealed class LogLinkTests
         ReadConsistency tight = ReadConsistency.BoundedStaleness(TimeSpan.FromTicks(1));
         ReadConsistency loose = ReadConsistency.BoundedStaleness(TimeSpan.FromHours(1));
         TaskCompletionSource seed = new();
-        west.OnMessage = _ => seed.Task.WaitAsync(HostCluster.Patience);
+        west.OnMessage = _ => seed.Task.WaitAsync(Wait.Patience);
         await east.AppendManyAsync(1);
         await west.LogLinks().CreateAsync(west.From(east));
         Task<LogRecord> first = west.Log().SubscribeAsync(1).FirstAsync().AsTask();
         Assert.Equal(StoreError.NotReplicated, await LinkTests.ErrorAsync(CountAsync(west, ReadConsistency.Eventual)));
         seed.SetResult();
-        Assert.Equal("0", (await first.WaitAsync(HostCluster.Patience)).ReadString());
+        Assert.Equal("0", (await first.WaitAsync(Wait.Patience)).ReadString());
         await east.AppendManyAsync(1);
         Assert.Equal(2, await CountAsync(west, tight));
 

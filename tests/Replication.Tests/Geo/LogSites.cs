@@ -3,7 +3,6 @@ using Replication.Errors;
 using Replication.Geo;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Geo;
 
@@ -20,7 +19,7 @@ internal static class LogSites
     public static GroupLinks LogLinks(this Site site) => site.HostOf(Name)!.Links(Name);
 
     public static Task UntilLogAsync(this Site site, Func<GeoStatus, bool> condition) =>
-        HostCluster.UntilAsync(async () => condition(await site.LogLinks().GetStatusAsync()));
+        Wait.UntilAsync(async () => condition(await site.LogLinks().GetStatusAsync()));
 
     public static async Task FollowLogAsync(this Site site, Site source)
     {

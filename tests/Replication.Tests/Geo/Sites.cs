@@ -9,7 +9,6 @@ using Replication.Kv;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Tests.Hosting;
 using Replication.Transport;
 
 namespace Replication.Tests.Geo;
@@ -23,9 +22,9 @@ internal sealed class Sites : IAsyncDisposable
         string name, int nodes = 1, Action<ReplicaHostOptions>? configure = null, TimeProvider? time = null,
         Func<ITransport, ITransport>? wrap = null, Action<ReplicaHostDefinition>? define = null)
     {
-        HostCluster cluster = await HostCluster.StartAsync(
+        TestCluster cluster = await TestCluster.StartAsync(
             configure, define + (definition => definition.LinkTransport = new Network(this, name)), time,
-            founders: [.. Enumerable.Range(1, nodes).Select(HostCluster.Member)], id: Guid.NewGuid(), wrap);
+            founders: TestCluster.InMemory(nodes), id: Guid.NewGuid(), wrap);
         await cluster.LeaderAsync();
         return _sites[name] = new Site(name, cluster);
     }
@@ -36,10 +35,10 @@ internal sealed class Sites : IAsyncDisposable
         PhysicalFileSystem disk = new(Path.Combine(root, name));
         if (!DataDirectory.IsInitialized(disk))
         {
-            DataDirectory.Initialize(disk, Guid.NewGuid(), new(1), [HostCluster.Member(1)], Guid.NewGuid());
+            DataDirectory.Initialize(disk, Guid.NewGuid(), new(1), [TestCluster.Member(1)], Guid.NewGuid());
         }
 
-        HostCluster cluster = new()
+        TestCluster cluster = new()
         {
             Id = IdentityFile.Read(disk).Identity.ClusterId,
             Time = time,
@@ -54,10 +53,7 @@ internal sealed class Sites : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        foreach (Site site in _sites.Values)
-        {
-            await site.Cluster.DisposeAsync();
-        }
+        await Task.WhenAll(_sites.Values.Select(site => site.DisposeAsync().AsTask()));
     }
 
     private sealed class Network(Sites sites, string from) : ILinkTransport
@@ -105,11 +101,11 @@ internal sealed class Sites : IAsyncDisposable
     }
 }
 
-internal sealed class Site(string name, HostCluster cluster)
+internal sealed class Site(string name, TestCluster cluster) : ILinkableCluster
 {
     public const string Link = "dr";
 
-    public HostCluster Cluster => cluster;
+    public TestCluster Cluster => cluster;
 
     public ClusterAddress Address { get; private set; } = new([new Uri($"http://{name}")]);
 
@@ -124,17 +120,21 @@ internal sealed class Site(string name, HostCluster cluster)
     /// <summary>Gets or sets what runs before this site sends a call.</summary>
     public Func<LinkMessage, Task> OnCall { get; set; } = _ => Task.CompletedTask;
 
-    public ReplicaHost Host => HostOf(HostCluster.Store)!;
+    public ReplicaHost Host => HostOf(TestCluster.Store)!;
 
-    public KeyValueStore Store => Host.KeyValueStore(HostCluster.Store);
+    public KeyValueStore Store => Host.KeyValueStore(TestCluster.Store);
 
-    public GroupLinks Links => Host.Links(HostCluster.Store);
+    public GroupLinks Links => Host.Links(TestCluster.Store);
 
-    public GeoStatus Status => Host.FindLinks(HostCluster.Store)!.Status;
+    public GeoStatus Status => Host.FindLinks(TestCluster.Store)!.Status;
 
     /// <summary>Gets the leader of a group, or any host.</summary>
     public ReplicaHost? HostOf(string group) => cluster.Hosts.ToArray().Where(host => host.Groups.Contains(group))
         .MaxBy(host => host.Status(group).Raft.Role == RaftRole.Leader);
+
+    public GroupLinks LinksOf(string group) => HostOf(group)!.Links(group);
+
+    public ValueTask DisposeAsync() => cluster.DisposeAsync();
 
     /// <summary>Gives this site a new address. The old one becomes unreachable.</summary>
     public ClusterAddress Move() => Address = new([new Uri($"http://{name}:{Address.Endpoints[0].Port + 1}")]);
@@ -151,28 +151,20 @@ internal sealed class Site(string name, HostCluster cluster)
         status is { Role: GeoRole.Standby, IsSeeding: false, Links: [{ Rpo: not null, Error: null }, ..] }
         && status.Revision == source.Status.Revision && status.Epoch == source.Status.Epoch);
 
-    public async Task UntilAsync(Func<GeoStatus, bool> condition)
-    {
-        using CancellationTokenSource patience = new(HostCluster.Patience);
-        while (!condition(Status))
-        {
-            Assert.False(
-                patience.IsCancellationRequested, $"{Status}\n{string.Join('\n', Status.Links)}\n{Host.Fault}");
-            await Task.Delay(10);
-        }
-    }
+    public Task UntilAsync(Func<GeoStatus, bool> condition) =>
+        Wait.UntilAsync(() => condition(Status), () => $"{Status}\n{string.Join('\n', Status.Links)}\n{Host.Fault}");
 
     public async Task RestartAsync()
     {
         ReplicaHost host = Host;
         await cluster.StopNodeAsync(host);
         await cluster.StartNodeAsync(host.NodeId.Value);
-        await (await cluster.LeaderAsync()).ReadBarrierAsync(HostCluster.Store);
+        await (await cluster.LeaderAsync()).ReadBarrierAsync(TestCluster.Store);
     }
 
     /// <summary>Lists the keys with everything that a link must preserve.</summary>
     public async Task<string[]> DumpAsync(string prefix = "") =>
         await Store.EnumerateAsync(prefix, ReadConsistency.ConsistentPrefix).Select(item =>
-            $"{HostCluster.Text(item.Key)} {System.IO.Hashing.XxHash3.HashToUInt64(item.Value.Span)} "
+            $"{TestCluster.Text(item.Key)} {System.IO.Hashing.XxHash3.HashToUInt64(item.Value.Span)} "
             + $"{item.CreateRevision} {item.ModRevision} {item.ChangeCount} {item.LeaseId}").ToArrayAsync();
 }

@@ -7,8 +7,6 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;
-using Replication.Tests.Hosting;
-using Replication.Tests.Kv.Revisions;
 using Replication.Tests.Log;
 using static Replication.Tests.Log.LogStreams;
 
@@ -36,10 +34,10 @@ public sealed class StreamLinkTests
 
         await east.GeoLog().TrimAsync(9);
         await east.GeoLog().ConsumeAllAsync();
-        await HostCluster.UntilAsync(() => west.Host.Status(LogSites.Name).Raft.CompactedIndex.Value > 3);
+        await Wait.UntilAsync(() => west.Host.Status(LogSites.Name).Raft.CompactedIndex.Value > 3);
         await Assert.ThrowsAsync<NotPrimaryException>(() => west.Log().DeleteConsumerAsync("c").AsTask());
         ReplicaHost joiner = await west.Cluster.StartJoinerAsync(2);
-        await west.Host.ChangeMembershipAsync(LogSites.Name, new() { Voters = [HostCluster.Member(2)] });
+        await west.Host.ChangeMembershipAsync(LogSites.Name, new() { Voters = [TestCluster.Member(2)] });
         await joiner.ReadBarrierAsync(LogSites.Name);
 
         Assert.Equal(await east.Log().DescribeAsync(), await joiner.ReplicatedLog(LogSites.Name).DescribeAsync());
@@ -105,11 +103,11 @@ public sealed class StreamLinkTests
         LogConsumerClaim claim = await east.Log().ConsumeAllAsync();
 
         await east.Log().SetRetentionAsync(new() { MaxAge = TimeSpan.FromMilliseconds(1), WaitUpToBytes = 50 });
-        await HostCluster.UntilAsync(() => east.Log().LocalInfo!.FirstPosition > 4);
+        await Wait.UntilAsync(() => east.Log().LocalInfo!.FirstPosition > 4);
         Assert.Equal(6, east.Log().LocalInfo!.FirstPosition);
 
         await west.LogLinks().ResumeAsync(Site.Link);
-        await HostCluster.UntilAsync(() => west.Log().LocalInfo is { FirstPosition: 11, SizeBytes: 0 });
+        await Wait.UntilAsync(() => west.Log().LocalInfo is { FirstPosition: 11, SizeBytes: 0 });
         await west.LogLinks().FailoverAsync(Site.Link);
         await west.Log().AssertResumesAsync(claim, 11);
     }
@@ -156,7 +154,7 @@ public sealed class StreamLinkTests
     public async Task A_clock_jump_trims_nothing_on_the_primary_or_its_successor()
     {
         await using Sites sites = new();
-        ShiftedWallClock clock = new();
+        SkippingClock clock = new();
         (Site east, Site west) = (await sites.AddAsync("east", time: clock), await sites.AddAsync("west", time: clock));
         await east.Log().AppendBatchAsync(Batch(3));
         await east.Log().SetRetentionAsync(new() { MaxAge = TimeSpan.FromDays(7) });
@@ -207,7 +205,7 @@ public sealed class StreamLinkTests
 
     private static async Task FollowAsync(Site standby, Site source)
     {
-        await HostCluster.UntilAsync(() => standby.Log().LocalInfo is not null && source.Log().LocalInfo is not null);
+        await Wait.UntilAsync(() => standby.Log().LocalInfo is not null && source.Log().LocalInfo is not null);
         await standby.FollowLogAsync(source);
     }
 }

@@ -2,9 +2,8 @@ using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Tests.Catalog;
-using Replication.Tests.Hosting;
 using Replication.Tests.Placement;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Healing;
 
@@ -13,7 +12,7 @@ public sealed class SelfHealingTests
     [Fact]
     public async Task Hosts_replace_a_dead_voter_and_take_it_back_as_the_next_spare()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(options =>
+        await using TestCluster cluster = await TestCluster.StartAsync(options =>
         {
             options.ElectionTimeoutMin = TimeSpan.FromMilliseconds(500);
             options.ElectionTimeoutMax = TimeSpan.FromMilliseconds(800);
@@ -49,7 +48,7 @@ public sealed class SelfHealingTests
     [Fact]
     public async Task The_catalog_replaces_its_own_dead_voter_if_all_other_groups_are_placed()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(3, options =>
+        await using TestCluster cluster = await PlacedCluster.StartAsync(3, options =>
         {
             options.ElectionTimeoutMin = TimeSpan.FromMilliseconds(500);
             options.ElectionTimeoutMax = TimeSpan.FromMilliseconds(800);

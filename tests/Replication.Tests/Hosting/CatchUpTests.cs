@@ -5,7 +5,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Catalog;
 using Replication.Tests.Storage.Engine;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -19,7 +19,7 @@ public sealed class CatchUpTests
     public async Task A_new_member_of_an_upgraded_group_gets_files_whose_membership_names_it(string group)
     {
         ConcurrentQueue<string> changes = new();
-        await using HostCluster cluster = new() { Configure = options => options.CheckpointLogBytes = 64 << 10 };
+        await using TestCluster cluster = new() { Configure = options => options.CheckpointLogBytes = 64 << 10 };
         ReplicaHost leader = await StartLeaderAsync(cluster, group, changes.Enqueue);
         await WriteCheckpointsAsync(leader, group);
 
@@ -35,7 +35,7 @@ public sealed class CatchUpTests
     {
         using ManualResetEventSlim exporting = new();
         using ManualResetEventSlim released = new();
-        await using HostCluster cluster = new()
+        await using TestCluster cluster = new()
         {
             Configure = options => (options.CheckpointLogBytes, options.HoldUpgrade) = (64 << 10, true),
         };
@@ -63,7 +63,7 @@ public sealed class CatchUpTests
         await AssertCaughtUpAsync(leader, learner, Store);
     }
 
-    private static async Task<ReplicaHost> StartLeaderAsync(HostCluster cluster, string group, Action<string> before)
+    private static async Task<ReplicaHost> StartLeaderAsync(TestCluster cluster, string group, Action<string> before)
     {
         InMemoryFileSystem disk = new();
         DataDirectory.Initialize(disk, ClusterId, new(1), [Member(1)], Guid.NewGuid());
@@ -71,7 +71,7 @@ public sealed class CatchUpTests
         return await cluster.LeaderAsync(group);
     }
 
-    private static async Task<ReplicaHost> AddLearnerAsync(HostCluster cluster, ReplicaHost leader, string group)
+    private static async Task<ReplicaHost> AddLearnerAsync(TestCluster cluster, ReplicaHost leader, string group)
     {
         // A learner that responds before the leader has applied the change may get a state from before it.
         await CatalogCluster.RetryAsync(() => leader.ChangeMembershipAsync(group, new() { Learners = [Member(2)] }));

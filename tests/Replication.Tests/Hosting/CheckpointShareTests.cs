@@ -18,11 +18,11 @@ public sealed class CheckpointShareTests
     [InlineData(10, 4)]
     public async Task Each_group_gets_an_equal_share_and_at_least_a_quarter(int added, int shares)
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(
+        await using TestCluster cluster = await TestCluster.StartAsync(
             options => (options.CheckpointLogBytes, options.StoreDefaults.EnableRevisions) = (Puts * ValueBytes, false),
             definition => Enumerable.Range(0, added).ToList().ForEach(i => definition.KeyValueStores.Add($"more{i}")));
         ReplicaHost leader = await cluster.LeaderAsync();
-        KeyValueStore store = leader.KeyValueStore(HostCluster.Store);
+        KeyValueStore store = leader.KeyValueStore(TestCluster.Store);
 
         SortedSet<LogIndex> checkpoints = [];
         for (int put = 0; checkpoints.Count < 9; put++)
@@ -32,7 +32,7 @@ public sealed class CheckpointShareTests
 
             // The background worker gets its turn.
             await Task.Delay(1);
-            checkpoints.Add(leader.Status(HostCluster.Store).CheckpointId.Index);
+            checkpoints.Add(leader.Status(TestCluster.Store).CheckpointId.Index);
         }
 
         // The median: the first comes early by its phase, and one may wait for the one before on a busy machine.

@@ -8,19 +8,19 @@ using Replication.Tests.Geo;
 using Replication.Tests.Geo.Merging;
 using Replication.Tests.Kv.Revisions;
 using Replication.Tests.Log;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
 public sealed class ClockJumpTests
 {
-    private readonly ShiftedWallClock _clock = new();
+    private readonly SkippingClock _clock = new();
 
     [Fact]
     public async Task A_single_node_serves_and_warns_until_an_operator_confirms_its_clock()
     {
         using TornTailTests.LineLog log = new();
-        await using HostCluster cluster = await StoreClusters.StartAsync(1, time: _clock);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1, time: _clock);
         await ExpectDayAsync(0, cluster);
         Shift(60);
         await ExpectDayAsync(0, cluster);
@@ -45,7 +45,7 @@ public sealed class ClockJumpTests
     [Fact]
     public async Task The_nodes_of_a_cluster_that_was_off_for_two_months_confirm_each_other()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(2, time: _clock);
+        await using TestCluster cluster = await StoreClusters.StartAsync(2, time: _clock);
         await ExpectDayAsync(0, cluster);
         await cluster.StopAllAsync();
         Shift(60);
@@ -60,7 +60,7 @@ public sealed class ClockJumpTests
     [Fact]
     public async Task A_new_node_with_a_wrong_clock_leads_with_the_time_of_its_cluster()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1);
         ReplicaHost first = await cluster.LeaderAsync();
         await ExpectDayAsync(0, cluster);
         Shift(365);
@@ -80,7 +80,7 @@ public sealed class ClockJumpTests
     public async Task A_node_that_was_idle_for_long_restarts_from_its_saved_time(bool isDamaged, int day)
     {
         // A log commits nothing by itself as time passes.
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             define: definition => definition.KeyValueStores.Clear(), time: _clock, founders: [Member(1)]);
         await (await cluster.LeaderAsync("audit")).ReplicatedLog("audit").AppendAsync(Bytes("a"));
         await cluster.Hosts.Single().ListStoresAsync();
@@ -109,7 +109,7 @@ public sealed class ClockJumpTests
         using SingleNode folder = new();
         DirectoryBackupStorage location = new(folder.Root);
         Shift(-90);
-        await using HostCluster cluster = await StoreClusters.StartAsync(1, time: _clock);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1, time: _clock);
         await ExpectDayAsync(-90, cluster);
         Shift(90);
         await cluster.Hosts.Single().BackupAsync(location);
@@ -131,7 +131,7 @@ public sealed class ClockJumpTests
     public async Task Merging_continues_during_and_after_a_jump(int daysOff, int jump)
     {
         await using Sites sites = new();
-        ShiftedWallClock right = new();
+        SkippingClock right = new();
         Site east = await sites.AddAsync("east", time: _clock);
         Site west = await sites.AddAsync("west", time: right);
         await ActiveActiveTests.JoinAsync(west, east);
@@ -157,7 +157,7 @@ public sealed class ClockJumpTests
     {
         using SingleNode folder = new();
         DirectoryBackupStorage location = new(folder.Root);
-        await using HostCluster cluster = await StartAsync(time: _clock, founders: [Member(1)]);
+        await using TestCluster cluster = await StartAsync(time: _clock, founders: [Member(1)]);
         ReplicatedLog log = (await cluster.LeaderAsync("audit")).ReplicatedLog("audit");
         await log.AppendBatchAsync(LogStreams.Batch(3));
         await log.SetRetentionAsync(new() { MaxAge = TimeSpan.FromMinutes(20) });
@@ -184,7 +184,7 @@ public sealed class ClockJumpTests
     private static int DayOf(long unixMilliseconds) =>
         (int)Math.Round((DateTimeOffset.FromUnixTimeMilliseconds(unixMilliseconds) - DateTimeOffset.UtcNow).TotalDays);
 
-    private static async Task ExpectDayAsync(int day, HostCluster cluster) =>
+    private static async Task ExpectDayAsync(int day, TestCluster cluster) =>
         Assert.Equal(day, DayOf((await (await cluster.KvAsync()).PutAsync("k", "v")).Position.Timestamp));
 
     private void Shift(int days) => _clock.Shift(TimeSpan.FromDays(days));

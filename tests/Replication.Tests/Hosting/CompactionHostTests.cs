@@ -5,7 +5,7 @@ using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;
 using Replication.Storage.Engine;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 using static Replication.Tests.Hosting.SmallTableNode;
 
 namespace Replication.Tests.Hosting;

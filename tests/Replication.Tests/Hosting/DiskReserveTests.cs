@@ -7,7 +7,7 @@ using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Tests.Log;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -20,7 +20,7 @@ public sealed class DiskReserveTests
     [Fact]
     public async Task Consumers_and_retention_use_the_reserve()
     {
-        await using HostCluster cluster = await StartAsync(founders: [Member(1)]);
+        await using TestCluster cluster = await StartAsync(founders: [Member(1)]);
         ReplicatedLog log = (await cluster.LeaderAsync("audit")).ReplicatedLog("audit");
         await log.AppendStringAsync("old");
         SetFree(cluster.DiskOf(1), BelowReserve);
@@ -36,7 +36,7 @@ public sealed class DiskReserveTests
     [Fact]
     public async Task Deletes_use_the_reserve_down_to_its_floor()
     {
-        await using HostCluster cluster = await StartAsync(founders: [Member(1)]);
+        await using TestCluster cluster = await StartAsync(founders: [Member(1)]);
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
         await store.PutAsync(Bytes("old"), Bytes("value"));
         SetFree(cluster.DiskOf(1), BelowReserve);
@@ -60,7 +60,7 @@ public sealed class DiskReserveTests
     [Fact]
     public async Task Full_followers_stop_writes_and_a_full_cluster_keeps_its_leader()
     {
-        await using HostCluster cluster = await StartAsync();
+        await using TestCluster cluster = await StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         KeyValueStore store = leader.KeyValueStore(Store);
         foreach (ReplicaHost follower in cluster.Hosts.Except([leader]))
@@ -80,7 +80,7 @@ public sealed class DiskReserveTests
     [Fact]
     public async Task A_follower_below_the_floor_stops_storing_and_catches_up_when_it_has_space()
     {
-        await using HostCluster cluster = await StartAsync();
+        await using TestCluster cluster = await StartAsync();
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
         ReplicaHost follower = await cluster.FollowerAsync();
         SetFree(cluster.DiskOf(follower.NodeId.Value), 4 << 20);
@@ -101,7 +101,7 @@ public sealed class DiskReserveTests
     [Fact]
     public async Task An_absent_voter_neither_counts_as_having_space_nor_holds_the_log_of_a_full_node()
     {
-        await using HostCluster cluster = await StartAsync(options => options.CheckpointLogBytes = 64 << 10);
+        await using TestCluster cluster = await StartAsync(options => options.CheckpointLogBytes = 64 << 10);
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
         await cluster.StopNodeAsync(await cluster.FollowerAsync());
         ReplicaHost follower = await cluster.FollowerAsync();
@@ -120,7 +120,7 @@ public sealed class DiskReserveTests
     [Fact]
     public async Task A_snapshot_that_would_not_fit_rejects_commands_instead_of_stopping_the_node()
     {
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             options => (options.CheckpointLogBytes, options.DiskReserveBytes) = (64 << 10, 16 << 20),
             definition => definition.StateMachines["large"] = new LargeMachine(),
             founders: [Member(1)]);

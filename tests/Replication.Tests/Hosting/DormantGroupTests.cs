@@ -5,7 +5,7 @@ using Replication.Primitives;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
 using Replication.Tests.StateMachines;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -72,7 +72,7 @@ public sealed class DormantGroupTests : IDisposable
     public async Task A_quorum_recovery_covers_a_dormant_group()
     {
         bool hasCode = true;
-        await using HostCluster cluster = await StartAsync(define: node =>
+        await using TestCluster cluster = await StartAsync(define: node =>
         {
             if (hasCode)
             {

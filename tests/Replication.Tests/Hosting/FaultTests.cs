@@ -7,7 +7,7 @@ using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Tests.Groups;
 using Replication.Transport.InMemory;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -16,7 +16,7 @@ public sealed class FaultTests
     [Fact]
     public async Task A_failed_flush_faults_the_host_for_good_while_the_others_go_on()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost victim = await cluster.FollowerAsync();
         await cluster.StopNodeAsync(victim);
         FaultyDisk disk = new(cluster.DiskOf(victim.NodeId.Value));
@@ -73,7 +73,7 @@ public sealed class FaultTests
     [Fact]
     public async Task A_stopped_host_answers_no_read_whatever_its_level()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         KeyValueStore store = leader.KeyValueStore(Store);
         await store.PutAsync(Bytes("k"), Bytes("v"));
@@ -88,7 +88,7 @@ public sealed class FaultTests
     [Fact]
     public async Task A_hint_that_fails_on_an_idle_host_faults_it_without_waiting_for_the_next_write()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost victim = await cluster.FollowerAsync();
         await cluster.StopNodeAsync(victim);
         FaultyDisk disk = new(cluster.DiskOf(victim.NodeId.Value));
@@ -111,7 +111,7 @@ public sealed class FaultTests
     [Fact]
     public async Task A_disk_that_hangs_does_not_hang_the_stop_of_the_host_and_leaves_its_directory_locked()
     {
-        HostCluster cluster = await HostCluster.StartAsync();
+        TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost victim = await cluster.FollowerAsync();
         await cluster.StopNodeAsync(victim);
         FaultyDisk disk = new(cluster.DiskOf(victim.NodeId.Value));
@@ -132,7 +132,7 @@ public sealed class FaultTests
     [Fact]
     public async Task A_host_that_is_disposed_twice_at_once_keeps_its_directory_until_it_is_closed()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost victim = await cluster.FollowerAsync();
         int id = victim.NodeId.Value;
         await cluster.StopNodeAsync(victim);
@@ -156,8 +156,8 @@ public sealed class FaultTests
     [Fact]
     public async Task A_caller_that_goes_on_within_the_stop_of_a_host_may_stop_it_too()
     {
-        await using HostCluster cluster =
-            await HostCluster.StartAsync(options => options.AllowSynchronousContinuations = true);
+        await using TestCluster cluster =
+            await TestCluster.StartAsync(options => options.AllowSynchronousContinuations = true);
         ReplicaHost leader = await cluster.LeaderAsync();
         foreach (ReplicaHost other in cluster.Hosts.Where(host => host != leader).ToArray())
         {

@@ -6,7 +6,7 @@ internal sealed class Gate : IDisposable
     private readonly TaskCompletionSource _entered = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _opened = new();
 
-    public Task Entered => _entered.Task.WaitAsync(HostCluster.Patience);
+    public Task Entered => _entered.Task.WaitAsync(Wait.Patience);
 
     public void Pass()
     {

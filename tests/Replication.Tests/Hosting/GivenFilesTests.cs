@@ -15,15 +15,15 @@ public sealed class GivenFilesTests
     public async Task The_directory_and_custom_storage_keep_the_given_file_system()
     {
         (InMemoryFileSystem disk, CustomStorage custom, NodeId node) = (new(), new(), new(1));
-        DataDirectory.Initialize(disk, HostCluster.ClusterId, node, [HostCluster.Member(1)], Guid.NewGuid());
+        DataDirectory.Initialize(disk, TestCluster.ClusterId, node, [TestCluster.Member(1)], Guid.NewGuid());
         ReplicaHostDefinition definition = new()
         {
-            Options = new() { ClusterId = HostCluster.ClusterId, NodeId = node },
-            Directory = DataDirectory.Open(disk, HostCluster.ClusterId, node),
+            Options = new() { ClusterId = TestCluster.ClusterId, NodeId = node },
+            Directory = DataDirectory.Open(disk, TestCluster.ClusterId, node),
             Records = custom,
             Engines = custom,
             Transport = new InMemoryNetwork().CreateTransport(node),
-            KeyValueStores = { HostCluster.Store },
+            KeyValueStores = { TestCluster.Store },
         };
 
         await using ReplicaHost host = await ReplicaHost.StartAsync(definition);

@@ -7,7 +7,7 @@ using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Inspection;
 using Replication.Tests.StateMachines;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -19,7 +19,7 @@ public sealed class GroupChangesTests
     [Fact]
     public async Task A_group_of_any_kind_runs_once_every_node_has_it_and_is_there_after_a_restart()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(
+        await using TestCluster cluster = await TestCluster.StartAsync(
             define: definition => definition.StateMachineTypes.Add("counter", _ => new CountingMachine()));
         await cluster.CreateAsync(New);
         await cluster.CreateAsync(new GroupDefinition("journal", GroupKind.ReplicatedLog));
@@ -105,7 +105,7 @@ public sealed class GroupChangesTests
     [Fact]
     public async Task A_group_has_a_leader_as_soon_as_a_majority_has_it()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(options =>
+        await using TestCluster cluster = await TestCluster.StartAsync(options =>
             options.ReadTimeout = TimeSpan.FromMilliseconds(200));
         ReplicaHost[] hosts = [.. cluster.Hosts];
         await hosts[0].CreateGroupAsync(New);
@@ -122,7 +122,7 @@ public sealed class GroupChangesTests
     [Fact]
     public async Task The_same_call_again_does_nothing_and_one_that_contradicts_is_refused()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost host = cluster.Hosts.First();
         await Task.WhenAll(Enumerable.Range(0, 9).Select(_ => host.CreateGroupAsync(New)));
         await host.CreateGroupAsync(new GroupDefinition(Store, GroupKind.KeyValueStore));
@@ -149,7 +149,7 @@ public sealed class GroupChangesTests
     [Fact]
     public async Task A_group_lives_on_the_members_that_it_was_given_and_takes_others_in_later()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost[] hosts = [.. cluster.Hosts.OrderBy(host => host.NodeId)];
         GroupDefinition pair = New with { Members = [Member(1), Member(2)] };
         await cluster.CreateAsync(pair);
@@ -170,7 +170,7 @@ public sealed class GroupChangesTests
     [Fact]
     public async Task Nodes_that_were_given_different_members_never_mix_their_logs()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost[] hosts = [.. cluster.Hosts.OrderBy(host => host.NodeId)];
         await hosts[0].CreateGroupAsync(New with { Members = [Member(1)] });
         await hosts[1].CreateGroupAsync(New with { Members = [Member(1), Member(2), Member(3)] });
@@ -187,7 +187,7 @@ public sealed class GroupChangesTests
     [Fact]
     public async Task Groups_come_and_go_while_others_are_written()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         await cluster.LeaderAsync();
         ReplicaHost host = cluster.Hosts.First();
         using CancellationTokenSource done = new();
@@ -230,7 +230,7 @@ public sealed class GroupChangesTests
     [Fact]
     public async Task A_thousand_groups_are_created_while_hosts_run_and_each_is_written_and_there_after_a_restart()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(options =>
+        await using TestCluster cluster = await TestCluster.StartAsync(options =>
             options.IdleHeartbeatInterval = TimeSpan.FromSeconds(30));
         GroupDefinition[] groups =
             [.. Enumerable.Range(0, 1000).Select(i => new GroupDefinition($"g{i}", GroupKind.KeyValueStore))];
@@ -250,7 +250,7 @@ public sealed class GroupChangesTests
     [Fact]
     public async Task Calls_on_a_removed_group_end_and_its_handles_say_why()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost host = cluster.Hosts.First();
         await host.CreateGroupAsync(New);
         await host.CreateGroupAsync(new GroupDefinition("journal", GroupKind.ReplicatedLog));
@@ -284,7 +284,7 @@ public sealed class GroupChangesTests
     [Fact]
     public async Task A_removed_group_stays_removed_while_its_other_members_go_on()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         await cluster.CreateAsync(New);
         ReplicaHost host = await cluster.LeaderAsync("new");
         await WriteAsync(host.KeyValueStore("new"));
@@ -315,7 +315,7 @@ public sealed class GroupChangesTests
     [Fact]
     public async Task A_defined_group_that_was_removed_is_left_out_of_the_next_start()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost host = cluster.Hosts.First();
         await WriteAsync(host.KeyValueStore(Store));
         await host.RemoveGroupAsync(Store);
@@ -329,7 +329,7 @@ public sealed class GroupChangesTests
     [Fact]
     public async Task After_the_loss_of_a_majority_a_created_group_goes_on_alone_too()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         GroupDefinition written = New with { Members = [Member(1), Member(2), Member(3)] };
         await cluster.CreateAsync(written);
         await cluster.CreateAsync(written with { Name = "empty" });

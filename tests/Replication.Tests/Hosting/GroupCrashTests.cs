@@ -5,12 +5,9 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
-using Replication.Storage.Records;
 using Replication.Tests.Storage.Engine;
-using Replication.Transport.InMemory;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -136,11 +133,7 @@ public sealed class GroupCrashTests
         await host.CreateGroupAsync(new GroupDefinition("journal", GroupKind.ReplicatedLog));
         Task early = NextRecordAsync(host, "journal");
         Task created = host.CreateGroupAsync(New with { Kind = GroupKind.ReplicatedLog });
-        using CancellationTokenSource patience = new(Patience);
-        while (!_disk.List("catalog").Contains(Id))
-        {
-            await Task.Delay(5, patience.Token);
-        }
+        await Wait.UntilAsync(() => _disk.List("catalog").Contains(Id));
 
         fails = true;
         _ = host.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v")).AsTask();
@@ -167,17 +160,12 @@ public sealed class GroupCrashTests
         Assert.Equal(WriteOutcome.Committed, written.Outcome);
     }
 
-    private static Task<ReplicaHost> StartAsync(IFileSystem disk) => ReplicaHost.StartAsync(new ReplicaHostDefinition
+    private static Task<ReplicaHost> StartAsync(IFileSystem disk) => new TestCluster
     {
-        Options = new ReplicaHostOptions
-        {
-            ClusterId = OptionsTests.Cluster, NodeId = new NodeId(1), CheckpointLogBytes = 64 << 10,
-        },
-        Directory = DataDirectory.Open(disk, OptionsTests.Cluster, new NodeId(1)),
-        Records = new SegmentRecordLogFactory(),
-        Transport = new InMemoryNetwork().CreateTransport(new NodeId(1)),
-        KeyValueStores = { Store },
-    });
+        Id = OptionsTests.Cluster,
+        Configure = options => options.CheckpointLogBytes = 64 << 10,
+        Define = node => node.ReplicatedLogs.Clear(),
+    }.StartNodeAsync(1, disk);
 
     private InterceptingFileSystem Watched() => new(_disk, _ => _crashes.Enqueue(_disk.CrashClone()));
 }

@@ -20,10 +20,10 @@ public sealed class HostLoggingTests
         }));
         string[] lines = [.. Enumerable.Range(0, QueuedLogger.Capacity + 7).Select(i => $"line {i}")];
 
-        await Task.Run(() => Array.ForEach(lines, line => Write(logger, line))).WaitAsync(HostCluster.Patience);
+        await Task.Run(() => Array.ForEach(lines, line => Write(logger, line))).WaitAsync(Wait.Patience);
         gate.Dispose();
 
-        await HostCluster.UntilAsync(() => _lines.Count > QueuedLogger.Capacity);
+        await Wait.UntilAsync(() => _lines.Count > QueuedLogger.Capacity);
         Assert.Equal([.. lines[..^7], "7 log messages were dropped because the logger is too slow."], _lines);
     }
 
@@ -36,7 +36,7 @@ public sealed class HostLoggingTests
         Write(logger, "first");
         Write(logger, "second");
 
-        await HostCluster.UntilAsync(() => !_lines.IsEmpty);
+        await Wait.UntilAsync(() => !_lines.IsEmpty);
         Assert.Equal(["second"], _lines);
     }
 

@@ -2,7 +2,7 @@ using Replication.Groups;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -15,7 +15,7 @@ public sealed class LargeBatchTests
     [Fact]
     public async Task Each_caller_reads_its_batch_at_once_and_a_stop_leaves_nobody_waiting()
     {
-        await using HostCluster cluster = await StartAsync(options => options.AllowSynchronousContinuations = true);
+        await using TestCluster cluster = await StartAsync(options => options.AllowSynchronousContinuations = true);
         ReplicaHost leader = await cluster.LeaderAsync();
         KeyValueStore store = leader.KeyValueStore(Store);
         for (int round = 0; round < Rounds; round++)

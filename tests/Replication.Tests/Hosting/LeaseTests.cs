@@ -1,7 +1,7 @@
 using System.Globalization;
 using Replication.Hosting;
 using Replication.Kv;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -11,7 +11,7 @@ public sealed class LeaseTests
     [Fact]
     public async Task The_leader_answers_by_its_lease_and_the_others_say_that_they_asked()
     {
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             options => options.LeaseDuration = TimeSpan.FromMilliseconds(900));
         ReplicaHost leader = await cluster.LeaderAsync();
         await leader.KeyValueStore(Store).PutAsync(Bytes("a"), Bytes("1"));
@@ -28,7 +28,7 @@ public sealed class LeaseTests
     [Fact]
     public async Task Without_leases_every_read_asks()
     {
-        await using HostCluster cluster = await StartAsync();
+        await using TestCluster cluster = await StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         await leader.KeyValueStore(Store).PutAsync(Bytes("a"), Bytes("1"));
         Assert.Equal(ReadLevel.Linearizable, (await GetAsync(leader, ReadConsistency.LeaseLinearizable)).Level);
@@ -41,7 +41,7 @@ public sealed class LeaseTests
     {
         const decimal LeaseSeconds = 0.9m;
         decimal before = UptimeSeconds();
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             options => options.LeaseDuration = TimeSpan.FromSeconds((double)LeaseSeconds));
         ReplicaHost leader = await cluster.LeaderAsync();
         await leader.KeyValueStore(Store).PutAsync(Bytes("a"), Bytes("1"));

@@ -4,7 +4,7 @@ using System.Runtime.CompilerServices;
 using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Kv;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -17,7 +17,7 @@ public sealed class LoneCallerTests
     [Fact]
     public async Task It_goes_on_when_the_executor_is_free()
     {
-        await using HostCluster cluster = await StartAsync(options => options.AllowSynchronousContinuations = true);
+        await using TestCluster cluster = await StartAsync(options => options.AllowSynchronousContinuations = true);
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
         int behindAStep = 0;
 
@@ -32,7 +32,7 @@ public sealed class LoneCallerTests
     [Fact]
     public async Task If_it_throws_there_the_host_is_faulted_as_within_a_step()
     {
-        await using HostCluster cluster = await StartAsync(options => options.AllowSynchronousContinuations = true);
+        await using TestCluster cluster = await StartAsync(options => options.AllowSynchronousContinuations = true);
         ReplicaHost leader = await cluster.LeaderAsync();
         KeyValueStore store = leader.KeyValueStore(Store);
         InvalidOperationException thrown = new("The caller's code has thrown.");
@@ -51,7 +51,7 @@ public sealed class LoneCallerTests
     [Fact]
     public async Task One_whose_calls_end_in_the_steps_that_they_start_does_not_nest()
     {
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             options => (options.AllowSynchronousContinuations, options.ForwardWrites) = (true, false));
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
         KeyValueStore rejecting = (await cluster.FollowerAsync()).KeyValueStore(Store);
@@ -81,8 +81,8 @@ public sealed class LoneCallerTests
     [Fact]
     public async Task What_it_calls_there_starts_when_it_has_returned()
     {
-        await using HostCluster cluster = await StartAsync(options => options.AllowSynchronousContinuations = true);
-        await using HostCluster idle = await StartAsync(options => options.ForwardWrites = false);
+        await using TestCluster cluster = await StartAsync(options => options.AllowSynchronousContinuations = true);
+        await using TestCluster idle = await StartAsync(options => options.ForwardWrites = false);
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
         KeyValueStore rejecting = (await idle.FollowerAsync()).KeyValueStore(Store);
         List<bool> endedAtOnce = [];

@@ -8,7 +8,7 @@ using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Linearizability;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -20,7 +20,7 @@ public sealed class MalformedCommandTests
     public async Task A_cluster_with_a_malformed_entry_recovers_with_an_apply_that_rejects_it()
     {
         bool isRepaired = false;
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             options => (options.ReadTimeout, options.WriteTimeout) = (Patience, Patience),
             definition => definition.StateMachines[Group] = isRepaired ? new RepairedCounter() : new Unchecked());
         ReplicaHost leader = await cluster.LeaderAsync(Group);

@@ -8,7 +8,7 @@ using Replication.Raft.Messages;
 using Replication.Sessions;
 using Replication.Tests.Placement;
 using Replication.Transport;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -44,7 +44,7 @@ public sealed class ManyStoresMemoryTests
             return isStalled && message is RaftPeerMessage { Message: AppendEntriesReply { From.Value: 3 } };
         }
 
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             options => (options.MemoryLimitBytes, options.ElectionTimeoutMax) = (256 << 20, TimeSpan.FromSeconds(4)),
             node => Array.ForEach(names, node.KeyValueStores.Add),
             founders: [Member(1) with { Priority = 9 }, Member(2), Member(3)],
@@ -70,7 +70,7 @@ public sealed class ManyStoresMemoryTests
     [Fact]
     public async Task A_huge_revision_is_read_change_by_change()
     {
-        await using HostCluster cluster = await StartAsync(founders: [Member(1)]);
+        await using TestCluster cluster = await StartAsync(founders: [Member(1)]);
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
         KeyValueBatch overwrite = new();
         for (char key = 'a'; key <= 'f'; key++)
@@ -91,7 +91,7 @@ public sealed class ManyStoresMemoryTests
     [Fact]
     public async Task Sessions_beyond_their_budget_are_refused_and_writes_go_on()
     {
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await StartAsync(options => options.MemoryLimitBytes = 16 << 20, founders: [Member(1)]);
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
 
@@ -110,7 +110,7 @@ public sealed class ManyStoresMemoryTests
     [Fact]
     public async Task Results_beyond_twice_their_budget_must_be_acknowledged_first()
     {
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await StartAsync(options => options.MemoryLimitBytes = 16 << 20, founders: [Member(1)]);
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
         long[] sessions = await Task.WhenAll(new int[40].Select(async _ => (await store.OpenSessionAsync()).Id));
@@ -133,7 +133,7 @@ public sealed class ManyStoresMemoryTests
     [Fact]
     public async Task Too_many_stores_still_open_but_no_further_one_is_created()
     {
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             options => options.MemoryLimitBytes = 64 << 20,
             node => Enumerable.Range(0, 300).ToList().ForEach(number => node.KeyValueStores.Add($"store{number}")),
             founders: [Member(1)]);

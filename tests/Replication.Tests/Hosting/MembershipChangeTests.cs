@@ -4,7 +4,7 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -13,7 +13,7 @@ public sealed class MembershipChangeTests
     [Fact]
     public async Task A_node_that_is_lost_for_good_is_replaced_while_clients_write()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         await leader.KeyValueStore(Store).PutAsync(Bytes("a"), Bytes("1"));
         ReplicaHost lost = await cluster.FollowerAsync();
@@ -48,7 +48,7 @@ public sealed class MembershipChangeTests
     [Fact]
     public async Task A_leader_that_is_removed_hands_over_and_the_group_goes_on_without_it()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         using CancellationTokenSource patience = new(Patience);
 
@@ -59,10 +59,7 @@ public sealed class MembershipChangeTests
         ReplicaHost other = cluster.Hosts.First(host => host != leader);
 
         // A write that is forwarded to the one who leaves has no known outcome.
-        while (other.Status(Store).Raft.Leader == leader.NodeId)
-        {
-            await Task.Delay(5, patience.Token);
-        }
+        await Wait.UntilAsync(() => other.Status(Store).Raft.Leader != leader.NodeId);
 
         Assert.Equal(WriteOutcome.Committed,
             (await other.KeyValueStore(Store).PutAsync(Bytes("a"), Bytes("1"))).Outcome);
@@ -72,7 +69,7 @@ public sealed class MembershipChangeTests
     [Fact]
     public async Task A_change_that_leaves_nobody_to_vote_is_the_callers_mistake()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
 
         await Assert.ThrowsAsync<ArgumentException>(() => leader.ChangeMembershipAsync(
@@ -83,7 +80,7 @@ public sealed class MembershipChangeTests
     [Fact]
     public async Task Of_two_changes_at_once_one_waits_for_the_other()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         using CancellationTokenSource patience = new(Patience);
 
@@ -97,16 +94,13 @@ public sealed class MembershipChangeTests
     [Fact]
     public async Task A_change_to_voters_of_which_no_majority_answers_is_not_begun()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         ReplicaHost lost = await cluster.FollowerAsync();
         await cluster.StopNodeAsync(lost);
         ReplicaHost other = cluster.Hosts.First(host => host != leader);
         using CancellationTokenSource patience = new(Patience);
-        while (leader.Status(Store).Peers.Any(peer => peer.Peer == lost.NodeId && peer.IsActive))
-        {
-            await Task.Delay(5, patience.Token);
-        }
+        await Wait.UntilAsync(() => !leader.Status(Store).Peers.Any(peer => peer.Peer == lost.NodeId && peer.IsActive));
 
         QuorumUnavailableException error = await Assert.ThrowsAsync<QuorumUnavailableException>(
             () => other.ChangeMembershipAsync(
@@ -120,7 +114,7 @@ public sealed class MembershipChangeTests
     [Fact]
     public async Task A_node_that_no_group_has_taken_in_changes_nobody()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         ReplicaHost joiner = await cluster.StartJoinerAsync(4);
 
@@ -134,7 +128,7 @@ public sealed class MembershipChangeTests
     [Fact]
     public async Task A_node_that_lags_does_not_call_done_what_never_happened()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         ReplicaHost lagging = await cluster.FollowerAsync();
         using CancellationTokenSource patience = new(Patience);

@@ -7,7 +7,7 @@ using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -77,7 +77,7 @@ public sealed class MemoryBudgetTests
     public async Task Entries_kept_for_an_absent_member_are_limited_by_memory()
     {
         // The limit has room for the positions of 32,768 entries, which are far below LogBytesMax.
-        await using HostCluster cluster = await StartAsync(options => options.MemoryLimitBytes = 16 << 20);
+        await using TestCluster cluster = await StartAsync(options => options.MemoryLimitBytes = 16 << 20);
         ReplicaHost leader = await cluster.LeaderAsync("audit");
         ReplicaHost absent = cluster.Hosts.First(host => host != leader);
         await cluster.StopNodeAsync(absent);

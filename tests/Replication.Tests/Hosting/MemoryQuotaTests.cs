@@ -1,7 +1,7 @@
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -15,7 +15,7 @@ public sealed class MemoryQuotaTests
     [Fact]
     public async Task The_built_in_engine_has_no_quota_but_the_smallest_member_limits_a_request()
     {
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await StartAsync(o => o.MemoryLimitBytes = o.NodeId.Value == 1 ? 4L << 30 : SmallLimit);
         ReplicaHost leader;
         while ((leader = await cluster.LeaderAsync()).NodeId.Value != 1)
@@ -34,7 +34,7 @@ public sealed class MemoryQuotaTests
     public async Task At_an_older_members_quota_only_new_keys_are_rejected_until_it_is_upgraded()
     {
         long quota = 1 << 20;
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             wrap: inner => new OlderPeers(inner, () => Volatile.Read(ref quota) is > 0 and long bytes ? bytes : null));
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
 
@@ -55,7 +55,7 @@ public sealed class MemoryQuotaTests
     public async Task A_member_of_the_first_release_is_assumed_to_have_the_leaders_memory()
     {
         int started = 0;
-        await using HostCluster cluster = await StartAsync(o => o.MemoryLimitBytes = SmallLimit, wrap: inner =>
+        await using TestCluster cluster = await StartAsync(o => o.MemoryLimitBytes = SmallLimit, wrap: inner =>
         {
             int self = ++started;
             return new OlderPeers(inner, () => null, node => node.Value != self);

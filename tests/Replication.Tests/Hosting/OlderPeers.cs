@@ -1,5 +1,4 @@
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using Replication.Transport;
 
 namespace Replication.Tests.Hosting;
@@ -9,21 +8,14 @@ namespace Replication.Tests.Hosting;
 /// <param name="quota">Returns the quota to report; null to leave the reports unchanged.</param>
 /// <param name="isFirstRelease">Tells whether a node speaks only the first protocol.</param>
 internal sealed class OlderPeers(ITransport inner, Func<long?> quota, Func<NodeId, bool>? isFirstRelease = null)
-    : ITransport
+    : DelegatingTransport(inner)
 {
-    public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken) =>
-        inner.StartAsync(handler, cancellationToken);
-
-    public void Send(NodeId receiver, PeerMessage message) => inner.Send(
+    public override void Send(NodeId receiver, PeerMessage message) => base.Send(
         receiver,
         message is ResourceReport report && quota() is { } bytes
             ? new ResourceReport(report.Group, bytes, report.IsDiskFull, report.WantsReply)
             : message);
 
-    public void SetMembers(IReadOnlyList<ClusterMember> members) => inner.SetMembers(members);
-
-    public int ProtocolVersionOf(NodeId peer) =>
-        isFirstRelease?.Invoke(peer) == true ? 1 : inner.ProtocolVersionOf(peer);
-
-    public ValueTask DisposeAsync() => inner.DisposeAsync();
+    public override int ProtocolVersionOf(NodeId peer) =>
+        isFirstRelease?.Invoke(peer) == true ? 1 : base.ProtocolVersionOf(peer);
 }

@@ -5,7 +5,7 @@ using Replication.Raft.Quorums;
 using Replication.Tests.Catalog;
 using Replication.Tests.Placement;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -17,7 +17,7 @@ public sealed class OpenedHandleTests
     [Fact]
     public async Task A_store_can_be_cast_and_serves_every_call_after_its_replica_has_left()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync(Member(1), Member(2));
+        await using TestCluster cluster = await CatalogCluster.StartAsync(Member(1), Member(2));
         var store = (KeyValueStore)cluster.Node(1).OpenStore(Store);
         KeyValueStore twice = store.WithAcknowledgement(new CopyRule(2));
         await using IAsyncEnumerator<ChangeBatch> watch = store.WatchAsync(new(KeyRange.All)).GetAsyncEnumerator();
@@ -63,7 +63,7 @@ public sealed class OpenedHandleTests
     [Fact]
     public async Task A_log_can_be_cast_and_serves_every_call_after_its_replica_has_left()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync(Member(1), Member(2));
+        await using TestCluster cluster = await CatalogCluster.StartAsync(Member(1), Member(2));
         var log = (ReplicatedLog)cluster.Node(1).OpenLog("audit");
         ReplicatedLog twice = log.WithAcknowledgement(new CopyRule(2));
         await RetryAsync(() => twice.AppendStringAsync("a"));
@@ -92,7 +92,7 @@ public sealed class OpenedHandleTests
         Assert.True(await log.CloseSessionAsync(await log.OpenSessionAsync()));
     }
 
-    private static async Task PlaceOnSecondNodeAsync(HostCluster cluster, string name)
+    private static async Task PlaceOnSecondNodeAsync(TestCluster cluster, string name)
     {
         await cluster.Node(1).UpdateStoreAsync(name, 1).WaitAsync(Patience);
         await UntilAsync(() => cluster.NodesOf(name).Length == 1);

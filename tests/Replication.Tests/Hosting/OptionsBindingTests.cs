@@ -127,7 +127,7 @@ public sealed class OptionsBindingTests
         bool flag => !flag,
         string => "prefix",
         TimeSpan time => time + TimeSpan.FromMilliseconds(7),
-        Guid => HostCluster.ClusterId,
+        Guid => TestCluster.ClusterId,
         NodeId => new NodeId(7),
         CopyRule => new CopyRule(2, 2, ["east"]),
         _ => Convert.ChangeType(

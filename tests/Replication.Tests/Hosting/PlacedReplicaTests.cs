@@ -12,7 +12,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
 using Replication.Tests.Storage.Engine;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -22,7 +22,7 @@ public sealed class PlacedReplicaTests : IAsyncLifetime
     private const string Name = "placed";
     private readonly ConcurrentQueue<InMemoryFileSystem> _crashes = [];
     private volatile bool _recordsCrashes;
-    private HostCluster _cluster = null!;
+    private TestCluster _cluster = null!;
     private ReplicaHost _leader = null!;
     private ReplicaHost _moved = null!;
     private GroupRecord _record = new(new GroupId(77), Name, GroupKind.KeyValueStore)

@@ -1,6 +1,6 @@
 using Replication.Hosting;
 using Replication.Storage.Identity;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -13,7 +13,7 @@ public sealed class PreferredRegionTests
     public async Task The_preferred_region_leads_and_the_next_one_while_that_is_gone()
     {
         // By their own priorities it would be the other way round.
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             Quickly, founders: Priorities.Rank([In("west", 1, 9), In("south", 2, 5), In("north", 3, 1)]));
         ReplicaHost north = await cluster.LeaderAsync(node: 3);
 
@@ -27,7 +27,7 @@ public sealed class PreferredRegionTests
     [Fact]
     public async Task A_node_that_joins_the_preferred_region_leads_if_it_is_preferred_there()
     {
-        await using HostCluster cluster = await StartAsync(
+        await using TestCluster cluster = await StartAsync(
             Quickly, founders: Priorities.Rank([In("north", 1, 1), In("south", 2, 9), In("south", 3, 9)]));
         ReplicaHost first = await cluster.LeaderAsync(node: 1);
         await cluster.StartJoinerAsync(4);

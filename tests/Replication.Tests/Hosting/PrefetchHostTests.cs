@@ -1,7 +1,7 @@
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Storage.Tables;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 using static Replication.Tests.Hosting.SmallTableNode;
 
 namespace Replication.Tests.Hosting;

@@ -4,7 +4,7 @@ using Replication.Kv;
 using Replication.Storage.Files;
 using Replication.Storage.Inspection;
 using Replication.Tests.Storage.Engine;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -18,7 +18,7 @@ public sealed class QuorumRecoveryTests
     [Fact]
     public async Task The_node_that_is_left_goes_on_with_all_it_has_and_new_ones_join()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         int left = await LeaveOneAsync(cluster);
 
         QuorumRecovery recovery =
@@ -46,7 +46,7 @@ public sealed class QuorumRecoveryTests
     [Fact]
     public async Task A_recovery_happens_as_a_whole_or_not_at_all_and_is_written_down_before()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         InMemoryFileSystem disk = cluster.DiskOf(await LeaveOneAsync(cluster));
         List<InMemoryFileSystem> crashes = [];
         InterceptingFileSystem watched = new(disk, _ => crashes.Add(disk.CrashClone()));
@@ -73,7 +73,7 @@ public sealed class QuorumRecoveryTests
     [Fact]
     public async Task The_first_start_after_it_is_made_again_if_it_crashes()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         int left = await LeaveOneAsync(cluster);
         InMemoryFileSystem disk = cluster.DiskOf(left);
         QuorumRecovery.Execute(disk, ClusterId, Heading, Groups);
@@ -112,7 +112,7 @@ public sealed class QuorumRecoveryTests
     [Fact]
     public async Task What_can_not_be_recovered_is_refused_and_stays_as_it_is()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         int left = await LeaveOneAsync(cluster);
         InMemoryFileSystem disk = cluster.DiskOf(left);
 
@@ -138,7 +138,7 @@ public sealed class QuorumRecoveryTests
         StringComparison.Ordinal);
 
     /// <summary>Writes keys, and stops all nodes; the one to go on with was a follower that has them all.</summary>
-    private static async Task<int> LeaveOneAsync(HostCluster cluster)
+    private static async Task<int> LeaveOneAsync(TestCluster cluster)
     {
         ReplicaHost leader = await cluster.LeaderAsync();
         for (int i = 0; i < Keys; i++)

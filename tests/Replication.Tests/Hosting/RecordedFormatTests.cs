@@ -51,7 +51,7 @@ public sealed class RecordedFormatTests : BackupTestBase
     [Fact]
     public async Task New_groups_start_in_format_5_and_restored_ones_wait_for_their_own_gate()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(founders: [HostCluster.Member(1)]);
+        await using TestCluster cluster = await TestCluster.StartAsync(founders: [TestCluster.Member(1)]);
         Source = await cluster.LeaderAsync();
         await WriteAsync(Source);
         Assert.Equal((5, 5), FormatsOf(Source));
@@ -62,7 +62,7 @@ public sealed class RecordedFormatTests : BackupTestBase
         await RestoreToAsync(disk);
 
         bool isHeld = true;
-        await using HostCluster restored = new() { Configure = options => options.HoldUpgrade = isHeld };
+        await using TestCluster restored = new() { Configure = options => options.HoldUpgrade = isHeld };
         ReplicaHost host = await restored.StartNodeAsync(1, disk);
         await WriteAsync(host);
         Assert.Equal((4, 4), FormatsOf(host));
@@ -71,7 +71,7 @@ public sealed class RecordedFormatTests : BackupTestBase
         isHeld = false;
         await restored.StopNodeAsync(host);
         host = await restored.StartNodeAsync(1, disk);
-        await HostCluster.UntilAsync(() => FormatsOf(host) == (5, 5));
+        await Wait.UntilAsync(() => FormatsOf(host) == (5, 5));
     }
 
     private static byte[] GateEntry(bool isLog, bool isRecorded) => isLog
@@ -82,9 +82,9 @@ public sealed class RecordedFormatTests : BackupTestBase
 
     private static async Task WriteAsync(ReplicaHost host)
     {
-        await host.KeyValueStore(HostCluster.Store).PutStringAsync("k", "v");
-        await host.ReplicatedLog(LogSites.Name).AppendAsync(HostCluster.Bytes("a"));
-        await host.ReadBarrierAsync(HostCluster.Store);
+        await host.KeyValueStore(TestCluster.Store).PutStringAsync("k", "v");
+        await host.ReplicatedLog(LogSites.Name).AppendAsync(TestCluster.Bytes("a"));
+        await host.ReadBarrierAsync(TestCluster.Store);
         await host.ReadBarrierAsync(LogSites.Name);
     }
 
@@ -97,5 +97,5 @@ public sealed class RecordedFormatTests : BackupTestBase
     }
 
     private static (int Store, int Log) FormatsOf(ReplicaHost host) =>
-        (host.FindGroup(HostCluster.Store)!.Gate!.Format, host.FindGroup(LogSites.Name)!.Gate!.Format);
+        (host.FindGroup(TestCluster.Store)!.Gate!.Format, host.FindGroup(LogSites.Name)!.Gate!.Format);
 }

@@ -11,7 +11,7 @@ using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Transport.InMemory;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 

@@ -5,7 +5,7 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -18,7 +18,7 @@ public sealed class ReplicaHostTests
     public async Task Puts_that_come_together_share_entries_and_each_key_has_versions_of_its_own(
         bool isAtLeader, int keys)
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         KeyValueStore store =
             (await (isAtLeader ? cluster.LeaderAsync() : cluster.FollowerAsync())).KeyValueStore(Store);
         Task<KeyValueWriteResult>[] puts;
@@ -47,7 +47,7 @@ public sealed class ReplicaHostTests
     [Fact]
     public async Task What_one_node_writes_every_node_reads()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
 
         KeyValueWriteResult written = await leader.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v"));
@@ -63,7 +63,7 @@ public sealed class ReplicaHostTests
     [Fact]
     public async Task A_write_called_on_a_follower_is_committed_by_the_leader()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost follower = await cluster.FollowerAsync();
 
         KeyValueWriteResult written = await follower.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v"));
@@ -75,7 +75,7 @@ public sealed class ReplicaHostTests
     [Fact]
     public async Task Without_forwarding_a_follower_rejects_and_names_the_leader()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(options => options.ForwardWrites = false);
+        await using TestCluster cluster = await TestCluster.StartAsync(options => options.ForwardWrites = false);
         ReplicaHost leader = await cluster.LeaderAsync();
         ReplicaHost follower = await cluster.FollowerAsync();
 
@@ -91,8 +91,8 @@ public sealed class ReplicaHostTests
     [InlineData(false)]
     public async Task A_caller_goes_on_within_a_step_of_the_host_only_if_that_is_allowed(bool isAllowed)
     {
-        await using HostCluster cluster =
-            await HostCluster.StartAsync(options => options.AllowSynchronousContinuations = isAllowed);
+        await using TestCluster cluster =
+            await TestCluster.StartAsync(options => options.AllowSynchronousContinuations = isAllowed);
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
         int withinAStep = 0;
         for (int i = 0; i < 100; i++)
@@ -107,7 +107,7 @@ public sealed class ReplicaHostTests
     [Fact]
     public async Task Many_concurrent_writes_all_commit_and_each_gets_its_own_result()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         KeyValueStore[] stores = [.. cluster.Hosts.Select(host => host.KeyValueStore(Store))];
         await cluster.LeaderAsync();
 
@@ -124,7 +124,7 @@ public sealed class ReplicaHostTests
     [Fact]
     public async Task A_host_that_stops_hands_leadership_over_and_refuses_new_writes()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         KeyValueStore store = leader.KeyValueStore(Store);
         await store.PutAsync(Bytes("k"), Bytes("v"));
@@ -140,14 +140,14 @@ public sealed class ReplicaHostTests
     [Fact]
     public async Task A_leader_that_stops_passes_writes_on_to_the_next_one_and_says_who_it_is()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
-        KeyValueStore store = leader.KeyValueStore(HostCluster.Store);
+        KeyValueStore store = leader.KeyValueStore(TestCluster.Store);
         Task stopping = cluster.StopNodeAsync(leader);
         KeyValueWriteResult result;
         do
         {
-            result = await store.PutAsync(HostCluster.Bytes("a"), HostCluster.Bytes("b"));
+            result = await store.PutAsync(TestCluster.Bytes("a"), TestCluster.Bytes("b"));
             Assert.Equal(WriteOutcome.Committed, result.Outcome);
         }
         while (result.Leader == leader.NodeId);
@@ -158,14 +158,14 @@ public sealed class ReplicaHostTests
     [Fact]
     public async Task A_stop_does_not_wait_for_a_successor_that_is_gone()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(options => options.ElectionTimeoutMax =
+        await using TestCluster cluster = await TestCluster.StartAsync(options => options.ElectionTimeoutMax =
             options.NodeId.Value == 1 ? TimeSpan.FromSeconds(60) : options.ElectionTimeoutMax);
         ReplicaHost first = cluster.Hosts.Single(host => host.NodeId.Value == 1);
         ReplicaHost leader = await cluster.LeaderAsync();
-        Assert.True(leader == first || await leader.TransferLeadershipAsync(HostCluster.Store, first.NodeId));
+        Assert.True(leader == first || await leader.TransferLeadershipAsync(TestCluster.Store, first.NodeId));
         Assert.Same(first, await cluster.LeaderAsync());
         await Task.WhenAll(cluster.Hosts.Where(host => host != first).ToArray().Select(cluster.StopNodeAsync));
-        Assert.Equal(RaftRole.Leader, first.Status(HostCluster.Store).Raft.Role);
+        Assert.Equal(RaftRole.Leader, first.Status(TestCluster.Store).Raft.Role);
 
         // It believes in its peers, and in a hand-over to one of them, for a minute.
         await cluster.StopNodeAsync(first).WaitAsync(TimeSpan.FromSeconds(10));
@@ -174,7 +174,7 @@ public sealed class ReplicaHostTests
     [Fact]
     public async Task A_restarted_host_has_what_it_had()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost follower = await cluster.FollowerAsync();
         await follower.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v"));
         await cluster.StopNodeAsync(follower);
@@ -187,7 +187,7 @@ public sealed class ReplicaHostTests
     [Fact]
     public async Task Leadership_goes_to_the_node_that_is_named()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         ReplicaHost follower = await cluster.FollowerAsync();
         await leader.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v"));
@@ -200,7 +200,7 @@ public sealed class ReplicaHostTests
     [Fact]
     public async Task A_read_without_a_majority_fails_and_may_be_tried_again()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(options =>
+        await using TestCluster cluster = await TestCluster.StartAsync(options =>
             options.ReadTimeout = TimeSpan.FromMilliseconds(200));
         ReplicaHost follower = await cluster.FollowerAsync();
         cluster.Network.Isolate(follower.NodeId);
@@ -215,7 +215,7 @@ public sealed class ReplicaHostTests
     [Fact]
     public async Task A_write_cancelled_before_it_is_posted_did_nothing_and_one_cancelled_later_is_indeterminate()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         await leader.KeyValueStore(Store).GetAsync(Bytes("k"));
         cluster.Network.Isolate(leader.NodeId);

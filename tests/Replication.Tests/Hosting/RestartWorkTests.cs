@@ -64,7 +64,7 @@ public sealed class RestartWorkTests
 
         loop.Start([]);
         loop.Inbox.Post(batch);
-        await HostCluster.UntilAsync(() => log.DurableAddress > SegmentBytes);
+        await Wait.UntilAsync(() => log.DurableAddress > SegmentBytes);
         await loop.StopAsync();
 
         using LogStateFile state = LogStateFile.Open(disk.CrashClone(), "wal")!;
@@ -95,12 +95,12 @@ public sealed class RestartWorkTests
             });
             foreach (KeyValueBatch batch in batches)
             {
-                await HostCluster.UntilAsync(async () =>
+                await Wait.UntilAsync(async () =>
                     (await host.KeyValueStore("x").WriteAsync(batch)).Outcome == WriteOutcome.Committed);
             }
 
             LogIndex last = (await host.KeyValueStore("x").GetAsync(batches[^1].Operations[0].Key)).Version;
-            await HostCluster.UntilAsync(() => host.Status("x").CheckpointId.Index >= last);
+            await Wait.UntilAsync(() => host.Status("x").CheckpointId.Index >= last);
         }
     }
 

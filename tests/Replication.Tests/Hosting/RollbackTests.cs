@@ -6,7 +6,7 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Inspection;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -17,8 +17,8 @@ public sealed class RollbackTests
     public async Task A_node_that_lost_what_it_had_acknowledged_stops_for_good_and_the_others_go_on()
     {
         // One group only, and a catalog at rest: there the older copy could acknowledge what the newer one lacks.
-        await using HostCluster cluster =
-            await HostCluster.StartAsync(define: definition => definition.ReplicatedLogs.Clear());
+        await using TestCluster cluster =
+            await TestCluster.StartAsync(define: definition => definition.ReplicatedLogs.Clear());
         ReplicaHost follower = await cluster.FollowerAsync();
         int node = follower.NodeId.Value;
         await PutAsync(cluster, "before");
@@ -53,7 +53,7 @@ public sealed class RollbackTests
     [Fact]
     public async Task A_node_whose_log_alone_is_older_does_not_start()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost follower = await cluster.FollowerAsync();
         int node = follower.NodeId.Value;
         InMemoryFileSystem disk = cluster.DiskOf(node);
@@ -85,20 +85,16 @@ public sealed class RollbackTests
         target.Write(0, bytes);
     }
 
-    private static async Task PutAsync(HostCluster cluster, string key)
+    private static async Task PutAsync(TestCluster cluster, string key)
     {
         ReplicaHost leader = await cluster.LeaderAsync();
         KeyValueWriteResult result = await leader.KeyValueStore(Store).PutAsync(Bytes(key), Bytes("value"));
         Assert.Equal(WriteOutcome.Committed, result.Outcome);
     }
 
-    private static async Task CatchUpAsync(HostCluster cluster, ReplicaHost follower)
+    private static async Task CatchUpAsync(TestCluster cluster, ReplicaHost follower)
     {
         LogIndex committed = (await cluster.LeaderAsync()).Status(Store).Raft.CommitIndex;
-        using CancellationTokenSource patience = new(Patience);
-        while (follower.Status(Store).AppliedId.Index < committed)
-        {
-            await Task.Delay(5, patience.Token);
-        }
+        await Wait.UntilAsync(() => follower.Status(Store).AppliedId.Index >= committed);
     }
 }

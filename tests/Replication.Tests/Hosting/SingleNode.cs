@@ -5,9 +5,7 @@ using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 using Replication.Tests.StateMachines;
-using Replication.Transport.InMemory;
 
 namespace Replication.Tests.Hosting;
 
@@ -24,37 +22,31 @@ internal sealed class SingleNode : IDisposable
 
     public bool EnableRevisions { get; set; } = true;
 
-    public ClusterLevel MaxLevel { get; set; } = ClusterLevel.Record;
+    public ClusterLevel MaxLevel { get; set; } = FormatLevels.Newest;
 
     public static void Configure(ReplicaHostOptions options) =>
-        (options.ClusterId, options.NodeId, options.CheckpointLogBytes) = (HostCluster.ClusterId, Id, 64 << 10);
+        (options.ClusterId, options.NodeId, options.CheckpointLogBytes) = (TestCluster.ClusterId, Id, 64 << 10);
 
     public PhysicalFileSystem Initialize()
     {
         if (!DataDirectory.IsInitialized(Files))
         {
-            DataDirectory.Initialize(Files, HostCluster.ClusterId, Id, [HostCluster.Member(1)], Guid.NewGuid());
+            DataDirectory.Initialize(Files, TestCluster.ClusterId, Id, [TestCluster.Member(1)], Guid.NewGuid());
         }
 
         return Files;
     }
 
-    public Task<ReplicaHost> StartAsync(Action<ReplicaHostDefinition> define)
+    public Task<ReplicaHost> StartAsync(Action<ReplicaHostDefinition> define) => new TestCluster
     {
-        ReplicaHostDefinition definition = new()
+        Engines = Engines,
+        Configure = options =>
         {
-            Options = new ReplicaHostOptions(),
-            Directory = DataDirectory.Open(Initialize(), HostCluster.ClusterId, Id),
-            Records = new SegmentRecordLogFactory(),
-            Engines = Engines,
-            Transport = new InMemoryNetwork().CreateTransport(Id),
-        };
-        Configure(definition.Options);
-        definition.Options.StoreDefaults.EnableRevisions = EnableRevisions;
-        definition.Options.MaxLevel = MaxLevel;
-        define(definition);
-        return ReplicaHost.StartAsync(definition);
-    }
+            Configure(options);
+            (options.StoreDefaults.EnableRevisions, options.MaxLevel) = (EnableRevisions, MaxLevel);
+        },
+        Define = TestCluster.DefineNothing + define,
+    }.StartNodeAsync(1, Initialize());
 
     /// <summary>Starts group "x", writes a value if one is given, and stops. A large value is checkpointed.</summary>
     /// <returns>The number of keys, records or commands that the group holds.</returns>
@@ -76,11 +68,7 @@ internal sealed class SingleNode : IDisposable
             });
         }
 
-        using CancellationTokenSource limit = new(HostCluster.Patience);
-        while (value?.Length > 64 << 10 && host.Status("x").CheckpointId == LogId.Zero)
-        {
-            await Task.Delay(5, limit.Token);
-        }
+        await Wait.UntilAsync(() => (value?.Length ?? 0) <= 64 << 10 || host.Status("x").CheckpointId != LogId.Zero);
 
         return kind switch
         {

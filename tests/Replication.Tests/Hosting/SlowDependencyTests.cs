@@ -6,7 +6,7 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Tests.Groups;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -25,7 +25,7 @@ public sealed class SlowDependencyTests
     [InlineData("DisposeSnapshot")]
     public async Task A_blocked_state_machine_call_stalls_neither_consensus_nor_other_groups(string call)
     {
-        await using HostCluster cluster = await StartAsync(Patience);
+        await using TestCluster cluster = await StartAsync(Patience);
         await cluster.LeaderAsync(Store);
         ReplicaHost leader = await cluster.LeaderAsync(Group);
         ReplicatedStateMachine<GatedMachine> slow = leader.StateMachine<GatedMachine>(Group);
@@ -52,7 +52,7 @@ public sealed class SlowDependencyTests
     [Fact]
     public async Task A_leader_whose_machine_stays_blocked_hands_over()
     {
-        await using HostCluster cluster = await StartAsync(writeTimeout: TimeSpan.FromMilliseconds(500));
+        await using TestCluster cluster = await StartAsync(writeTimeout: TimeSpan.FromMilliseconds(500));
         ReplicaHost leader = await cluster.LeaderAsync(Group);
         using Gate gate = _machines[leader.NodeId].Block("Apply");
 
@@ -65,7 +65,7 @@ public sealed class SlowDependencyTests
     [Fact]
     public async Task Writes_are_rejected_while_timed_out_ones_still_wait_for_the_machine()
     {
-        await using HostCluster cluster = await StartAsync(writeTimeout: TimeSpan.FromMilliseconds(500), nodes: 1);
+        await using TestCluster cluster = await StartAsync(writeTimeout: TimeSpan.FromMilliseconds(500), nodes: 1);
         ReplicaHost host = await cluster.LeaderAsync(Group);
         ReplicatedStateMachine<GatedMachine> slow = host.StateMachine<GatedMachine>(Group);
         using Gate gate = _machines[host.NodeId].Block("Apply");
@@ -81,7 +81,7 @@ public sealed class SlowDependencyTests
     [Fact]
     public async Task Removal_ends_waiting_queries_and_disposes_the_machine_only_after_its_call()
     {
-        await using HostCluster cluster = await StartAsync(Patience, nodes: 1);
+        await using TestCluster cluster = await StartAsync(Patience, nodes: 1);
         ReplicaHost host = await cluster.LeaderAsync(Group);
         ReplicatedStateMachine<GatedMachine> slow = host.StateMachine<GatedMachine>(Group);
         using Gate gate = _machines[host.NodeId].Block("Apply");
@@ -102,7 +102,7 @@ public sealed class SlowDependencyTests
     [Fact]
     public async Task A_condition_or_delete_that_waits_for_the_disk_does_not_stall_consensus()
     {
-        await using HostCluster cluster = await StartAsync(Patience, nodes: 1);
+        await using TestCluster cluster = await StartAsync(Patience, nodes: 1);
         ReplicaHost host = await cluster.LeaderAsync();
         KeyValueWriteResult put = await host.KeyValueStore(Store)
             .WriteAsync(new KeyValueBatch().Put(Bytes("a"), Large).Put(Bytes("b"), Large));
@@ -133,11 +133,11 @@ public sealed class SlowDependencyTests
         Assert.Equal("new", Text((await store.GetAsync(Bytes("a"))).Value));
     }
 
-    private Task<HostCluster> StartAsync(TimeSpan writeTimeout, int nodes = 3) => HostCluster.StartAsync(
+    private Task<TestCluster> StartAsync(TimeSpan writeTimeout, int nodes = 3) => TestCluster.StartAsync(
         options => (options.CheckpointLogBytes, options.WriteTimeout, options.ReadTimeout) =
             (64 << 10, writeTimeout, Patience),
         definition => definition.StateMachines[Group] = _machines[definition.Options.NodeId] = new GatedMachine(),
-        founders: [.. Enumerable.Range(1, nodes).Select(Member)]);
+        founders: InMemory(nodes));
 
     private sealed class GatedMachine : IStateMachine, IDisposable
     {

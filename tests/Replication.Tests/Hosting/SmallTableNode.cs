@@ -10,7 +10,6 @@ using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Tests.Storage.Engine;
-using Replication.Transport.InMemory;
 
 namespace Replication.Tests.Hosting;
 
@@ -67,35 +66,28 @@ internal sealed class SmallTableNode : IKeyValueEngineFactory, IAsyncDisposable
     public static async Task<SmallTableNode> StartAsync(bool continuesInline = false)
     {
         SmallTableNode node = new();
-        DataDirectory.Initialize(node.Disk, node._cluster, new(1), [HostCluster.Member(1)], Guid.NewGuid());
+        DataDirectory.Initialize(node.Disk, node._cluster, new(1), [TestCluster.Member(1)], Guid.NewGuid());
         await node.OpenAsync(continuesInline);
         await node.Host.CreateGroupAsync(new(StoreName, GroupKind.KeyValueStore));
-        await HostCluster.UntilAsync(() => node.Store.Replica.Head is { IsUpgraded: true });
+        await Wait.UntilAsync(() => node.Store.Replica.Head is { IsUpgraded: true });
         return node;
     }
 
     public async Task OpenAsync(bool continuesInline = false)
     {
-        NodeId id = new(1);
-        Host = await ReplicaHost.StartAsync(new()
+        Host = await new TestCluster
         {
-            Options = new()
-            {
-                ClusterId = _cluster,
-                NodeId = id,
-                CheckpointLogBytes = 64 << 10,
-                WriteTimeout = HostCluster.Patience,
-                ReadTimeout = HostCluster.Patience,
-                AllowSynchronousContinuations = continuesInline,
-                StoreDefaults = { MaxHistoryBytes = 256 << 10 },
-            },
-            Directory = DataDirectory.Open(Files, _cluster, id),
-            Records = new SegmentRecordLogFactory(),
-            Transport = new InMemoryNetwork().CreateTransport(id),
+            Id = _cluster,
             Engines = this,
-            ReplicatedLogs = { LogName },
-        });
-        await HostCluster.UntilAsync(() => Host.Groups.All(group => Host.Status(group).Raft.Role == RaftRole.Leader));
+            Configure = options =>
+            {
+                (options.CheckpointLogBytes, options.StoreDefaults.MaxHistoryBytes) = (64 << 10, 256 << 10);
+                options.WriteTimeout = options.ReadTimeout = Patience;
+                options.AllowSynchronousContinuations = continuesInline;
+            },
+            Define = node => node.KeyValueStores.Clear(),
+        }.StartNodeAsync(1, Files);
+        await Wait.UntilAsync(() => Host.Groups.All(group => Host.Status(group).Raft.Role == RaftRole.Leader));
     }
 
     public LsmEngine EngineOf(string group) => (LsmEngine)Host.FindGroup(group)!.Engine!;

@@ -3,7 +3,7 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Tests.Kv.Revisions;
 using Replication.Tests.Storage.Engine;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -14,7 +14,7 @@ public sealed class SpillOnFullDiskTests
     {
         const int Keys = 20;
         TimeSpan timeout = Patience;
-        await using HostCluster cluster = await StoreClusters.StartAsync(1, options =>
+        await using TestCluster cluster = await StoreClusters.StartAsync(1, options =>
         {
             (options.MemoryLimitBytes, options.DiskReserveBytes) = (256 << 20, 16 << 20);
             options.WriteTimeout = timeout;

@@ -10,8 +10,8 @@ public sealed class UnknownGroupTests
     public async Task Only_lasting_messages_for_an_unknown_group_cause_a_warning()
     {
         ITransport? sender = null;
-        await using HostCluster cluster =
-            await HostCluster.StartAsync(wrap: transport => sender is null ? sender = transport : transport);
+        await using TestCluster cluster =
+            await TestCluster.StartAsync(wrap: transport => sender is null ? sender = transport : transport);
         TornTailTests.LineLog log = new();
         cluster.Loggers = log;
         await cluster.StopNodeAsync(cluster.Hosts.Single(host => host.NodeId.Value == 2));
@@ -19,7 +19,7 @@ public sealed class UnknownGroupTests
         (GroupId brief, GroupId lasting) = (new(0xb1), new(0xb2));
 
         Send(brief);
-        await HostCluster.UntilAsync(() =>
+        await Wait.UntilAsync(() =>
         {
             Send(lasting);
             return log.Lines.Any(line => line.Contains($"group {lasting},", StringComparison.Ordinal));

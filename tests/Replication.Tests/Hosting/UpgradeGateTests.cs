@@ -12,7 +12,7 @@ using Replication.Tests.Catalog;
 using Replication.Tests.Geo;
 using Replication.Tests.StateMachines;
 using Replication.Transport;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
@@ -26,7 +26,7 @@ public sealed class UpgradeGateTests
     public async Task One_node_holds_stores_and_logs_until_it_agrees(bool keepsRevisions, int storeFormat)
     {
         bool isHeld = true;
-        await using HostCluster cluster = await StartAsync(options =>
+        await using TestCluster cluster = await StartAsync(options =>
         {
             bool holds = isHeld && options.NodeId.Value == 3;
             options.HoldUpgrade = holds && keepsRevisions;
@@ -107,7 +107,7 @@ public sealed class UpgradeGateTests
     public async Task An_ignored_learner_does_not_count_as_upgraded()
     {
         int version = FormatLevels.ProtocolOf(GroupFormat.Upgraded) - 1;
-        await using HostCluster cluster = new()
+        await using TestCluster cluster = new()
         {
             Configure = CatalogCluster.WithoutRecord,
             Define = definition => definition.StateMachines.Add("machine", new CountingMachine()),
@@ -138,7 +138,7 @@ public sealed class UpgradeGateTests
         async Task RequireAsync() => await host.FindGroup("machine")!.Client.RequireUpgrade!("a test", default);
     }
 
-    private static async Task<ReplicaHost> LeadAsync(HostCluster cluster, string group, int node)
+    private static async Task<ReplicaHost> LeadAsync(TestCluster cluster, string group, int node)
     {
         ReplicaHost leader = await cluster.LeaderAsync(group);
         for (int attempt = 0; attempt < 20 && leader.NodeId.Value != node; attempt++)
@@ -156,17 +156,9 @@ public sealed class UpgradeGateTests
     private static (int Store, int Log) FormatsOf(ReplicaHost host) =>
         (GateOf(host, Store).Format, GateOf(host, LogSites.Name).Format);
 
-    internal sealed class OlderSecondNode(ITransport inner, Func<int> version) : ITransport
+    internal sealed class OlderSecondNode(ITransport inner, Func<int> version) : DelegatingTransport(inner)
     {
-        public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken) =>
-            inner.StartAsync(handler, cancellationToken);
-
-        public void Send(NodeId receiver, PeerMessage message) => inner.Send(receiver, message);
-
-        public void SetMembers(IReadOnlyList<ClusterMember> members) => inner.SetMembers(members);
-
-        public int ProtocolVersionOf(NodeId peer) => peer.Value == 2 ? version() : inner.ProtocolVersionOf(peer);
-
-        public ValueTask DisposeAsync() => inner.DisposeAsync();
+        public override int ProtocolVersionOf(NodeId peer) =>
+            peer.Value == 2 ? version() : base.ProtocolVersionOf(peer);
     }
 }

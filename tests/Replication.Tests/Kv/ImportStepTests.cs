@@ -6,7 +6,7 @@ using Replication.Kv.History;
 using Replication.Kv.Importing;
 using Replication.Tests.Geo;
 using static Replication.Kv.Importing.ImportStep;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Kv;
 

@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Replication.Kv;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Kv;
 
@@ -19,8 +18,8 @@ public sealed class StoreJsonTests
     [Fact]
     public async Task A_value_of_another_type_is_reported_with_its_key()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(founders: [HostCluster.Member(1)]);
-        KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(HostCluster.Store);
+        await using TestCluster cluster = await TestCluster.StartAsync(founders: [TestCluster.Member(1)]);
+        KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(TestCluster.Store);
         await store.PutStringAsync("odd", "text");
 
         var error = await Assert.ThrowsAsync<JsonException>(() => store.EnumerateJsonAsync<int>().LastAsync().AsTask());

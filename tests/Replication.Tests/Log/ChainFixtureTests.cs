@@ -2,8 +2,7 @@ using System.IO.Compression;
 using Replication.Log;
 using Replication.Storage.Files;
 using Replication.Tests.Encrypting;
-using Replication.Tests.Hosting;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Log;
 
@@ -30,7 +29,7 @@ public sealed class ChainFixtureTests : IDisposable
         }
 
         PhysicalFileSystem files = new(_root);
-        await using HostCluster cluster = new() { Configure = options => options.ReadTimeout = Patience };
+        await using TestCluster cluster = new() { Configure = options => options.ReadTimeout = Patience };
         ReplicatedLog log = (await cluster.StartNodeAsync(1, files)).ReplicatedLog(Name);
 
         Assert.Equal(["1", "2", "3"], await log.ReadAsync(1).Select(record => Text(record.Value)).ToListAsync());
@@ -38,7 +37,7 @@ public sealed class ChainFixtureTests : IDisposable
 
     private async Task WriteFixtureAsync()
     {
-        await using HostCluster cluster = await StartAsync(founders: [Member(1)]);
+        await using TestCluster cluster = await StartAsync(founders: [Member(1)]);
         ReplicatedLog log = (await cluster.LeaderAsync(Name)).ReplicatedLog(Name);
         await UntilAsync(() => !log.WriteBasis.IsNone);
         long session = (await log.OpenSessionAsync(TimeSpan.FromHours(1))).Id;

@@ -1,6 +1,5 @@
 using Replication.Kv;
 using Replication.Log;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Log;
 
@@ -55,7 +54,7 @@ internal static class LogStreams
         LogInfo before = await log.GetInfoAsync();
         Assert.True(before is { Count: > 1, Retention.MaxAge: not null });
         await log.SetRetentionAsync(before.Retention with { MaxBytes = before.SizeBytes - 1 });
-        await HostCluster.UntilAsync(() => log.LocalInfo!.Count < before.Count);
+        await Wait.UntilAsync(() => log.LocalInfo!.Count < before.Count);
         Assert.Equal(before.Count - 1, log.LocalInfo!.Count);
     }
 

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Kv;
 using Replication.Partitioning;
-using static Replication.Tests.Hosting.HostCluster;
 
 namespace Replication.Tests.Partitioning;
 

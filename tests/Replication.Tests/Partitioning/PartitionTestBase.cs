@@ -1,7 +1,6 @@
 using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Tests.Catalog;
-using Replication.Tests.Hosting;
 using Replication.Tests.Placement;
 
 namespace Replication.Tests.Partitioning;
@@ -11,7 +10,7 @@ public abstract class PartitionTestBase(int nodes = 1) : IAsyncLifetime, IDispos
 {
     private readonly CancellationTokenSource _patience = new(TimeSpan.FromMinutes(2));
 
-    private protected HostCluster Cluster { get; private set; } = null!;
+    private protected TestCluster Cluster { get; private set; } = null!;
 
     protected CancellationToken Patience => _patience.Token;
 

@@ -4,7 +4,7 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Partitioning;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Partitioning;
 

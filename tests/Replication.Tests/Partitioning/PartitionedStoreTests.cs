@@ -4,7 +4,7 @@ using Replication.Kv.Transactions;
 using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Tests.Catalog;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Partitioning;
 

@@ -3,9 +3,7 @@ using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Runtime;
 using Replication.Storage.Files;
-using Replication.Tests.Hosting;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
 
 namespace Replication.Tests.Placement;
 
@@ -14,7 +12,7 @@ public sealed class FullNodeTests
     [Fact]
     public async Task A_cluster_whose_nodes_are_all_full_accepts_writes_after_it_has_grown()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(2);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(2);
         await cluster.CreatePlacedAsync("a", replicas: 2, partitions: 4, GroupKind.ReplicatedLog);
         ReplicaHost host = cluster.Node(1);
         IReplicatedLog[] partitions = [.. PartitionName.GroupsOf("a", 4).Select(host.OpenLog)];

@@ -2,10 +2,8 @@ using System.Collections.Concurrent;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Messages;
-using Replication.Tests.Hosting;
 using Replication.Transport;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
 
 namespace Replication.Tests.Placement;
 
@@ -28,7 +26,7 @@ public sealed class IdlePartitionTests
     public async Task Idle_partitions_of_a_large_store_send_fewer_heartbeats()
     {
         ConcurrentDictionary<GroupId, TimeSpan> pauses = [];
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await PlacedCluster.StartAsync(2, wrap: transport => new FilteredPeers(transport)
             {
                 Drops = (_, message) =>

@@ -4,10 +4,9 @@ using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Tests.Catalog;
-using Replication.Tests.Hosting;
 using Replication.Transport;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Placement;
 
@@ -15,25 +14,19 @@ namespace Replication.Tests.Placement;
 internal static class PlacedCluster
 {
     /// <summary>Starts nodes that define no group.</summary>
-    public static Task<HostCluster> StartAsync(
+    public static Task<TestCluster> StartAsync(
         int nodes, Action<ReplicaHostOptions>? configure = null, Func<ITransport, ITransport>? wrap = null) =>
-        HostCluster.StartAsync(
+        TestCluster.StartAsync(
             options =>
             {
                 CatalogCluster.Configure(options);
                 configure?.Invoke(options);
             },
-            DefineNothing, founders: [.. Enumerable.Range(1, nodes).Select(Member)], wrap: wrap);
-
-    public static void DefineNothing(ReplicaHostDefinition definition)
-    {
-        definition.KeyValueStores.Clear();
-        definition.ReplicatedLogs.Clear();
-    }
+            DefineNothing, founders: InMemory(nodes), wrap: wrap);
 
     /// <summary>Creates a store, and waits until every running node knows it and has its replicas.</summary>
     public static async Task<StoreInfo> CreatePlacedAsync(
-        this HostCluster cluster, string name, int? replicas, int? partitions = null,
+        this TestCluster cluster, string name, int? replicas, int? partitions = null,
         GroupKind kind = GroupKind.KeyValueStore, ReplicaHost? via = null)
     {
         StoreLayout layout = new() { Replicas = replicas, Partitions = partitions };
@@ -57,7 +50,7 @@ internal static class PlacedCluster
     }
 
     /// <summary>Starts a node, and adds it as a learner to the catalog and the unplaced groups.</summary>
-    public static async Task<ReplicaHost> AddNodeAsync(this HostCluster cluster, int id)
+    public static async Task<ReplicaHost> AddNodeAsync(this TestCluster cluster, int id)
     {
         ReplicaHost via = cluster.First();
         ReplicaHost added = await cluster.StartJoinerAsync(id);
@@ -81,33 +74,33 @@ internal static class PlacedCluster
     });
 
     /// <summary>Gets the running hosts that have a replica, in order of id.</summary>
-    public static ReplicaHost[] HostsOf(this HostCluster cluster, string group) =>
+    public static ReplicaHost[] HostsOf(this TestCluster cluster, string group) =>
         [.. cluster.Hosts.Where(host => host.FindGroup(group) is not null).OrderBy(host => host.NodeId)];
 
-    public static int[] NodesOf(this HostCluster cluster, string group) =>
+    public static int[] NodesOf(this TestCluster cluster, string group) =>
         [.. cluster.HostsOf(group).Select(host => host.NodeId.Value)];
 
-    public static async Task<PlacedGroup> PlacementOfAsync(this HostCluster cluster, string group) =>
+    public static async Task<PlacedGroup> PlacementOfAsync(this TestCluster cluster, string group) =>
         (await ReadAsync(cluster)).Groups.Single(each => each.Name == group);
 
     /// <summary>Returns once the catalog has recorded the start of a move.</summary>
-    public static Task StartMoveAsync(this HostCluster cluster, string group, int from, int to) =>
+    public static Task StartMoveAsync(this TestCluster cluster, string group, int from, int to) =>
         UntilAsync(async () => (await RequestMoveAsync(cluster, group, from, to)).IsOn(new(to)));
 
     /// <summary>Moves a replica, and waits until the old node, if it runs, has freed it.</summary>
-    public static async Task MoveAsync(this HostCluster cluster, string group, int from, int to)
+    public static async Task MoveAsync(this TestCluster cluster, string group, int from, int to)
     {
         await UntilAsync(async () => (await RequestMoveAsync(cluster, group, from, to)).Nodes.Contains(new(to)));
         await UntilAsync(() => !cluster.NodesOf(group).Contains(from)
             && cluster.Node(to).FindGroup(group) is { Client.Presence.IsServingVoter: true });
     }
 
-    private static ReplicaHost First(this HostCluster cluster) => cluster.Hosts.MinBy(host => host.NodeId)!;
+    private static ReplicaHost First(this TestCluster cluster) => cluster.Hosts.MinBy(host => host.NodeId)!;
 
-    private static async Task<PlacementState> ReadAsync(HostCluster cluster) =>
+    private static async Task<PlacementState> ReadAsync(TestCluster cluster) =>
         (await RetryAsync(() => cluster.First().Placement.ReadAsync(default))).Placement;
 
-    private static async Task<PlacedGroup> RequestMoveAsync(HostCluster cluster, string group, int from, int to)
+    private static async Task<PlacedGroup> RequestMoveAsync(TestCluster cluster, string group, int from, int to)
     {
         PlacementState state = await ReadAsync(cluster);
         PlacedGroup placed = state.Groups.Single(each => each.Name == group);

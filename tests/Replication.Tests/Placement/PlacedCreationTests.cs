@@ -8,9 +8,8 @@ using Replication.Kv.Importing;
 using Replication.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Tests.Catalog;
-using Replication.Tests.Hosting;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Placement;
 
@@ -19,7 +18,7 @@ public sealed class PlacedCreationTests
     [Fact]
     public async Task A_learner_creates_lists_and_deletes_all_partitions_as_one_name()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(3);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(3);
         ReplicaHost learner = await cluster.AddNodeAsync(4);
         string[] groups = PartitionName.GroupsOf("a", 4);
 
@@ -49,7 +48,7 @@ public sealed class PlacedCreationTests
     public async Task Bad_layouts_and_taken_names_are_refused(bool hasRecord)
     {
         ClusterLevel level = hasRecord ? ClusterLevel.Record : ClusterLevel.Placement;
-        await using HostCluster cluster = await PlacedCluster.StartAsync(1, options =>
+        await using TestCluster cluster = await PlacedCluster.StartAsync(1, options =>
             (options.GroupCommitRules["safe"], options.MaxLevel) = (new CopyRule(2), level));
         ReplicaHost host = cluster.Node(1);
         foreach ((int length, int replicas, int partitions) in
@@ -83,7 +82,7 @@ public sealed class PlacedCreationTests
     [Fact]
     public async Task The_default_replicas_grow_to_three_with_the_cluster()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(1);
         ReplicaHost host = cluster.Node(1);
         Assert.Equal(3, (await cluster.CreatePlacedAsync("a", null, 1)).Replicas);
         await RetryAsync(() => host.OpenStore("a#0/1").PutAsync("k", "early"));
@@ -99,7 +98,7 @@ public sealed class PlacedCreationTests
     [Fact]
     public async Task A_drain_does_not_lower_the_default_replica_count()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(1);
         await cluster.AddNodeAsync(2);
         await RetryAsync(() => cluster.Node(1).Placement.ProposeAsync(new SetDraining(new(2), true), default));
 
@@ -109,7 +108,7 @@ public sealed class PlacedCreationTests
     [Fact]
     public async Task A_witness_learns_the_placement_and_gets_no_replica()
     {
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await CatalogCluster.StartAsync(Member(1), Member(2), Member(3) with { IsWitness = true });
 
         await RefusedAsync(CatalogError.TooFewNodes, "Node 3 is a witness", () => cluster.CreatePlacedAsync("a", 3));
@@ -127,7 +126,7 @@ public sealed class PlacedCreationTests
     {
         bool holds = true;
         int older = 2;
-        await using HostCluster cluster = await PlacedCluster.StartAsync(
+        await using TestCluster cluster = await PlacedCluster.StartAsync(
             3, options => options.HoldUpgrade = holds && options.NodeId.Value == 3,
             transport => new FilteredPeers(transport) { IsOlder = node => node.Value == Volatile.Read(ref older) });
         Task Create() => cluster.CreatePlacedAsync("a", 1);
@@ -152,7 +151,7 @@ public sealed class PlacedCreationTests
     [Fact]
     public async Task A_reused_name_starts_above_the_epoch_of_a_partition_that_the_caller_lacks()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(1);
         ReplicaHost joined = await cluster.AddNodeAsync(2);
         await cluster.CreatePlacedAsync("a", 1, 2);
         Assert.Equal(1, joined.FindGroup(joined.Groups[0])!.Duties!.Machine.PublishedHead!.Incarnation);
@@ -169,7 +168,7 @@ public sealed class PlacedCreationTests
     [Fact]
     public async Task Etcd_mode_and_placement_exclude_each_other()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(1);
         await cluster.CreatePlacedAsync("a", 1);
         await CreateAsync(cluster.Node(1), "etcd");
         await cluster.Node(1).KeyValueStore("etcd").Etcd.EnableAsync(default);

@@ -2,9 +2,7 @@ using Replication.Cluster.Placement;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Identity;
-using Replication.Tests.Hosting;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
 
 namespace Replication.Tests.Placement;
 
@@ -16,7 +14,7 @@ public sealed class PlacedMoveTests
     [Fact]
     public async Task A_replica_moves_away_and_back_with_every_write()
     {
-        await using HostCluster cluster = await StartAsync();
+        await using TestCluster cluster = await StartAsync();
         GroupId id = cluster.Node(1).FindGroup("a")!.Id;
         async Task MoveAndCheckAsync(int from, int to)
         {
@@ -51,7 +49,7 @@ public sealed class PlacedMoveTests
     [Fact]
     public async Task A_drain_resumes_after_all_nodes_lose_power_during_the_copy()
     {
-        await using HostCluster cluster = await StartAsync();
+        await using TestCluster cluster = await StartAsync();
         Volatile.Write(ref _withheld, cluster.Node(1).FindGroup("a")!.Id.Value);
         await RetryAsync(() => cluster.Node(4).Placement.ProposeAsync(new SetDraining(new(1), true), default));
         await UntilAsync(() => cluster.Node(2).Status("a").Raft.Membership.Find(new(4)) is not null);
@@ -74,7 +72,7 @@ public sealed class PlacedMoveTests
     [Fact]
     public async Task A_store_that_is_deleted_during_a_move_and_an_outage_leaves_nothing_to_its_successor()
     {
-        await using HostCluster cluster = await StartAsync();
+        await using TestCluster cluster = await StartAsync();
         Volatile.Write(ref _withheld, cluster.Node(1).FindGroup("a")!.Id.Value);
         await cluster.StartMoveAsync("a", 1, 4);
         await UntilAsync(() => cluster.NodesOf("a").Contains(4));
@@ -92,7 +90,7 @@ public sealed class PlacedMoveTests
     [Fact]
     public async Task Self_healing_replaces_a_dead_node_which_frees_its_replica_when_it_returns()
     {
-        await using HostCluster cluster = await StartAsync(options =>
+        await using TestCluster cluster = await StartAsync(options =>
             (options.SelfHealing, options.ReplaceVoterAfter) = (SelfHealingMode.On, TimeSpan.FromSeconds(4)));
 
         await cluster.StopNodeAsync(cluster.Node(3));
@@ -106,9 +104,9 @@ public sealed class PlacedMoveTests
     }
 
     // Store "a" is on nodes 1 to 3, and node 4 shares only the catalog with them.
-    private async Task<HostCluster> StartAsync(Action<ReplicaHostOptions>? configure = null)
+    private async Task<TestCluster> StartAsync(Action<ReplicaHostOptions>? configure = null)
     {
-        HostCluster cluster = await PlacedCluster.StartAsync(3, configure, transport => new FilteredPeers(transport)
+        TestCluster cluster = await PlacedCluster.StartAsync(3, configure, transport => new FilteredPeers(transport)
         {
             Drops = (to, message) => to.Value == 4 && message.Group.Value == Volatile.Read(ref _withheld),
         });

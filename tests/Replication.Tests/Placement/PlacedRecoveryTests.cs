@@ -9,10 +9,9 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
 using Replication.Tests.Catalog;
-using Replication.Tests.Hosting;
 using Replication.Transport;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Placement;
 
@@ -29,7 +28,7 @@ public sealed class PlacedRecoveryTests : IDisposable
         GroupId[]? heard = null;
         bool Drops(Raft.Primitives.NodeId to, PeerMessage message) =>
             to.Value == 1 && Volatile.Read(ref heard)?.Contains(message.Group) == false;
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await PlacedCluster.StartAsync(3, wrap: transport => new FilteredPeers(transport) { Drops = Drops });
         ReplicaHost one = cluster.Node(1);
         StoreInfo kept = await cluster.CreatePlacedAsync("kept", 3);
@@ -77,7 +76,7 @@ public sealed class PlacedRecoveryTests : IDisposable
     [Fact]
     public async Task A_group_without_a_majority_is_rescued_from_a_copy_of_its_crashed_survivor_and_replaced()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(1);
         ReplicaHost one = cluster.Node(1);
         await cluster.AddNodeAsync(2);
         await cluster.CreatePlacedAsync("a", 2);
@@ -92,7 +91,7 @@ public sealed class PlacedRecoveryTests : IDisposable
         // Without a leader, the survivor cannot apply its log.
         Assert.True(one.Status("a").AppliedId.Index < one.Status("a").Raft.LastLogId.Index);
         QuorumRecovery.Execute(copy, ClusterId, "test");
-        await using HostCluster isolated = NewCluster();
+        await using TestCluster isolated = NewCluster();
         ReplicaHost rescuer = await isolated.StartNodeAsync(1, copy);
         string? saved = await RetryAsync(() => rescuer.OpenStore("a").GetStringAsync("k"));
         await DeleteAsync(one, "a");
@@ -117,7 +116,7 @@ public sealed class PlacedRecoveryTests : IDisposable
             await ZipFile.CreateFromDirectoryAsync(_root, path);
         }
 
-        await using HostCluster cluster = NewCluster();
+        await using TestCluster cluster = NewCluster();
         ReplicaHost host = await cluster.StartNodeAsync(1, new PhysicalFileSystem(_root));
 
         IReadOnlyList<StoreInfo> stores = await RetryAsync(() => host.ListStoresAsync());
@@ -127,8 +126,8 @@ public sealed class PlacedRecoveryTests : IDisposable
         Assert.Equal(host.NodeId, Assert.Single(host.Placement.View.Placement.Draining));
     }
 
-    private static HostCluster NewCluster() =>
-        new() { Configure = CatalogCluster.Configure, Define = PlacedCluster.DefineNothing };
+    private static TestCluster NewCluster() =>
+        new() { Configure = CatalogCluster.Configure, Define = TestCluster.DefineNothing };
 
     private static Task CheckpointAsync(ReplicaHost host)
     {
@@ -142,7 +141,7 @@ public sealed class PlacedRecoveryTests : IDisposable
     {
         PhysicalFileSystem disk = new(_root);
         DataDirectory.Initialize(disk, ClusterId, new(1), [Member(1)], Guid.NewGuid());
-        await using HostCluster cluster = NewCluster();
+        await using TestCluster cluster = NewCluster();
         ReplicaHost host = await cluster.StartNodeAsync(1, disk);
         await cluster.CreatePlacedAsync("a", 1, 2);
         await cluster.CreatePlacedAsync("log", 1, 2, GroupKind.ReplicatedLog);

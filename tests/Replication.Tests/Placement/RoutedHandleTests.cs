@@ -2,7 +2,6 @@ using Replication.Errors;
 using Replication.Invoking.Routing;
 using Replication.Kv;
 using Replication.Primitives;
-using Replication.Tests.Hosting;
 using static Replication.Tests.Catalog.CatalogCluster;
 
 namespace Replication.Tests.Placement;
@@ -12,7 +11,7 @@ public sealed class RoutedHandleTests
     [Fact]
     public async Task A_handle_follows_its_group_away_and_back_and_fails_when_cut_off()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(2);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(2);
         await cluster.CreatePlacedAsync("a", replicas: 1);
         int owner = cluster.NodesOf("a")[0], other = 3 - owner;
         IKeyValueStore store = cluster.Node(other).OpenStore("a");
@@ -44,10 +43,8 @@ public sealed class RoutedHandleTests
             byte[] bytes = [key];
             KeyValueTransaction once =
                 new KeyValueTransaction().If(TxnCondition.Absent(bytes)).Then(TxnOperation.Put(bytes, bytes));
-            while ((await store.CommitAsync(once, default, patience.Token)).Outcome != WriteOutcome.Committed)
-            {
-                await Task.Delay(20, patience.Token);
-            }
+            await Wait.UntilAsync(
+                async () => (await store.CommitAsync(once, default, patience.Token)).Outcome == WriteOutcome.Committed);
 
             Assert.True(await changes.MoveNextAsync());
             Assert.Equal(key, changes.Current.Item.Key.Span[0]);
@@ -57,9 +54,9 @@ public sealed class RoutedHandleTests
     [Fact]
     public async Task A_stream_that_never_opens_fails_instead_of_waiting()
     {
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await PlacedCluster.StartAsync(1, options => options.WriteTimeout = TimeSpan.FromSeconds(1));
-        using CancellationTokenSource patience = new(HostCluster.Patience);
+        using CancellationTokenSource patience = new(Wait.Patience);
 
         IAsyncEnumerable<int> stream = CallsOf(cluster).StreamAsync<int>(
             (_, _) => throw new QuorumUnavailableException("", RejectReason.NotLeader, default), true, patience.Token);
@@ -72,7 +69,7 @@ public sealed class RoutedHandleTests
     [InlineData(7, 2)]
     public async Task An_unknown_outcome_is_retried_only_with_an_id_and_never_becomes_a_rejection(int id, int attempts)
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(1);
         int made = 0;
 
         WriteOutcome outcome = await CallsOf(cluster).WriteAsync<WriteOutcome>(
@@ -85,7 +82,7 @@ public sealed class RoutedHandleTests
     [Fact]
     public async Task A_later_attempt_ends_at_the_deadline_of_the_call()
     {
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await PlacedCluster.StartAsync(1, options => options.WriteTimeout = TimeSpan.FromSeconds(1));
         int made = 0;
 
@@ -97,8 +94,8 @@ public sealed class RoutedHandleTests
             },
             default, new(result => (result, RejectReason.NotLeader), (failed, _) => failed), default);
 
-        Assert.Equal(WriteOutcome.Rejected, await write.AsTask().WaitAsync(HostCluster.Patience));
+        Assert.Equal(WriteOutcome.Rejected, await write.AsTask().WaitAsync(Wait.Patience));
     }
 
-    private static RoutedCalls<int> CallsOf(HostCluster cluster) => new(cluster.Node(1).Router, "a", (_, _) => 0);
+    private static RoutedCalls<int> CallsOf(TestCluster cluster) => new(cluster.Node(1).Router, "a", (_, _) => 0);
 }

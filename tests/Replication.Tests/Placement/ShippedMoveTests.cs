@@ -3,9 +3,7 @@ using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Encrypting;
-using Replication.Tests.Hosting;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
 
 namespace Replication.Tests.Placement;
 
@@ -18,7 +16,7 @@ public sealed class ShippedMoveTests
     public async Task An_encrypted_replica_moves_there_and_back_between_nodes_with_different_keys()
     {
         TestKeys[] keys = [new(), new()];
-        await using HostCluster cluster = await StartAsync(node => node.KeyWrapper = keys[node.NodeId.Value - 1]);
+        await using TestCluster cluster = await StartAsync(node => node.KeyWrapper = keys[node.NodeId.Value - 1]);
         string folder = $"{cluster.Node(1).FindGroup("a")!.Id}";
         foreach ((int from, int to) in new[] { (1, 2), (2, 1) })
         {
@@ -44,7 +42,7 @@ public sealed class ShippedMoveTests
     [Fact]
     public async Task A_drain_reports_a_target_that_is_above_its_reserve_but_too_small_for_the_copy()
     {
-        await using HostCluster cluster = await StartAsync(_ => { });
+        await using TestCluster cluster = await StartAsync(_ => { });
         InMemoryFileSystem disk = cluster.DiskOf(2);
         disk.CapacityBytes -= disk.GetFreeBytes() - new ReplicaHostOptions().DiskReserveBytes - (2 << 20);
 
@@ -57,9 +55,9 @@ public sealed class ShippedMoveTests
 
     private static string ValueOf(int key) => Marker.Text + Convert.ToBase64String(Marker.Value(48_000, key));
 
-    private static async Task<HostCluster> StartAsync(Action<ReplicaHostOptions> configure)
+    private static async Task<TestCluster> StartAsync(Action<ReplicaHostOptions> configure)
     {
-        HostCluster cluster = await PlacedCluster.StartAsync(1, options =>
+        TestCluster cluster = await PlacedCluster.StartAsync(1, options =>
         {
             options.CheckpointLogBytes = 1 << 20;
             configure(options);

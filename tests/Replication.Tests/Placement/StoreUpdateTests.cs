@@ -9,9 +9,8 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Backup.Scheduling;
 using Replication.Tests.Catalog;
-using Replication.Tests.Hosting;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Placement;
 
@@ -22,7 +21,7 @@ public sealed class StoreUpdateTests
     [InlineData("created")]
     public async Task A_store_keeps_its_ids_and_data_when_it_is_placed_shrinks_and_grows(string name)
     {
-        await using HostCluster cluster = await StartWithRecordAsync();
+        await using TestCluster cluster = await StartWithRecordAsync();
         GroupId id = name == Store ? GroupId.FromName(name) : (await CreateAsync(cluster.Node(1), name)).Id;
         IKeyValueStore store = cluster.Node(1).OpenStore(name);
         await RetryAsync(() => store.PutAsync("k", "v"));
@@ -46,7 +45,7 @@ public sealed class StoreUpdateTests
     [Fact]
     public async Task Nodes_that_were_down_or_join_later_give_up_a_declared_store_and_can_take_it()
     {
-        await using HostCluster cluster = await StartWithRecordAsync();
+        await using TestCluster cluster = await StartWithRecordAsync();
         await PutAsync(cluster.Node(1), Store, "v");
         await cluster.StopNodeAsync(cluster.Node(2));
         await UpdateAsync(cluster, Store, 2);
@@ -63,7 +62,7 @@ public sealed class StoreUpdateTests
     public async Task A_restore_has_the_new_count_and_no_declaration_founds_the_store_again()
     {
         MemoryStorage storage = new();
-        await using (HostCluster old = await StartWithRecordAsync(Member(1)))
+        await using (TestCluster old = await StartWithRecordAsync(Member(1)))
         {
             await PutAsync(old.Node(1), Store, "old");
             await old.Node(1).BackupAsync(storage);
@@ -74,7 +73,7 @@ public sealed class StoreUpdateTests
 
         RestoreOptions options = new() { Members = [Member(1), Member(2)] };
         options.PlanId = (await BackupArchive.PlanRestoreAsync(storage, ClusterId, options)).Id;
-        await using HostCluster cluster = new() { Configure = CatalogCluster.Configure };
+        await using TestCluster cluster = new() { Configure = CatalogCluster.Configure };
         for (int node = 1; node <= 2; node++)
         {
             InMemoryFileSystem disk = new();
@@ -84,7 +83,7 @@ public sealed class StoreUpdateTests
 
         Assert.Single(cluster.NodesOf(Store));
         Assert.Equal(1, (await RetryAsync(() => cluster.Node(1).ListStoresAsync())).Single(s => s.Name == Store).Replicas);
-        await UntilRecordedAsync(cluster);
+        await cluster.UntilRecordedAsync();
         await cluster.AddNodeAsync(3);
         await UpdateAsync(cluster, Store, 3);
         Assert.Single(cluster.Hosts.Select(host => host.FindGroup(Store)!.Client.IdBase).Distinct());
@@ -94,7 +93,7 @@ public sealed class StoreUpdateTests
     [Fact]
     public async Task All_partitions_change_together_and_their_moves_show_bytes()
     {
-        await using HostCluster cluster = await StartWithRecordAsync(Member(1));
+        await using TestCluster cluster = await StartWithRecordAsync(Member(1));
         ReplicaHost host = cluster.Node(1);
         await cluster.CreatePlacedAsync("a", 1, 2, GroupKind.ReplicatedLog);
         await RetryAsync(() => host.OpenLog("a#0/2").AppendStringAsync(new string('x', 100_000)));
@@ -111,7 +110,7 @@ public sealed class StoreUpdateTests
     [Fact]
     public async Task A_witness_leaves_a_store_that_is_placed()
     {
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await StartWithRecordAsync(Member(1), Member(2), Member(3) with { IsWitness = true });
         await RefusedAsync<CatalogException>(cluster, Store, 3, "Node 3 is a witness");
 
@@ -123,7 +122,7 @@ public sealed class StoreUpdateTests
     [Fact]
     public async Task A_group_with_hand_chosen_members_returns_to_every_node()
     {
-        await using HostCluster cluster = await StartWithRecordAsync();
+        await using TestCluster cluster = await StartWithRecordAsync();
         await RetryAsync(() => cluster.Node(1).ChangeMembershipAsync(Store, new() { Removed = [new(3)] }));
 
         await UpdateAsync(cluster, Store, null);
@@ -134,12 +133,12 @@ public sealed class StoreUpdateTests
     [Fact]
     public async Task What_cannot_work_is_refused_and_changes_nothing()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(options =>
+        await using TestCluster cluster = await TestCluster.StartAsync(options =>
         {
             CatalogCluster.Configure(options);
             options.GroupCommitRules["audit"] = CopyRule.Parse("copies=2");
         });
-        await UntilRecordedAsync(cluster);
+        await cluster.UntilRecordedAsync();
         await cluster.CreatePlacedAsync("a", 1, 1);
         await RetryAsync(async () =>
         {
@@ -162,25 +161,22 @@ public sealed class StoreUpdateTests
     [Fact]
     public async Task A_held_upgrade_refuses_the_change()
     {
-        await using HostCluster cluster =
-            await HostCluster.StartAsync(options => options.HoldUpgrade = true, founders: [Member(1)]);
+        await using TestCluster cluster =
+            await TestCluster.StartAsync(options => options.HoldUpgrade = true, founders: [Member(1)]);
 
         await RefusedAsync<CatalogException>(cluster, Store, 1, "without HoldUpgrade");
 
         Assert.Null(cluster.Node(1).CatalogGroup);
     }
 
-    private static async Task<HostCluster> StartWithRecordAsync(params ClusterMember[] founders)
+    private static async Task<TestCluster> StartWithRecordAsync(params ClusterMember[] founders)
     {
-        HostCluster cluster = await CatalogCluster.StartAsync(founders);
-        await UntilRecordedAsync(cluster);
+        TestCluster cluster = await CatalogCluster.StartAsync(founders);
+        await cluster.UntilRecordedAsync();
         return cluster;
     }
 
-    private static Task UntilRecordedAsync(HostCluster cluster) =>
-        UntilAsync(() => cluster.Hosts.All(host => host.Placement.View.Catalog.HasRecord));
-
-    private static async Task UpdateAsync(HostCluster cluster, string name, int? replicas)
+    private static async Task UpdateAsync(TestCluster cluster, string name, int? replicas)
     {
         await RetryAsync(async () =>
         {
@@ -190,7 +186,7 @@ public sealed class StoreUpdateTests
         await UntilAsync(() => replicas is null || cluster.NodesOf(name).Length == replicas);
     }
 
-    private static async Task RefusedAsync<T>(HostCluster cluster, string name, int? replicas, string reason)
+    private static async Task RefusedAsync<T>(TestCluster cluster, string name, int? replicas, string reason)
         where T : Exception
     {
         T error = await Assert.ThrowsAsync<T>(() => UpdateAsync(cluster, name, replicas));

@@ -5,10 +5,9 @@ using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Catalog;
-using Replication.Tests.Hosting;
 using Replication.Tests.Placement;
 using Replication.Transport;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 using static Replication.Tests.Recovery.LostNodesTests;
 
 namespace Replication.Tests.Recovery;
@@ -20,7 +19,7 @@ public sealed class CancelTests
     public async Task A_cancel_needs_every_survivor_and_keeps_the_refusals_of_a_finished_recovery()
     {
         Interruption interruption = new(RecoveryStage.Fence) { Number = 2 };
-        await using HostCluster cluster = await PlacedCluster.StartAsync(4, wrap: interruption.Wrap);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(4, wrap: interruption.Wrap);
         await (await LoseAsync(cluster, 4)).Recovery.RecoverAsync(Request(4), default);
         await LoseAsync(cluster, 3);
         ReplicaHost one = await cluster.StartNodeAsync(1, await interruption.CrashAsync(cluster, Request(3)));
@@ -41,7 +40,7 @@ public sealed class CancelTests
     {
         Interruption first = new(RecoveryStage.Hold);
         Interruption second = new(RecoveryStage.Fence) { Via = 2, Number = 2 };
-        await using HostCluster cluster = await PlacedCluster.StartAsync(
+        await using TestCluster cluster = await PlacedCluster.StartAsync(
             6, wrap: transport => first.Wrap(second.Wrap(transport)));
         await LoseAsync(cluster, 4, 5, 6);
         await first.CrashAsync(cluster, Request(4, 5, 6));
@@ -56,7 +55,7 @@ public sealed class CancelTests
     public async Task A_cancel_is_refused_if_release_0_4_has_held_a_replica()
     {
         Interruption interruption = new(RecoveryStage.Hold);
-        await using HostCluster cluster = await PlacedCluster.StartAsync(4, wrap: interruption.Wrap);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(4, wrap: interruption.Wrap);
         await LoseAsync(cluster, 3, 4);
         InMemoryFileSystem disk = await interruption.CrashAsync(cluster, Request(3, 4));
 
@@ -71,7 +70,7 @@ public sealed class CancelTests
     public async Task A_cancel_names_a_survivor_that_runs_release_0_4()
     {
         Interruption interruption = new(RecoveryStage.Fence);
-        await using HostCluster cluster = await PlacedCluster.StartAsync(
+        await using TestCluster cluster = await PlacedCluster.StartAsync(
             3, wrap: inner => interruption.Wrap(new FilteredPeers(inner) { IsOlder = IsOlder, OlderVersion = 7 }));
         await LoseAsync(cluster, 3);
         ReplicaHost one = await cluster.StartNodeAsync(1, await interruption.CrashAsync(cluster, Request(3)));
@@ -86,8 +85,8 @@ public sealed class CancelTests
     [Fact]
     public async Task A_notice_has_the_cut_of_its_own_recovery_after_later_ones_and_stops_only_its_directory()
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(
-            CatalogCluster.Configure, founders: [.. Enumerable.Range(1, 4).Select(Member)]);
+        await using TestCluster cluster = await TestCluster.StartAsync(
+            CatalogCluster.Configure, founders: InMemory(4));
         await WriteAsync(cluster, Store);
         ReplicaHost one = await LoseAsync(cluster, 3, 4);
         RecoveryPlan first = (await one.Recovery.RecoverAsync(Request(3, 4), default)).Run.Plan!;
@@ -110,7 +109,7 @@ public sealed class CancelTests
     [Fact]
     public async Task A_run_names_a_survivor_that_fails_after_it_has_completed_the_stage()
     {
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await PlacedCluster.StartAsync(4, wrap: inner => new FilteredPeers(inner) { Drops = IsThirdFenced });
         ReplicaHost one = await LoseAsync(cluster, 4);
         Task refused = RefusedAsync(one, Request(4), "no response from node 2.");

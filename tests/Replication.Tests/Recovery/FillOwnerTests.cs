@@ -7,7 +7,6 @@ using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.Tests.Backup.Scheduling;
-using Replication.Tests.Hosting;
 using Replication.Tests.Placement;
 using static Replication.Tests.Catalog.CatalogCluster;
 using static Replication.Tests.Recovery.LostNodesTests;
@@ -21,14 +20,14 @@ public sealed class FillOwnerTests
     public async Task A_backup_of_another_cluster_with_the_same_id_needs_consent()
     {
         MemoryStorage staging = new();
-        await using (HostCluster other = await PlacedCluster.StartAsync(1))
+        await using (TestCluster other = await PlacedCluster.StartAsync(1))
         {
             await other.CreatePlacedAsync("p", 1, 2);
             await WriteAsync(other, PartitionName.GroupsOf("p", 2));
             await RetryAsync(() => other.Node(1).BackupAsync(staging));
         }
 
-        await using HostCluster cluster = await PlacedCluster.StartAsync(2);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(2);
         await cluster.CreatePlacedAsync("p", 1, 2);
         string lost = PartitionName.GroupsOf("p", 2).Except(cluster.Node(1).Groups).Single();
         ReplicaHost one = await LoseAsync(cluster, 2);

@@ -3,7 +3,6 @@ using Replication.Cluster.Recovery.Shell;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Tests.Catalog;
-using Replication.Tests.Hosting;
 using Replication.Tests.Placement;
 using Replication.Transport;
 
@@ -24,10 +23,10 @@ internal sealed class Interruption(RecoveryStage stage)
 
     public FilteredPeers Wrap(ITransport transport) => new(transport) { Drops = Drops };
 
-    public async Task<InMemoryFileSystem> CrashAsync(HostCluster cluster, RecoveryRequest request)
+    public async Task<InMemoryFileSystem> CrashAsync(TestCluster cluster, RecoveryRequest request)
     {
         Task run = cluster.Node(Via).Recovery.RecoverAsync(request, default);
-        await _reached.Task.WaitAsync(HostCluster.Patience);
+        await _reached.Task.WaitAsync(Wait.Patience);
         InMemoryFileSystem crashed = await cluster.CutPowerAsync(Via);
         await Assert.ThrowsAsync<ObjectDisposedException>(() => run);
         _isOver = true;

@@ -11,12 +11,11 @@ using Replication.Storage.Files;
 using Replication.Storage.Inspection;
 using Replication.Tests.Backup.Scheduling;
 using Replication.Tests.Catalog;
-using Replication.Tests.Hosting;
 using Replication.Tests.Placement;
 using Replication.Tests.StateMachines;
 using Replication.Transport;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Recovery;
 
@@ -29,7 +28,7 @@ public sealed class LostNodesTests : IDisposable
     [Fact]
     public async Task Only_groups_without_a_majority_get_a_new_epoch_and_all_regain_their_replicas()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(5);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(5);
         await cluster.CreatePlacedAsync("p", 3, 3);
         string[] groups = PartitionName.GroupsOf("p", 3);
         await WriteAsync(cluster, groups);
@@ -58,7 +57,7 @@ public sealed class LostNodesTests : IDisposable
     public async Task An_interrupted_recovery_of_the_catalog_resumes_its_plan_and_later_nodes_refuse_the_lost_ones()
     {
         Interruption interruption = new(RecoveryStage.Prepare);
-        await using HostCluster cluster = await PlacedCluster.StartAsync(5, wrap: interruption.Wrap);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(5, wrap: interruption.Wrap);
         await CreateAsync(cluster.Node(1), "a");
         await WriteAsync(cluster, "a");
         KeyValueStore handle = cluster.Node(2).KeyValueStore("a");
@@ -85,7 +84,7 @@ public sealed class LostNodesTests : IDisposable
     public async Task A_repeat_without_names_still_refuses_a_lost_node_that_responds()
     {
         Interruption interruption = new(RecoveryStage.Fence);
-        await using HostCluster cluster = await PlacedCluster.StartAsync(3, wrap: interruption.Wrap);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(3, wrap: interruption.Wrap);
         await LoseAsync(cluster, 3);
         ReplicaHost one = await cluster.StartNodeAsync(1, await interruption.CrashAsync(cluster, Request(3)));
         await cluster.StartNodeAsync(3);
@@ -100,8 +99,8 @@ public sealed class LostNodesTests : IDisposable
     {
         bool hasCode = true;
         Interruption interruption = new(RecoveryStage.Prepare);
-        await using HostCluster cluster = await HostCluster.StartAsync(
-            Configure, Define, founders: [.. Enumerable.Range(1, 4).Select(Member)], wrap: interruption.Wrap);
+        await using TestCluster cluster = await TestCluster.StartAsync(
+            Configure, Define, founders: InMemory(4), wrap: interruption.Wrap);
         await Task.WhenAll(cluster.Hosts.Select(ReachAsync));
         await UntilAsync(() => cluster.Hosts.All(host => host.Placement.View.Catalog.Find("x") is not null));
         await LoseAsync(cluster, 3, 4);
@@ -118,7 +117,7 @@ public sealed class LostNodesTests : IDisposable
 
         void Define(ReplicaHostDefinition definition)
         {
-            PlacedCluster.DefineNothing(definition);
+            TestCluster.DefineNothing(definition);
             if (hasCode)
             {
                 definition.StateMachines.Add("x", new CountingMachine());
@@ -144,7 +143,7 @@ public sealed class LostNodesTests : IDisposable
     public async Task The_offline_command_ends_an_unfinished_recovery_and_what_it_loses_can_be_emptied()
     {
         Interruption interruption = new(RecoveryStage.Prepare);
-        await using HostCluster cluster = await PlacedCluster.StartAsync(4, wrap: interruption.Wrap);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(4, wrap: interruption.Wrap);
         await CreateAsync(cluster.Node(1), "a");
         await cluster.CreatePlacedAsync("p", 1, 4);
         string[] groups = PartitionName.GroupsOf("p", 4);
@@ -171,11 +170,11 @@ public sealed class LostNodesTests : IDisposable
     public async Task A_witness_that_is_ahead_of_the_only_data_replica_does_not_block_it()
     {
         // A second group might not reach node 2 before it is isolated, and would then have no survivor.
-        await using HostCluster cluster = await HostCluster.StartAsync(
+        await using TestCluster cluster = await TestCluster.StartAsync(
             Configure, definition => definition.ReplicatedLogs.Clear(),
             founders: [Member(1), Member(2), Member(3) with { IsWitness = true }]);
         await WriteAsync(cluster, Store);
-        await UntilRecordedAsync(cluster);
+        await cluster.UntilRecordedAsync();
         cluster.Network.Isolate(new(2));
         await PutAsync(cluster.Node(1), Store, "lost");
         ReplicaHost two = await LoseAsync(cluster, 1);
@@ -195,12 +194,12 @@ public sealed class LostNodesTests : IDisposable
     public async Task A_damaged_newest_replica_holds_back_only_its_group_until_its_node_is_given_up()
     {
         // As after a compaction, the damaged replica cannot pass on the entries that its peer lacks.
-        await using HostCluster cluster = await HostCluster.StartAsync(
-            Configure, founders: [.. Enumerable.Range(1, 4).Select(Member)],
+        await using TestCluster cluster = await TestCluster.StartAsync(
+            Configure, founders: InMemory(4),
             wrap: transport => new FilteredPeers(transport) { Drops = (_, message) => message is RepairEntries });
         await CreateAsync(cluster.Node(1), "a");
         await WriteAsync(cluster, Store, "a");
-        await UntilRecordedAsync(cluster);
+        await cluster.UntilRecordedAsync();
         await cluster.StopNodeAsync(cluster.Node(1));
         ReplicaHost two = cluster.Node(2);
         await PutAsync(two, Store, new Random(1).GetHexString(100_000));
@@ -229,8 +228,8 @@ public sealed class LostNodesTests : IDisposable
     [Fact]
     public async Task A_learner_continues_alone_and_a_lost_learner_leaves()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync(Member(1));
-        await UntilRecordedAsync(cluster);
+        await using TestCluster cluster = await CatalogCluster.StartAsync(Member(1));
+        await cluster.UntilRecordedAsync();
         ReplicaHost two = await cluster.AddNodeAsync(2);
         await cluster.AddNodeAsync(3);
         await WriteAsync(cluster, Store);
@@ -247,7 +246,7 @@ public sealed class LostNodesTests : IDisposable
     [Fact]
     public async Task A_partition_without_a_survivor_is_unavailable_until_it_is_filled_or_emptied()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(3);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(3);
         await cluster.CreatePlacedAsync("p", 1, 3);
         await cluster.CreatePlacedAsync("log", 1, 3, GroupKind.ReplicatedLog);
         ReplicaHost one = cluster.Node(1);
@@ -284,7 +283,7 @@ public sealed class LostNodesTests : IDisposable
     [Fact]
     public async Task A_fill_excludes_other_recoveries_and_the_same_command_resumes_it()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(4);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(4);
         await cluster.CreatePlacedAsync("p", 1, 4);
         (ReplicaHost one, ReplicaHost two) = (cluster.Node(1), cluster.Node(2));
         string[] lost = [.. PartitionName.GroupsOf("p", 4).Except(one.Groups).Except(two.Groups)];
@@ -316,10 +315,10 @@ public sealed class LostNodesTests : IDisposable
     [Fact]
     public async Task A_pinned_store_without_a_survivor_is_unavailable_until_it_is_emptied()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync(Member(1), Member(2));
+        await using TestCluster cluster = await CatalogCluster.StartAsync(Member(1), Member(2));
         ReplicaHost one = cluster.Node(1);
         await WriteAsync(cluster, Store);
-        await UntilRecordedAsync(cluster);
+        await cluster.UntilRecordedAsync();
         await RetryAsync(() => one.ChangeMembershipAsync(Store, new() { Removed = [new(2)] }));
         await UntilAsync(() => one.Placement.View.Placement.Roster.Groups.Values.Any(group => group.IsPinned));
         ReplicaHost three = await AddAsync(cluster, one, 3);
@@ -337,7 +336,7 @@ public sealed class LostNodesTests : IDisposable
     [Fact]
     public async Task A_request_that_does_not_fit_the_cluster_changes_nothing()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(3);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(3);
         ReplicaHost one = await LoseAsync(cluster);
 
         await RefusedAsync(one, Request(1), "Node 1 is named as lost, but it responds");
@@ -353,7 +352,7 @@ public sealed class LostNodesTests : IDisposable
     [Fact]
     public async Task A_cluster_without_the_record_is_referred_to_the_offline_command()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(1, options => options.HoldUpgrade = true);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(1, options => options.HoldUpgrade = true);
 
         await RefusedAsync(cluster.Node(1), Request(), "recover-quorum");
     }
@@ -368,10 +367,7 @@ public sealed class LostNodesTests : IDisposable
         Assert.Contains(reason, error.Message, StringComparison.Ordinal);
     }
 
-    private static Task UntilRecordedAsync(HostCluster cluster) => UntilAsync(
-        () => cluster.Hosts.All(host => host.Placement.View is { Catalog.HasRecord: true, Placement.HasRecord: true }));
-
-    private static async Task<ReplicaHost> AddAsync(HostCluster cluster, ReplicaHost via, int node)
+    private static async Task<ReplicaHost> AddAsync(TestCluster cluster, ReplicaHost via, int node)
     {
         ReplicaHost added = await cluster.StartJoinerAsync(node);
         return await RetryAsync(async () =>
@@ -382,9 +378,9 @@ public sealed class LostNodesTests : IDisposable
     }
 
     // Returns the first survivor.
-    internal static async Task<ReplicaHost> LoseAsync(HostCluster cluster, params int[] nodes)
+    internal static async Task<ReplicaHost> LoseAsync(TestCluster cluster, params int[] nodes)
     {
-        await UntilRecordedAsync(cluster);
+        await cluster.UntilRecordedAsync();
         Array.ForEach(nodes, node => cluster.Network.Isolate(new(node)));
         await Task.WhenAll(Array.ConvertAll(nodes, cluster.Node).Select(cluster.StopNodeAsync));
         cluster.Network.Heal();
@@ -392,7 +388,7 @@ public sealed class LostNodesTests : IDisposable
     }
 
     // Writes each group's name into it, on all its data replicas.
-    internal static async Task WriteAsync(HostCluster cluster, params string[] groups)
+    internal static async Task WriteAsync(TestCluster cluster, params string[] groups)
     {
         foreach (string group in groups)
         {
@@ -411,6 +407,6 @@ public sealed class LostNodesTests : IDisposable
         key => !PartitionName.TryParse(group, out PartitionName name)
             || PartitionKey.PartitionOf(key, name.Count) == name.Index);
 
-    private static int EpochOf(HostCluster cluster, string group) =>
+    private static int EpochOf(TestCluster cluster, string group) =>
         cluster.HostsOf(group).Max(host => host.FindGroup(group)!.Duties!.Machine.PublishedHead?.Epoch ?? 0);
 }

@@ -2,7 +2,7 @@ using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Storage.Files;
 using Replication.Tests.Storage.Engine;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Repair;
 

@@ -2,7 +2,7 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Tests.Hosting;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Repair;
 

@@ -5,9 +5,8 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Tests.Hosting;
 using Replication.Transport;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Repair;
 
@@ -27,7 +26,7 @@ public abstract class RepairTest : IAsyncLifetime
 
     protected Func<ITransport, ITransport> WrapTransport { get; set; } = transport => transport;
 
-    private protected HostCluster Cluster { get; private set; } = null!;
+    private protected TestCluster Cluster { get; private set; } = null!;
 
     public Task InitializeAsync() => Task.CompletedTask;
 

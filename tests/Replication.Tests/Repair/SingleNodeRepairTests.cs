@@ -3,7 +3,7 @@ using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;
 using Replication.Testing.Files;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Repair;
 

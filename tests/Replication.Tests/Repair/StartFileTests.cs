@@ -7,7 +7,7 @@ using Replication.Storage.Identity;
 using Replication.Tests.Catalog;
 using Replication.Tests.Encrypting;
 using Replication.Tests.StateMachines;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Repair;
 

@@ -6,7 +6,7 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Storage.Inspection;
 using Replication.Tests.Storage.Engine;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Repair;
 

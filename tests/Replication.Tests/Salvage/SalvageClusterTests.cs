@@ -7,12 +7,11 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Catalog;
 using Replication.Tests.Geo;
-using Replication.Tests.Hosting;
 using Replication.Tests.Placement;
 using Replication.Tests.StateMachines;
 using Replication.Transport;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Salvage;
 
@@ -28,7 +27,7 @@ public sealed class SalvageClusterTests : IDisposable
     [InlineData(true)]
     public async Task A_member_continues_alone_is_refused_by_its_peers_and_takes_a_new_node(bool losesCatalog)
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(
+        await using TestCluster cluster = await TestCluster.StartAsync(
             Configure, node => node.StateMachines.Add("x", new CountingMachine()));
         ReplicaHost one = cluster.Node(1);
         await cluster.CreatePlacedAsync("placed", 3);
@@ -82,7 +81,7 @@ public sealed class SalvageClusterTests : IDisposable
 
         await SalvageAsync("");
 
-        await using HostCluster cluster = new() { Define = PlacedCluster.DefineNothing };
+        await using TestCluster cluster = new() { Define = TestCluster.DefineNothing };
         ReplicaHost host = await cluster.StartNodeAsync(1, new PhysicalFileSystem(Path.Combine(_root, "new")));
         IReadOnlyList<StoreInfo> stores = await RetryAsync(() => host.ListStoresAsync());
         Assert.Equal(["a 1 ", "log 1 2"], stores.Select(each => $"{each.Name} {each.Replicas} {each.Partitions}"));

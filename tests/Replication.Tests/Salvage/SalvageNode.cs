@@ -13,8 +13,7 @@ using Replication.Storage.Manifests;
 using Replication.Storage.Migration;
 using Replication.Storage.Tables;
 using Replication.Tests.Encrypting;
-using Replication.Tests.Hosting;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Salvage;
 
@@ -23,7 +22,7 @@ internal sealed class SalvageNode : IAsyncDisposable
 {
     public const string Audit = "audit";
 
-    private readonly HostCluster _cluster;
+    private readonly TestCluster _cluster;
     private readonly IKeyWrapper? _keys;
 
     public SalvageNode(IKeyWrapper? keys = null)

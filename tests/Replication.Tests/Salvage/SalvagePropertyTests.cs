@@ -4,7 +4,7 @@ using Replication.Log;
 using Replication.Salvage;
 using Replication.Storage.Files;
 using Replication.Tests.Encrypting;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 using static Replication.Tests.Salvage.SalvageNode;
 
 namespace Replication.Tests.Salvage;

@@ -11,7 +11,7 @@ using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
 using Replication.Testing.Files;
 using Replication.Tests.Encrypting;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 using static Replication.Tests.Salvage.SalvageNode;
 
 namespace Replication.Tests.Salvage;
@@ -159,7 +159,7 @@ public sealed class SalvageTests
     {
         await using SalvageNode node = await FillAsync();
         ReplicatedLog log = node.Host.ReplicatedLog(Audit);
-        await UntilAsync(() => Task.FromResult(!log.WriteBasis.IsNone));
+        await UntilAsync(() => !log.WriteBasis.IsNone);
         long session = (await log.OpenSessionAsync(TimeSpan.FromHours(1))).Id;
         (string, long)[] appends = [("ROTTEN", 1), ("b", 2), ("d", 4), ("c", 3), ("d", 4)];
         foreach ((string value, long sequence) in appends)

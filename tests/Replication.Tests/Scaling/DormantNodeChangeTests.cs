@@ -1,10 +1,9 @@
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Tests.Catalog;
-using Replication.Tests.Hosting;
 using Replication.Tests.StateMachines;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Scaling;
 
@@ -13,7 +12,7 @@ public sealed class DormantNodeChangeTests : IAsyncLifetime
 {
     private const string Machine = "counter";
 
-    private HostCluster _cluster = null!;
+    private TestCluster _cluster = null!;
     private bool _hasCode = true;
 
     public async Task InitializeAsync()

@@ -4,10 +4,9 @@ using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Inspection;
 using Replication.Tests.Catalog;
-using Replication.Tests.Hosting;
 using Replication.Tests.Placement;
 using static Replication.Tests.Catalog.CatalogCluster;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Scaling;
 
@@ -16,7 +15,7 @@ public sealed class NodeIntentTests
     [Fact]
     public async Task A_replacement_covers_unpinned_pinned_and_placed_groups()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync();
+        await using TestCluster cluster = await CatalogCluster.StartAsync();
         ReplicaHost one = cluster.Node(1);
         await PutAsync(one, Store, "kept");
         await RetryAsync(() => one.ChangeMembershipAsync("audit", new() { Removed = [new(2)] }));
@@ -40,7 +39,7 @@ public sealed class NodeIntentTests
     [Fact]
     public async Task After_a_quorum_recovery_the_node_list_has_one_node_and_grows_again()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync();
+        await using TestCluster cluster = await CatalogCluster.StartAsync();
         await UntilAsync(() => cluster.Node(1).Placement.View.Placement.HasRecord);
         await RetryAsync(() => cluster.Node(1).ChangeMembershipAsync("audit", new() { Removed = [new(2)] }));
         await Task.WhenAll(cluster.Hosts.ToArray().Select(cluster.StopNodeAsync));
@@ -58,7 +57,7 @@ public sealed class NodeIntentTests
     [Fact]
     public async Task In_a_cluster_of_per_node_groups_the_catalog_and_the_groups_change_together()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(3);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(3);
         ReplicaHost one = cluster.Node(1);
         await UntilAsync(() => one.Placement.View.Placement.HasRecord);
         await cluster.StartJoinerAsync(4);
@@ -75,7 +74,7 @@ public sealed class NodeIntentTests
     [Fact]
     public async Task A_node_of_an_older_release_gets_no_vote_in_a_cluster_with_the_record()
     {
-        await using HostCluster cluster = await PlacedCluster.StartAsync(
+        await using TestCluster cluster = await PlacedCluster.StartAsync(
             1, wrap: transport => new FilteredPeers(transport) { IsOlder = node => node.Value == 2 });
         ReplicaHost one = cluster.Node(1);
         await CreateAsync(one, "a");

@@ -40,7 +40,7 @@ internal sealed class ClusterFixtureWriter(string live, string output)
             await log.AppendBatchAsync([new(padding)], new() { ExpectedPosition = 1 });
         }
 
-        await UntilAsync(() => nodes.Hosts.SelectMany(host => host.ListGroups())
+        await Wait.UntilAsync(() => nodes.Hosts.SelectMany(host => host.ListGroups())
             .All(group => group.Status.CheckpointId.Index.Value >= 10));
     }
 
@@ -76,7 +76,7 @@ internal sealed class ClusterFixtureWriter(string live, string output)
         await using FixtureNodes nodes = new(live, minute: 5) { KeyPath = _keys.Path };
         await nodes.StartAsync(1, 2, 3, 4);
         ReplicaHost host = nodes[1];
-        await UntilAsync(() => host.Encryption is { HasPlainText: false });
+        await Wait.UntilAsync(() => host.Encryption is { HasPlainText: false });
         await WriteRoundAsync(nodes);
         PartitionedStore shop = await host.OpenPartitionedStoreAsync("shop");
         PartitionedLog events = await host.OpenPartitionedLogAsync("events");
@@ -98,7 +98,7 @@ internal sealed class ClusterFixtureWriter(string live, string output)
         // Node 1 is copied while it runs idle, which gives the files that a killed process leaves.
         await nodes.StopAsync(4);
         await nodes.StopAsync(2);
-        await UntilAsync(() => host.ListGroups().All(group => group.Status.Raft.Leader.IsNone));
+        await Wait.UntilAsync(() => host.ListGroups().All(group => group.Status.Raft.Leader.IsNone));
         NodeFiles.Copy(live, Path.Combine(output, "cluster"));
     }
 

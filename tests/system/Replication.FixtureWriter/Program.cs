@@ -47,11 +47,7 @@ foreach (GroupDescription group in host.ListGroups())
     if (!name.StartsWith("small-", StringComparison.Ordinal))
     {
         await cluster.WriteAsync(name, 50, bytes: 70_000);
-        using CancellationTokenSource limit = new(TimeSpan.FromMinutes(1));
-        while (cluster.Hosts.Any(each => each.Status(name).CheckpointId == LogId.Zero))
-        {
-            await Task.Delay(10, limit.Token);
-        }
+        await Wait.UntilAsync(() => !cluster.Hosts.Any(each => each.Status(name).CheckpointId == LogId.Zero));
 
         await WriteEveryCommandAsync(name, group.Kind, first: 6);
     }

@@ -3,7 +3,6 @@ using Harness.Campaigns;
 using Harness.Drivers;
 using Harness.Nemeses;
 using KvProcesses.Clients;
-using KvProcesses.Processes;
 using Replication.Errors;
 using Replication.Grpc;
 using Replication.Primitives;
@@ -90,17 +89,8 @@ public sealed class ContainerTests(ITestOutputHelper output) : IClassFixture<Con
             AllowPlaintextBeyondLoopback = true,
         });
 
-    private static async Task<int> WaitForLeaderAsync(IClusterDriver cluster, IReadOnlyList<int> candidates)
-    {
-        using CancellationTokenSource limit = new(Limit);
-        int leader;
-        while (!candidates.Contains(leader = await ClusterView.LeaderAsync(cluster)))
-        {
-            await Task.Delay(50, limit.Token);
-        }
-
-        return leader;
-    }
+    private static Task<int> WaitForLeaderAsync(IClusterDriver cluster, IReadOnlyList<int> candidates) =>
+        Wait.ForAsync(() => ClusterView.LeaderAsync(cluster), candidates.Contains);
 
     /// <summary>Runs <c>jepsen/docker/prepare</c>.</summary>
     public sealed class PreparedMachine : IAsyncLifetime

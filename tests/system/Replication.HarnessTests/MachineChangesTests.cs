@@ -1,5 +1,4 @@
 using Harness.Drivers;
-using KvProcesses.Processes;
 
 namespace Replication.HarnessTests;
 

@@ -1,5 +1,4 @@
 using Harness.Kill;
-using KvProcesses.Processes;
 
 namespace Replication.HarnessTests;
 

@@ -1,5 +1,4 @@
 using Harness.Bugs;
-using KvProcesses.Processes;
 using Replication.Simulation.Bugs;
 
 namespace Replication.HarnessTests;

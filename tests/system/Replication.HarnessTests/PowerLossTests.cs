@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using Harness.Drivers;
-using KvProcesses.Processes;
 using Microsoft.Win32.SafeHandles;
 
 namespace Replication.HarnessTests;

@@ -1,6 +1,5 @@
 using Harness.Campaigns;
 using Harness.Runs;
-using KvProcesses.Processes;
 using Xunit.Abstractions;
 
 namespace Replication.HarnessTests;

@@ -105,6 +105,9 @@ public sealed class ReplicaHostOptions
     /// <summary>Gets or sets the highest level, for tests that start a cluster as release 0.3 would.</summary>
     internal ClusterLevel MaxLevel { get; set; } = FormatLevels.Newest;
 
+    /// <summary>Gets or sets whether a stop skips the hand-over, for tests that end a whole cluster.</summary>
+    internal bool StopsAtOnce { get; set; }
+
     /// <summary>Gets or sets whether this node may convert a data directory of release 0.1 or 0.2 although
     /// <see cref="HoldUpgrade"/> is set or revisions are disabled. Those releases cannot open it afterwards.</summary>
     /// <value>The default is false: such a node refuses to start, and changes nothing. Other nodes always convert.

@@ -3,7 +3,6 @@ using Replication.Backup.Scheduling;
 using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Tests.Hosting;
 using Xunit.Abstractions;
 
 namespace Replication.Tests.Backup.Scheduling;
@@ -31,7 +30,7 @@ public sealed class BackupMonthTests(ITestOutputHelper output) : ScheduleTestBas
     {
         Random random = new(seed);
         (Options.Interval, Options.Keep) = (TimeSpan.FromHours(6), "2d,weekly=3");
-        DataDirectory.Initialize(_disk, HostCluster.ClusterId, new(1), [HostCluster.Member(1)], Guid.NewGuid());
+        DataDirectory.Initialize(_disk, TestCluster.ClusterId, new(1), [TestCluster.Member(1)], Guid.NewGuid());
         Source = await StartAsync(_disk);
         await PassGateAsync();
         Action<bool> replaceKey = await EncryptAsync();
@@ -73,7 +72,7 @@ public sealed class BackupMonthTests(ITestOutputHelper output) : ScheduleTestBas
         _records.Add(_keys[put] = value);
         await Store.DeleteAsync(deleted);
         long revision = (await Store.PutAsync(put, value)).Revision;
-        await Source.ReplicatedLog("log").AppendAsync(HostCluster.Bytes(value));
+        await Source.ReplicatedLog("log").AppendAsync(TestCluster.Bytes(value));
         if (random.Next(25) == 0)
         {
             await Store.CompactAsync(revision);
@@ -212,8 +211,8 @@ public sealed class BackupMonthTests(ITestOutputHelper output) : ScheduleTestBas
         {
             await using ReplicaHost host = await StartAsync(await RestoreDiskAsync(backup.Number));
             string[] restored = await host.KeyValueStore("kv").EnumerateAsync("")
-                .Select(item => $"{HostCluster.Text(item.Key)}={HostCluster.Text(item.Value)}")
-                .Concat(host.ReplicatedLog("log").ReadAsync(1).Select(record => HostCluster.Text(record.Value)))
+                .Select(item => $"{TestCluster.Text(item.Key)}={TestCluster.Text(item.Value)}")
+                .Concat(host.ReplicatedLog("log").ReadAsync(1).Select(record => TestCluster.Text(record.Value)))
                 .ToArrayAsync();
             ListedBackup[] past = [.. all.Where(older => older.Number <= backup.Number)];
             Assert.Equal(_expected[CopyOf("kv", past)].Keys.Concat(_expected[CopyOf("log", past)].Records), restored);

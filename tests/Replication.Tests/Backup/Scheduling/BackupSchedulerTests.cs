@@ -5,7 +5,6 @@ using Replication.Backup.Scheduling;
 using Replication.Encryption;
 using Replication.Storage.Files;
 using Replication.Tests.Geo;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Backup.Scheduling;
 
@@ -203,7 +202,7 @@ public sealed class BackupSchedulerTests : ScheduleTestBase
         await Storage.CreateAsync(BackupLocation.DataName(3, 1), default);
 
         var groups = await BackupArchive.RestoreAsync(
-            Storage, new InMemoryFileSystem(), HostCluster.ClusterId, HostCluster.Member(1));
+            Storage, new InMemoryFileSystem(), TestCluster.ClusterId, TestCluster.Member(1));
         Assert.Matches("Backup 3 was skipped", string.Concat(groups[0].Warnings));
         Assert.Equal((2, 2), (groups[0].Backup, (await BackupArchive.VerifyAsync(Storage)).Count));
 
@@ -329,7 +328,7 @@ public sealed class BackupSchedulerTests : ScheduleTestBase
 
         // A location of its own works too, although the link replaces the empty store that it began with.
         MemoryStorage own = new();
-        await HostCluster.UntilAsync(() => new[] { east, west }.All(
+        await Wait.UntilAsync(() => new[] { east, west }.All(
             site => site.Host.NodeFor(Options).History.Groups.Values.All(group => group.Origin is not null)));
         Assert.Null(await TickAsync(west.Host, own));
         await west.FollowAsync(east);

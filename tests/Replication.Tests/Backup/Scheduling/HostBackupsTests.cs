@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Replication.Backup;
 using Replication.Hosting;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Backup.Scheduling;
 
@@ -13,7 +12,7 @@ public sealed class HostBackupsTests
         MemoryStorage shared = new();
         ConcurrentDictionary<int, bool> writing = [];
         TaskCompletionSource release = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using HostCluster cluster = await HostCluster.StartAsync(options =>
+        await using TestCluster cluster = await TestCluster.StartAsync(options =>
         {
             (options.Backup.To, options.Backup.Interval) = ("memory", TimeSpan.FromSeconds(1));
             options.Backup.UseStorage(_ => new MemoryStorage
@@ -26,7 +25,7 @@ public sealed class HostBackupsTests
 
         foreach (int node in (int[])[1, 2])
         {
-            await HostCluster.UntilAsync(async () =>
+            await Wait.UntilAsync(async () =>
             {
                 if (await cluster.LeaderAsync("audit") is var leader && leader.NodeId.Value != node)
                 {
@@ -38,7 +37,7 @@ public sealed class HostBackupsTests
         }
 
         release.SetResult();
-        await HostCluster.UntilAsync(() => cluster.Hosts.All(host => host.BackupStatus!.Age is not null));
+        await Wait.UntilAsync(() => cluster.Hosts.All(host => host.BackupStatus!.Age is not null));
 
         async Task StallAsync(int node, CancellationToken token)
         {

@@ -5,7 +5,6 @@ using Replication.Backup.Format;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Backup.Scheduling;
 
@@ -24,7 +23,7 @@ public sealed class PartialBackupTests : ScheduleTestBase
         Assert.Matches("3 is partial", await TickAsync());
         Assert.Matches("no leader", await RetryAsync());
         Assert.Equal("1 3:Partial", await Storage.DescribeAsync());
-        Assert.Matches("^{\"format\":3,", HostCluster.Text(Storage.Files[BackupLocation.ManifestName(3)]));
+        Assert.Matches("^{\"format\":3,", TestCluster.Text(Storage.Files[BackupLocation.ManifestName(3)]));
 
         Down.Clear();
         Assert.Null(await RetryAsync());
@@ -61,8 +60,8 @@ public sealed class PartialBackupTests : ScheduleTestBase
     [Fact]
     public async Task A_cluster_that_holds_its_upgrade_takes_no_partial_backup()
     {
-        await using HostCluster cluster =
-            await HostCluster.StartAsync(options => options.HoldUpgrade = true, founders: [HostCluster.Member(1)]);
+        await using TestCluster cluster =
+            await TestCluster.StartAsync(options => options.HoldUpgrade = true, founders: [TestCluster.Member(1)]);
         await cluster.LeaderAsync();
 
         await Assert.ThrowsAsync<QuorumUnavailableException>(

@@ -6,7 +6,6 @@ using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Backup.Scheduling;
 
@@ -35,7 +34,7 @@ public abstract class ScheduleTestBase : BackupTestBase
             Losses = new(disk ?? new InMemoryFileSystem(), "memory"),
         };
 
-    protected Task PassGateAsync() => HostCluster.UntilAsync(() => Source.Placement.View.Placement.HasRecord
+    protected Task PassGateAsync() => Wait.UntilAsync(() => Source.Placement.View.Placement.HasRecord
         && Source.NodeFor(Options).History.Groups.Values.All(group => group.Name == "machine" || group.History != 0));
 
     /// <summary>Gives the schedule a key file, and returns what replaces it with a stray one or puts it back.</summary>
@@ -52,8 +51,8 @@ public abstract class ScheduleTestBase : BackupTestBase
     }
 
     protected Task<ClusterRestorePlan> PlanAsync(params string[] groups) => BackupArchive.PlanRestoreAsync(
-        Storage.Connect(), HostCluster.ClusterId,
-        new() { Members = [HostCluster.Member(1)], Groups = groups, KeyWrapper = _realKeys });
+        Storage.Connect(), TestCluster.ClusterId,
+        new() { Members = [TestCluster.Member(1)], Groups = groups, KeyWrapper = _realKeys });
 
     /// <summary>Lets a newly started leader take one step, and then lets an interval pass.</summary>
     /// <returns>The step's error.</returns>
@@ -77,14 +76,14 @@ public abstract class ScheduleTestBase : BackupTestBase
     {
         InMemoryFileSystem disk = new();
         await BackupArchive.RestoreAsync(
-            Storage.Connect(), disk, HostCluster.ClusterId, HostCluster.Member(1),
+            Storage.Connect(), disk, TestCluster.ClusterId, TestCluster.Member(1),
             new() { Backup = backup, KeyWrapper = _realKeys, PlainDirectory = true });
         return disk;
     }
 
     protected async Task StartRecoverableAsync()
     {
-        DataDirectory.Initialize(_recoverable, HostCluster.ClusterId, new(1), [HostCluster.Member(1)], Guid.NewGuid());
+        DataDirectory.Initialize(_recoverable, TestCluster.ClusterId, new(1), [TestCluster.Member(1)], Guid.NewGuid());
         Source = await StartAsync(_recoverable);
     }
 
@@ -92,7 +91,7 @@ public abstract class ScheduleTestBase : BackupTestBase
     protected async Task<ReplicaHost> RecoverCopyAsync(InMemoryFileSystem? disk = null)
     {
         InMemoryFileSystem copy = (disk ?? _recoverable).CrashClone();
-        QuorumRecovery.Execute(copy, HostCluster.ClusterId, "test", "kv", "log", "machine");
+        QuorumRecovery.Execute(copy, TestCluster.ClusterId, "test", "kv", "log", "machine");
         ReplicaHost host = await StartAsync(copy);
         await host.KeyValueStore("kv").PutAsync("k", "recovered");
         return host;

@@ -2,7 +2,6 @@ using Replication.Backup;
 using Replication.Backup.Format;
 using Replication.Hosting;
 using Replication.Storage.Files;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Backup.Scheduling;
 
@@ -80,7 +79,7 @@ public sealed class UnreadableBackupTests : ScheduleTestBase
         await RunAsync(1, await StartAsync(await RestoreDiskAsync()));
         await WriteAsync("if");
         Assert.Equal("1 2 3+ 4", await Storage.DescribeAsync());
-        Storage.Files[BackupLocation.ManifestName(3)] = HostCluster.Bytes(manifest).ToArray();
+        Storage.Files[BackupLocation.ManifestName(3)] = TestCluster.Bytes(manifest).ToArray();
 
         await BackupArchive.PruneAsync(Storage, One, new() { DropMissingGroups = true });
 
@@ -153,7 +152,7 @@ public sealed class UnreadableBackupTests : ScheduleTestBase
         await FailsAsync(BackupError.Invalid, "archived", RestoreLogAsync());
 
         Task<IReadOnlyList<RestoredGroup>> RestoreLogAsync() => BackupArchive.RestoreAsync(
-            Storage, new InMemoryFileSystem(), HostCluster.ClusterId, HostCluster.Member(1),
+            Storage, new InMemoryFileSystem(), TestCluster.ClusterId, TestCluster.Member(1),
             new() { Groups = ["log"] });
     }
 

@@ -3,9 +3,8 @@ using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Testing.Conformance.Stores;
-using Replication.Tests.Kv.Revisions;
 using static Replication.Kv.TxnOperation;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Geo.Merging;
 
@@ -155,7 +154,7 @@ public sealed class ActiveActiveTests
     public async Task A_timestamp_far_in_the_future_pauses_the_link_until_it_is_resumed()
     {
         await using Sites sites = new();
-        ShiftedWallClock slow = new();
+        SkippingClock slow = new();
         slow.Shift(-StoreSteps.Hour);
         (Site east, Site west) = (await sites.AddAsync("east"), await sites.AddAsync("west", time: slow));
         await JoinAsync(west, east);

@@ -4,7 +4,7 @@ using Replication.Kv.EtcdMode.Shell;
 using Replication.Testing.Conformance.Stores;
 using Replication.Tests.Hosting;
 using Replication.Tests.Kv.Revisions;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Kv.EtcdMode;
 
@@ -40,7 +40,7 @@ public sealed class EtcdReadTests
     public async Task A_paged_list_has_exact_counts_and_counts_each_key_at_most_twice(int step, bool reverse)
     {
         const int Keys = 2000;
-        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1);
         KeyValueStore store = await cluster.KvAsync();
         await store.Etcd.EnableAsync(default);
         foreach (int[] batch in Enumerable.Range(0, Keys).Chunk(1000))

@@ -42,13 +42,13 @@ public sealed class EtcdSettingTests : BackupTestBase
         if (isLinkedFirst)
         {
             await west.FollowAsync(east);
-            await HostCluster.UntilAsync(() => east.Store.Replica.Head!.AreLinksUpgraded);
+            await Wait.UntilAsync(() => east.Store.Replica.Head!.AreLinksUpgraded);
             await Assert.ThrowsAsync<NotPrimaryException>(() => west.Store.Etcd.EnableAsync(default).AsTask());
         }
 
         await FillAsync(east.Store);
         await (isLinkedFirst ? west.CatchUpAsync(east) : west.FollowAsync(east));
-        await HostCluster.UntilAsync(() => west.Store.Replica.Head!.CompactedRevision == east.Status.Revision);
+        await Wait.UntilAsync(() => west.Store.Replica.Head!.CompactedRevision == east.Status.Revision);
         await west.Links.FailoverAsync(Site.Link);
 
         await ExpectFilledAsync(west.Store);
@@ -107,7 +107,7 @@ public sealed class EtcdSettingTests : BackupTestBase
     public async Task A_custom_engine_is_refused()
     {
         using SingleNode node = new() { Engines = new RevisionGateTests.CustomEngines() };
-        await using ReplicaHost host = await node.StartAsync(all => all.KeyValueStores.Add(HostCluster.Store));
+        await using ReplicaHost host = await node.StartAsync(all => all.KeyValueStores.Add(TestCluster.Store));
 
         await Assert.ThrowsAsync<NotSupportedException>(() => host.Kv().Etcd.EnableAsync(default).AsTask());
     }
@@ -116,13 +116,13 @@ public sealed class EtcdSettingTests : BackupTestBase
     public async Task The_leader_warns_when_the_byte_limit_trims_history()
     {
         using TornTailTests.LineLog log = new();
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await StoreClusters.StartAsync(1, options => options.StoreDefaults.MaxHistoryBytes = 64 << 10);
         cluster.Loggers = log;
         KeyValueStore store = await cluster.RestartAllAsync();
         await store.Etcd.EnableAsync(default);
 
-        await HostCluster.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             await store.SetAsync("a", new string('v', 10_000));
             return log.Lines.Any(line => line.Contains("no etcd client has compacted", StringComparison.Ordinal));
@@ -133,7 +133,7 @@ public sealed class EtcdSettingTests : BackupTestBase
     public async Task The_leader_warns_when_the_end_of_a_large_lease_discards_history()
     {
         using TornTailTests.LineLog log = new();
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await StoreClusters.StartAsync(1, options => options.MemoryLimitBytes = 128 << 20);
         cluster.Loggers = log;
         KeyValueStore store = await cluster.RestartAllAsync();
@@ -147,7 +147,7 @@ public sealed class EtcdSettingTests : BackupTestBase
 
         await store.Etcd.RevokeAsync(Lease, default);
 
-        await HostCluster.UntilAsync(
+        await Wait.UntilAsync(
             () => log.Lines.Any(line => line.Contains("no etcd client has compacted", StringComparison.Ordinal)));
     }
 
@@ -194,7 +194,7 @@ public sealed class EtcdSettingTests : BackupTestBase
         await store.Etcd.EnableAsync(default);
         await store.Etcd.GrantAsync(Lease, HourMilliseconds, null, default);
         await store.SetAsync("small", "");
-        EtcdPut put = new(HostCluster.Bytes("large"), new byte[EtcdPut.MaxValueBytes]) { Lease = Lease };
+        EtcdPut put = new(TestCluster.Bytes("large"), new byte[EtcdPut.MaxValueBytes]) { Lease = Lease };
         await store.Etcd.CompactAsync((await store.Etcd.ExecuteAsync(put, default)).Revision, default);
     }
 

@@ -1,7 +1,6 @@
 using Replication.Kv;
 using Replication.Testing.Conformance.Stores;
 using Replication.Tests.Geo;
-using Replication.Tests.Hosting;
 using static Replication.Kv.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
@@ -14,8 +13,8 @@ public sealed class DeadlineTests
     [InlineData(false)]
     public async Task The_first_request_after_downtime_does_not_see_overdue_keys(bool isRead)
     {
-        ShiftedWallClock clock = new();
-        await using HostCluster cluster = await StoreClusters.StartAsync(1, time: clock);
+        SkippingClock clock = new();
+        await using TestCluster cluster = await StoreClusters.StartAsync(1, time: clock);
         KeyValueStore store = await cluster.KvAsync();
         DateTimeOffset due = clock.GetUtcNow() + Hour;
         for (int batch = 0; batch < 6; batch++)
@@ -33,7 +32,7 @@ public sealed class DeadlineTests
             "later= ttl=",
             isRead ? await store.DumpAsync() : Show((await store.RunAsync(GetRange(AllKeys))).Results[0].Items));
         clock.Shift(Hour);
-        await HostCluster.UntilAsync(async () => await store.DumpAsync() == "ttl=");
+        await Wait.UntilAsync(async () => await store.DumpAsync() == "ttl=");
     }
 
     [Fact]

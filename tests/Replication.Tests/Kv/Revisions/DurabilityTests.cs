@@ -2,10 +2,8 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Testing.Conformance.Stores;
-using Replication.Tests.Hosting;
 using static Replication.Kv.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
-using static Replication.Tests.Hosting.HostCluster;
 
 namespace Replication.Tests.Kv.Revisions;
 
@@ -14,7 +12,7 @@ public sealed class DurabilityTests
     [Fact]
     public async Task A_write_is_acknowledged_only_with_the_copies_that_it_asked_for()
     {
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await StoreClusters.StartAsync(3, options => options.WriteTimeout = TimeSpan.FromSeconds(3));
         (ReplicaHost leader, ReplicaHost absent) = (await cluster.LeaderAsync(), await cluster.FollowerAsync());
         ReplicaHost follower = cluster.Hosts.Except([leader, absent]).Single();
@@ -39,7 +37,7 @@ public sealed class DurabilityTests
     [Fact]
     public async Task A_tentative_write_of_a_deposed_leader_is_pending_and_then_lost()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(3);
+        await using TestCluster cluster = await StoreClusters.StartAsync(3);
         (ReplicaHost leader, ReplicaHost follower) = (await cluster.LeaderAsync(), await cluster.FollowerAsync());
         KeyValueTransaction create = Txn(Put("a", "1")).If(TxnCondition.Absent("a"));
         List<TentativeWrite> writes =
@@ -69,7 +67,7 @@ public sealed class DurabilityTests
     [Fact]
     public async Task A_forgotten_outcome_is_unknown_and_never_lost()
     {
-        await using HostCluster cluster = await StoreClusters.StartWithLittleMemoryAsync();
+        await using TestCluster cluster = await StoreClusters.StartWithLittleMemoryAsync();
         KeyValueStore store = await cluster.KvAsync();
         KeyValueTransaction put = Txn(Put("a", "1"));
         TentativeWrite first = await store.WriteTentativeAsync(put);

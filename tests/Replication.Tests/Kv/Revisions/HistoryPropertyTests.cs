@@ -4,10 +4,9 @@ using Replication.Kv;
 using Replication.Raft.Primitives;
 using Replication.Testing.Conformance;
 using Replication.Testing.Conformance.Stores;
-using Replication.Tests.Hosting;
 using static Replication.Kv.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Kv.Revisions;
 
@@ -31,7 +30,7 @@ public sealed class HistoryPropertyTests
     {
         (_random, _hasLargeValues, _isTrimmed) = (new Random(seed), seed % 2 == 0, seed % 3 == 1);
         int chunkBytes = _hasLargeValues ? 16 << 10 : _random.Next(64, 600);
-        await using HostCluster cluster = await StoreClusters.StartAsync(3, options =>
+        await using TestCluster cluster = await StoreClusters.StartAsync(3, options =>
         {
             (options.CheckpointLogBytes, options.LogBytesMax) = (64 << 10, (_hasLargeValues ? 8 : 1) << 20);
             options.StoreDefaults.ChunkBytes = chunkBytes;
@@ -44,9 +43,9 @@ public sealed class HistoryPropertyTests
             await CommitAsync(store, [.. keys.Select(key => Put($"{key}", $"{key}"))]);
         }
 
-        Func<HostCluster, Task>[] events = [CompactAsync, InstallSnapshotAsync, StoreClusters.RestartAllAsync];
+        Func<TestCluster, Task>[] events = [CompactAsync, InstallSnapshotAsync, StoreClusters.RestartAllAsync];
         _random.Shuffle(events);
-        foreach (Func<HostCluster, Task> next in events)
+        foreach (Func<TestCluster, Task> next in events)
         {
             await WriteAsync(await cluster.KvAsync(), 40);
             await next(cluster);
@@ -68,7 +67,7 @@ public sealed class HistoryPropertyTests
         }
     }
 
-    private async Task CompactAsync(HostCluster cluster)
+    private async Task CompactAsync(TestCluster cluster)
     {
         KeyValueStore store = await cluster.KvAsync();
         await CommitAsync(store, Put(NextKey(), ""));
@@ -76,7 +75,7 @@ public sealed class HistoryPropertyTests
         await store.CompactAsync(_compacted);
     }
 
-    private async Task InstallSnapshotAsync(HostCluster cluster)
+    private async Task InstallSnapshotAsync(TestCluster cluster)
     {
         ReplicaHost follower = await cluster.FollowerAsync();
         await cluster.StopNodeAsync(follower);

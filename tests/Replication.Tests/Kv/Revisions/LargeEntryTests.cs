@@ -13,7 +13,6 @@ using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
-using Replication.Tests.Hosting;
 using Replication.Tests.StateMachines;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
@@ -121,7 +120,7 @@ public sealed class LargeEntryTests
     [Fact]
     public async Task A_page_of_keys_keeps_no_values_alive()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1);
         KeyValueStore store = await cluster.KvAsync();
         long revision = (await store.PutAsync(TestReplica.Bytes("a"), new byte[3000])).Revision;
         await store.PutAsync(TestReplica.Bytes("b"), new byte[3000]);

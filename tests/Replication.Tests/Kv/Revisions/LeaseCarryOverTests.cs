@@ -10,7 +10,6 @@ using Replication.Storage.Inspection;
 using Replication.Testing.Conformance.Stores;
 using Replication.Tests.Backup;
 using Replication.Tests.Geo;
-using Replication.Tests.Hosting;
 using static Replication.Kv.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
@@ -106,7 +105,7 @@ public sealed class LeaseCarryOverTests : BackupTestBase
     [Fact]
     public async Task A_restart_keeps_the_time_left_and_a_quorum_recovery_restarts_it()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(3);
+        await using TestCluster cluster = await StoreClusters.StartAsync(3);
         await WriteKeysAsync(await cluster.KvAsync());
         await RenewAndAgeAsync(await cluster.KvAsync());
         await cluster.RestartAllAsync();
@@ -115,7 +114,7 @@ public sealed class LeaseCarryOverTests : BackupTestBase
         await cluster.StopAllAsync();
 
         int node = survivor.NodeId.Value;
-        QuorumRecovery.Execute(cluster.DiskOf(node), HostCluster.ClusterId, "test", [HostCluster.Store]);
+        QuorumRecovery.Execute(cluster.DiskOf(node), TestCluster.ClusterId, "test", [TestCluster.Store]);
         KeyValueStore store = (await cluster.StartNodeAsync(node)).Kv();
         await store.SetAsync("first", "");
 

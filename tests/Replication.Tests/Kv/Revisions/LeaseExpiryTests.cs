@@ -2,7 +2,6 @@ using System.Diagnostics;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Testing.Conformance.Stores;
-using Replication.Tests.Hosting;
 using static Replication.Kv.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
@@ -16,8 +15,8 @@ public sealed class LeaseExpiryTests
     [InlineData("clock jump")]
     public async Task A_lease_expires_on_every_replica_but_never_early(string fault)
     {
-        ShiftedWallClock clock = new();
-        await using HostCluster cluster = await StoreClusters.StartAsync(
+        SkippingClock clock = new();
+        await using TestCluster cluster = await StoreClusters.StartAsync(
             fault == "failover" ? 3 : 1, options => options.CheckpointLogBytes = 64 << 10, clock);
         ReplicaHost leader = await cluster.LeaderAsync();
         TimeSpan ttl = TimeSpan.FromSeconds(1.5);
@@ -46,7 +45,7 @@ public sealed class LeaseExpiryTests
     [Fact]
     public async Task Too_many_leases_are_refused_until_one_ends()
     {
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await StoreClusters.StartAsync(1, options => options.StoreDefaults.MaxLeases = 2);
         KeyValueStore store = await cluster.KvAsync();
         await store.GrantLeaseAsync(Hour);

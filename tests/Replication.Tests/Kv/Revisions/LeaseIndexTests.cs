@@ -11,7 +11,6 @@ using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Testing.Conformance.Stores;
-using Replication.Tests.Hosting;
 using Replication.Tests.StateMachines;
 using static Replication.Kv.Machine.StoreCommandKind;
 using static Replication.Kv.TxnOperation;
@@ -195,8 +194,8 @@ public sealed class LeaseIndexTests : IDisposable
     [Fact]
     public async Task A_node_deletes_the_keys_whose_leases_are_on_disk()
     {
-        ShiftedWallClock clock = new();
-        await using HostCluster cluster =
+        SkippingClock clock = new();
+        await using TestCluster cluster =
             await StoreClusters.StartAsync(1, options => options.StoreDefaults.LeasesInMemory = Capacity, clock);
         KeyValueStore store = await cluster.KvAsync();
         DateTimeOffset due = clock.GetUtcNow() + Hour;
@@ -208,14 +207,14 @@ public sealed class LeaseIndexTests : IDisposable
         store = (await cluster.StartNodeAsync(1)).Kv();
 
         Assert.DoesNotContain("until", await store.DumpAsync(), StringComparison.Ordinal);
-        await HostCluster.UntilAsync(async () => await store.DumpAsync() == "kept=");
+        await Wait.UntilAsync(async () => await store.DumpAsync() == "kept=");
     }
 
     [Fact]
     public async Task A_test_clock_expires_exactly_the_due_leases_after_a_restart()
     {
         FakeTimeProvider clock = new(DateTimeOffset.UtcNow);
-        await using HostCluster cluster = await StoreClusters.StartAsync(1, options =>
+        await using TestCluster cluster = await StoreClusters.StartAsync(1, options =>
             (options.TestClock, options.CheckpointLogBytes) = (new(clock), 64 << 10));
         KeyValueStore store = await cluster.KvAsync();
         for (int batch = 0; batch < 6; batch++)

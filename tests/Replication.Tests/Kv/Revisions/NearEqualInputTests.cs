@@ -2,7 +2,6 @@ using Replication.Geo.Merging;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Testing.Conformance.Stores;
-using Replication.Tests.Hosting;
 using static Replication.Kv.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
@@ -29,7 +28,7 @@ public sealed class NearEqualInputTests
     [Fact]
     public async Task Watchers_whose_queries_differ_in_one_field_get_their_own_changes()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1);
         KeyValueStore store = await cluster.KvAsync();
         await FillAsync(store, "0");
         long revision = await FillAsync(store, "1");
@@ -63,7 +62,7 @@ public sealed class NearEqualInputTests
     [Fact]
     public async Task Past_reads_changes_and_transactions_keep_to_their_exact_range()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1);
         KeyValueStore store = await cluster.KvAsync();
         long revision = await FillAsync(store, "old");
         await store.RunAsync(DeleteRange(KeyRange.All));
@@ -99,7 +98,7 @@ public sealed class NearEqualInputTests
     [InlineData(TxnComparison.Greater, new[] { 1 })]
     public async Task Conditions_tell_neighboring_values_and_numbers_apart(TxnComparison comparison, int[] orders)
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1);
         KeyValueStore store = await cluster.KvAsync();
         long lease = (await store.GrantLeaseAsync(Hour)).Id;
         long created = await FillAsync(store, "");
@@ -131,14 +130,14 @@ public sealed class NearEqualInputTests
     public void Ranges_and_the_index_that_wakes_watchers_tell_neighboring_keys_apart()
     {
         ChangeIndex index =
-            new([.. Keys.Concat(Keys).Select((key, i) => new PastKey(HostCluster.Bytes(key), i, 1))], 99);
+            new([.. Keys.Concat(Keys).Select((key, i) => new PastKey(TestCluster.Bytes(key), i, 1))], 99);
         Assert.All(Keys, (key, i) =>
             Assert.Equal(((i, i + 1), (long)i), (index.Find(KeyRange.Key(key)), index[i].Offset)));
         foreach (Bounds bounds in Ranges)
         {
             Assert.Equal((Math.Max(0, bounds.First), bounds.End), index.Find(bounds.Range));
             Assert.All(Keys, (key, i) =>
-                Assert.Equal(bounds.Has(i), bounds.Range.Contains(HostCluster.Bytes(key).Span)));
+                Assert.Equal(bounds.Has(i), bounds.Range.Contains(TestCluster.Bytes(key).Span)));
             Assert.All(Ranges, outer => Assert.Equal(
                 outer.First <= bounds.First && bounds.End <= outer.End, bounds.Range.IsWithin(outer.Range)));
         }

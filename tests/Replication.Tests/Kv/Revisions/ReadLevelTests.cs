@@ -4,10 +4,9 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Storage.Inspection;
 using Replication.Testing.Conformance.Stores;
-using Replication.Tests.Hosting;
 using static Replication.Kv.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Kv.Revisions;
 
@@ -16,7 +15,7 @@ public sealed class ReadLevelTests
     [Fact]
     public async Task A_cut_off_node_serves_only_the_levels_that_it_can_meet()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(3, options =>
+        await using TestCluster cluster = await StoreClusters.StartAsync(3, options =>
         {
             options.ReadTimeout = TimeSpan.FromSeconds(2);
             options.StoreOverrides[Store] = new() { DefaultConsistency = "bounded:1ms,prefix" };
@@ -62,7 +61,7 @@ public sealed class ReadLevelTests
     [Fact]
     public async Task A_write_is_stamped_above_the_token_of_another_store()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1);
         await cluster.CreateAsync(new GroupDefinition("other", GroupKind.KeyValueStore));
         KeyValueStore store = await cluster.KvAsync();
         StorePosition other = (await cluster.Hosts.Single().KeyValueStore("other").SetAsync("a", "1")).Position;
@@ -78,7 +77,7 @@ public sealed class ReadLevelTests
     [Fact]
     public async Task The_token_of_another_cluster_is_foreign_even_with_the_same_cluster_id()
     {
-        await using HostCluster first = await StoreClusters.StartAsync(1), second = await StoreClusters.StartAsync(1);
+        await using TestCluster first = await StoreClusters.StartAsync(1), second = await StoreClusters.StartAsync(1);
         SessionToken token = (await (await first.KvAsync()).SetAsync("a", "1")).SessionToken;
         KeyValueStore store = await second.KvAsync();
         await store.SetAsync("a", "2");
@@ -89,7 +88,7 @@ public sealed class ReadLevelTests
     [Fact]
     public async Task Quorum_recovery_starts_an_epoch_in_which_lost_positions_fail()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(3);
+        await using TestCluster cluster = await StoreClusters.StartAsync(3);
         (KeyValueStore store, ReplicaHost survivor) = (await cluster.KvAsync(), await cluster.FollowerAsync());
         KeyValueWriteResult kept = await store.SetAsync("a", "kept");
         await survivor.ReadBarrierAsync(Store);

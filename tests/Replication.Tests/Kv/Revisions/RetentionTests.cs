@@ -3,10 +3,9 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Testing.Conformance.Stores;
-using Replication.Tests.Hosting;
 using static Replication.Kv.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Kv.Revisions;
 
@@ -18,7 +17,7 @@ public sealed class RetentionTests
     [Fact]
     public async Task History_is_trimmed_by_bytes_and_a_hold_extends_it_up_to_its_limit()
     {
-        await using HostCluster cluster = await StartSmallAsync();
+        await using TestCluster cluster = await StartSmallAsync();
         KeyValueStore store = await cluster.KvAsync();
         long held = await OverwriteAsync(store, 50);
         Assert.InRange(held - await store.OldestAsync(), 15, 22);
@@ -37,8 +36,8 @@ public sealed class RetentionTests
     [InlineData(false)]
     public async Task History_shrinks_without_writes_once_a_hold_ends(bool isReleased)
     {
-        ShiftedWallClock clock = new();
-        await using HostCluster cluster = await StartSmallAsync(clock);
+        SkippingClock clock = new();
+        await using TestCluster cluster = await StartSmallAsync(clock);
         KeyValueStore store = await cluster.KvAsync();
         long held = await OverwriteAsync(store, 1);
         await store.HoldHistoryAsync(7, held, Hour / 4);
@@ -60,8 +59,8 @@ public sealed class RetentionTests
     [Fact]
     public async Task An_idle_store_trims_old_history_unless_it_is_held()
     {
-        ShiftedWallClock clock = new();
-        await using HostCluster cluster = await StoreClusters.StartAsync(1, time: clock);
+        SkippingClock clock = new();
+        await using TestCluster cluster = await StoreClusters.StartAsync(1, time: clock);
         KeyValueStore store = await cluster.KvAsync();
         KeyValueWriteResult first = await store.SetAsync("a", "1");
         long old = await OverwriteAsync(store, 20);
@@ -87,7 +86,7 @@ public sealed class RetentionTests
     [Fact]
     public async Task Too_many_holds_are_refused_until_one_is_released()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1);
         KeyValueStore store = await cluster.KvAsync();
         await store.HoldHistoryAsync(1, 1, Hour);
 
@@ -110,7 +109,7 @@ public sealed class RetentionTests
     [InlineData("limit")]
     public async Task An_oversized_revision_is_refused_and_its_keys_can_still_be_deleted(string method)
     {
-        await using HostCluster cluster = await StoreClusters.StartWithLittleMemoryAsync();
+        await using TestCluster cluster = await StoreClusters.StartWithLittleMemoryAsync();
         KeyValueStore store = await cluster.KvAsync();
         long lease = (await store.GrantLeaseAsync(Hour)).Id;
         (KeyValueBatch deletes, byte[] large) = (new(), new byte[1 << 20]);
@@ -141,7 +140,7 @@ public sealed class RetentionTests
     [Fact]
     public async Task Concurrent_small_puts_over_large_values_keep_the_history()
     {
-        await using HostCluster cluster = await StoreClusters.StartWithLittleMemoryAsync();
+        await using TestCluster cluster = await StoreClusters.StartWithLittleMemoryAsync();
         KeyValueStore store = await cluster.KvAsync();
         for (int key = 0; key < 12; key++)
         {
@@ -161,7 +160,7 @@ public sealed class RetentionTests
     [Fact]
     public async Task Held_history_does_not_keep_deletes_from_freeing_a_full_disk()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(
+        await using TestCluster cluster = await StoreClusters.StartAsync(
             1, options => (options.CheckpointLogBytes, options.DiskReserveBytes) = (4 << 20, 64 << 20));
         KeyValueStore store = await cluster.KvAsync();
         InMemoryFileSystem disk = cluster.DiskOf(1);
@@ -183,13 +182,13 @@ public sealed class RetentionTests
     [Fact]
     public async Task Memory_does_not_limit_held_history()
     {
-        await using HostCluster cluster = await StoreClusters.StartWithLittleMemoryAsync();
+        await using TestCluster cluster = await StoreClusters.StartWithLittleMemoryAsync();
         KeyValueStore store = await cluster.KvAsync();
 
         await UntilAsync(() => store.Replica.Head?.Limits.HeldBytes == store.Replica.Options.MaxHeldHistoryBytes);
     }
 
-    private static Task<HostCluster> StartSmallAsync(TimeProvider? clock = null) => StoreClusters.StartAsync(
+    private static Task<TestCluster> StartSmallAsync(TimeProvider? clock = null) => StoreClusters.StartAsync(
         1,
         options =>
         {

@@ -10,7 +10,7 @@ using Replication.Testing.Conformance.Stores;
 using Replication.Tests.Hosting;
 using static Replication.Kv.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Kv.Revisions;
 
@@ -20,7 +20,7 @@ public sealed class RevisionGateTests
     public async Task Revisions_start_when_the_last_member_agrees_and_keys_keep_their_versions()
     {
         int refusing = 3;
-        await using HostCluster cluster = await StoreClusters.StartAsync(
+        await using TestCluster cluster = await StoreClusters.StartAsync(
             3, options => options.StoreDefaults.EnableRevisions = options.NodeId.Value != refusing);
         foreach (ReplicaHost host in cluster.Hosts)
         {

@@ -1,17 +1,16 @@
 using Replication.Hosting;
 using Replication.Kv;
-using Replication.Tests.Hosting;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Kv.Revisions;
 
 internal static class StoreClusters
 {
     /// <summary>Starts nodes in the regions r1, r2 and so on, and waits for a leader.</summary>
-    public static async Task<HostCluster> StartAsync(
+    public static async Task<TestCluster> StartAsync(
         int nodes, Action<ReplicaHostOptions>? configure = null, TimeProvider? time = null)
     {
-        HostCluster cluster = await HostCluster.StartAsync(
+        TestCluster cluster = await TestCluster.StartAsync(
             options =>
             {
                 (options.ReadTimeout, options.WriteTimeout) = (Patience, Patience);
@@ -25,14 +24,14 @@ internal static class StoreClusters
     }
 
     /// <summary>Starts a node that allows 8 MiB of history per log entry.</summary>
-    public static Task<HostCluster> StartWithLittleMemoryAsync() =>
+    public static Task<TestCluster> StartWithLittleMemoryAsync() =>
         StartAsync(1, options => options.MemoryLimitBytes = 256 << 20);
 
     public static KeyValueStore Kv(this ReplicaHost host) => host.KeyValueStore(Store);
 
-    public static async Task<KeyValueStore> KvAsync(this HostCluster cluster) => (await cluster.LeaderAsync()).Kv();
+    public static async Task<KeyValueStore> KvAsync(this TestCluster cluster) => (await cluster.LeaderAsync()).Kv();
 
-    public static async Task StopAllAsync(this HostCluster cluster)
+    public static async Task StopAllAsync(this TestCluster cluster)
     {
         // The leader stops first, so that it does not wait to hand over to a stopped node.
         foreach (ReplicaHost host in cluster.Hosts.OrderBy(host => host.Status(Store).Raft.Leader != host.NodeId))
@@ -41,7 +40,7 @@ internal static class StoreClusters
         }
     }
 
-    public static async Task<KeyValueStore> RestartAllAsync(this HostCluster cluster)
+    public static async Task<KeyValueStore> RestartAllAsync(this TestCluster cluster)
     {
         int[] nodes = [.. cluster.Hosts.Select(host => host.NodeId.Value)];
         await cluster.StopAllAsync();
@@ -66,14 +65,4 @@ internal static class StoreClusters
             return error.AvailableRevision;
         }
     }
-}
-
-/// <summary>Real time, with a wall clock that a test can move.</summary>
-internal sealed class ShiftedWallClock : TimeProvider
-{
-    private long _ticks;
-
-    public void Shift(TimeSpan by) => Interlocked.Add(ref _ticks, by.Ticks);
-
-    public override DateTimeOffset GetUtcNow() => base.GetUtcNow().AddTicks(Interlocked.Read(ref _ticks));
 }

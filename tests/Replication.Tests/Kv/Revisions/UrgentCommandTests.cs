@@ -3,7 +3,6 @@ using Replication.Kv.Machine;
 using Replication.Log;
 using Replication.Log.Links;
 using Replication.Log.Machine;
-using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Kv.Revisions;
 
@@ -12,7 +11,7 @@ public sealed class UrgentCommandTests
     [Fact]
     public async Task A_store_lets_only_the_upkeep_of_existing_leases_pass_a_backlog()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1);
         StoreDuties duties = (await cluster.KvAsync()).Replica.Duties!;
 
         var urgent = Enum.GetValues<StoreCommandKind>()

@@ -2,7 +2,6 @@ using Replication.Groups.Resources;
 using Replication.Kv;
 using Replication.Kv.Watching;
 using Replication.Testing.Conformance.Stores;
-using Replication.Tests.Hosting;
 using static Replication.Kv.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
@@ -12,7 +11,7 @@ namespace Replication.Tests.Kv.Revisions;
 public sealed class WatchDispatcherTests : IAsyncLifetime
 {
     private readonly List<StoreWatch> _listed = [];
-    private HostCluster _cluster = null!;
+    private TestCluster _cluster = null!;
     private KeyValueStore _store = null!;
     private int _wakes;
 

@@ -1,10 +1,8 @@
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Testing.Conformance.Stores;
-using Replication.Tests.Hosting;
 using static Replication.Kv.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
-using static Replication.Tests.Hosting.HostCluster;
 
 namespace Replication.Tests.Kv.Revisions;
 
@@ -13,7 +11,7 @@ public sealed class WatchTests
     [Fact]
     public async Task Merged_puts_take_their_own_revisions_and_reach_a_thousand_watchers_on_all_nodes()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(3);
+        await using TestCluster cluster = await StoreClusters.StartAsync(3);
         KeyValueStore store = await cluster.KvAsync();
         KeyValueStore[] replicas = [.. cluster.Hosts.Select(StoreClusters.Kv)];
         await store.SetAsync("first", "");
@@ -44,7 +42,7 @@ public sealed class WatchTests
     [Fact]
     public async Task A_stalled_watcher_blocks_nothing_and_fails_rather_than_skip_changes()
     {
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await StoreClusters.StartAsync(1, options => options.StoreDefaults.MaxHistoryBytes = 64 << 10);
         KeyValueStore store = await cluster.KvAsync();
         await using IAsyncEnumerator<ChangeBatch> stalled = store.Watch(AllChanges), active = store.Watch(AllChanges);
@@ -68,7 +66,7 @@ public sealed class WatchTests
     [Fact]
     public async Task Too_many_watchers_are_refused_until_one_ends()
     {
-        await using HostCluster cluster =
+        await using TestCluster cluster =
             await StoreClusters.StartAsync(1, options => options.StoreDefaults.MaxWatchers = 1);
         KeyValueStore store = await cluster.KvAsync();
         await RefusedAsync(StoreError.FutureRevision, store.Watch(AllChanges with { FromRevision = 9 }).NextAsync);
@@ -84,7 +82,7 @@ public sealed class WatchTests
     [Fact]
     public async Task A_waiting_watch_fails_when_its_node_stops()
     {
-        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        await using TestCluster cluster = await StoreClusters.StartAsync(1);
         await using IAsyncEnumerator<ChangeBatch> watch = (await cluster.KvAsync()).Watch(AllChanges);
         await watch.NextAsync();
         Task waiting = watch.NextAsync();

@@ -1,5 +1,5 @@
 using Replication.Storage.Identity;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Storage.Identity;
 

@@ -6,9 +6,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
 using Replication.Storage.Migration;
-using Replication.Storage.Records;
-using Replication.Transport.InMemory;
-using static Replication.Tests.Hosting.HostCluster;
+using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Storage.Inspection;
 
@@ -23,18 +21,12 @@ public sealed class DataDirectoryInspectionTests : IAsyncLifetime
     /// it.</summary>
     public async Task InitializeAsync()
     {
-        DataDirectory.Initialize(_disk, ClusterId, new NodeId(1), [Member(1)], Guid.NewGuid());
-        await using ReplicaHost host = await ReplicaHost.StartAsync(new ReplicaHostDefinition
+        await using ReplicaHost host = await new TestCluster(InMemory(1))
         {
-            Options = new ReplicaHostOptions
-            {
-                ClusterId = ClusterId, NodeId = new NodeId(1), CheckpointLogBytes = 64 << 10,
-            },
-            Directory = DataDirectory.Open(_disk, ClusterId, new NodeId(1)),
-            Records = new SegmentRecordLogFactory(),
-            Transport = new InMemoryNetwork().CreateTransport(new NodeId(1)),
-            KeyValueStores = { Store },
-        });
+            NewDisk = _ => _disk,
+            Configure = options => options.CheckpointLogBytes = 64 << 10,
+            Define = node => node.ReplicatedLogs.Clear(),
+        }.StartNodeAsync(1);
         for (int i = 0; i < Puts; i++)
         {
             byte[] value = new byte[10_000];
@@ -42,11 +34,7 @@ public sealed class DataDirectoryInspectionTests : IAsyncLifetime
             await host.KeyValueStore(Store).PutAsync(Bytes($"key{i}"), value);
         }
 
-        using CancellationTokenSource limit = new(Patience);
-        while (host.Status(Store).CheckpointId.Index.Value < Puts / 2)
-        {
-            await Task.Delay(5, limit.Token);
-        }
+        await Wait.UntilAsync(() => host.Status(Store).CheckpointId.Index.Value >= Puts / 2);
 
         Assert.Contains("locked", Assert.Throws<DataDirectoryException>(
             () => DataDirectoryInspection.Read(_disk)).Message, StringComparison.Ordinal);

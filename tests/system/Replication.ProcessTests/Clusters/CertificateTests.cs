@@ -63,9 +63,9 @@ public sealed class CertificateTests : IDisposable
 
         using ReplicationClient client = NewClient(nodes, _authority.Authority, null, Limit);
         await PutAsync(client, Limit);
-        await TestCluster.EventuallyAsync("the outsider says why nobody talks to it", () => Task.FromResult(
+        await Wait.UntilAsync("the outsider says why nobody talks to it", () =>
             outsider.Log.Recent(200).Any(l => l.Contains("certificate of server", StringComparison.Ordinal) && l
-                .Contains("is refused", StringComparison.Ordinal))));
+                .Contains("is refused", StringComparison.Ordinal)));
         Assert.True(nodes.IsRunning(3));
     }
 
@@ -98,8 +98,8 @@ public sealed class CertificateTests : IDisposable
 
         PosixSignals.Send(node.ProcessId, signal: 1);
 
-        await TestCluster.EventuallyAsync("the node reloads", () => Task.FromResult(
-            node.Log.Recent(200).Any(line => line.Contains("Reloaded the certificate", StringComparison.Ordinal))));
+        await Wait.UntilAsync("the node reloads", () =>
+            node.Log.Recent(200).Any(line => line.Contains("Reloaded the certificate", StringComparison.Ordinal)));
         ProgramResult members = await KvNodeProgram.RunAsync(
             ["members", "--endpoints", $"{node.Address}", "--cluster-id", $"{nodes.ClusterId}", .. renewed], Limit);
         Assert.True(members.ExitCode == 0, members.Error);
@@ -122,7 +122,7 @@ public sealed class CertificateTests : IDisposable
             try
             {
                 KeyValueWriteResult result =
-                    await store.PutAsync(TestCluster.Bytes("intruder"), TestCluster.Bytes("x"));
+                    await store.PutAsync(ClusterCalls.Bytes("intruder"), ClusterCalls.Bytes("x"));
                 Assert.NotEqual(WriteOutcome.Committed, result.Outcome);
             }
             catch (ReplicationException)
@@ -131,7 +131,7 @@ public sealed class CertificateTests : IDisposable
             }
 
             await Assert.ThrowsAnyAsync<ReplicationException>(
-                async () => await store.GetAsync(TestCluster.Bytes("key")));
+                async () => await store.GetAsync(ClusterCalls.Bytes("key")));
         }
     }
 
@@ -143,11 +143,11 @@ public sealed class CertificateTests : IDisposable
         do
         {
             result = await store.PutAsync(
-                TestCluster.Bytes("key"), TestCluster.Bytes("value"), cancellationToken: patience.Token);
+                ClusterCalls.Bytes("key"), ClusterCalls.Bytes("value"), cancellationToken: patience.Token);
         }
         while (result.Outcome != WriteOutcome.Committed);
 
-        Assert.False((await store.GetAsync(TestCluster.Bytes("intruder"))).Found);
+        Assert.False((await store.GetAsync(ClusterCalls.Bytes("intruder"))).Found);
     }
 
     // A refused client retries until its timeout ends, so the default is short.

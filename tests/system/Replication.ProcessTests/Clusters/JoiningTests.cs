@@ -12,7 +12,7 @@ public sealed class JoiningTests
     [Fact]
     public async Task A_node_that_joins_connects_to_the_members_and_takes_part_in_nothing()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync("--log-level", "Debug");
+        await using NodeCluster cluster = await NodeCluster.StartAsync("--log-level", "Debug");
         await cluster.PutAsync("key", "value");
         int leader = await cluster.LeaderAsync();
         long term = (await cluster.Client.ViewAsync(leader))!.Term;
@@ -20,18 +20,18 @@ public sealed class JoiningTests
 
         await using NodeProcess joiner = await NewNode.StartAsync(cluster, Joiner, directory.Path);
 
-        foreach (int member in cluster.Nodes.NodeIds)
+        foreach (int member in cluster.NodeIds)
         {
             await HasLineAsync(joiner, $"Connected to node {member} ");
-            await HasLineAsync(cluster.Nodes[member], $"Node {Joiner} connected, but is not in any membership");
-            await HasLineAsync(cluster.Nodes[member], $"Connected to node {Joiner} ");
+            await HasLineAsync(cluster[member], $"Node {Joiner} connected, but is not in any membership");
+            await HasLineAsync(cluster[member], $"Connected to node {Joiner} ");
         }
 
         // Longer than any election timeout: it had its chances.
         await Task.Delay(TimeSpan.FromSeconds(2));
         using NodeApi api = new(Joiner, joiner.Address, ClusterClient.Group);
         NodeView? view = null;
-        await TestCluster.EventuallyAsync("the joiner responds", async () => (view = await api.TryViewAsync()) != null);
+        await Wait.UntilAsync("the joiner responds", async () => (view = await api.TryViewAsync()) != null);
         Assert.NotNull(view);
         Assert.False(view.IsLeader);
         Assert.Equal(0, view.Term);
@@ -41,7 +41,7 @@ public sealed class JoiningTests
         await cluster.PutAsync("key", "value2");
     }
 
-    private static Task HasLineAsync(NodeProcess node, string part) => TestCluster.EventuallyAsync(
+    private static Task HasLineAsync(NodeProcess node, string part) => Wait.UntilAsync(
         $"node {node.Launch.NodeId} logs '{part}'",
-        () => Task.FromResult(node.Log.Recent(500).Any(line => line.Contains(part, StringComparison.Ordinal))));
+        () => node.Log.Recent(500).Any(line => line.Contains(part, StringComparison.Ordinal)));
 }

@@ -20,20 +20,20 @@ public sealed class ReplacementTests : IDisposable
     [Fact]
     public async Task A_node_whose_disk_is_lost_is_replaced_and_nothing_acknowledged_is_lost()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync();
+        await using NodeCluster cluster = await NodeCluster.StartAsync();
         await using Writing writing = await Writing.StartAsync(cluster, _ledger);
         int lost = await cluster.FollowerAsync();
         await KillAsync(cluster, lost);
-        Directory.Delete(cluster.Nodes.DataDirectory(lost), recursive: true);
+        Directory.Delete(cluster.DataDirectory(lost), recursive: true);
 
         await using NodeProcess newcomer = await NewNode.StartAsync(cluster, Newcomer, _directory.Path);
         string address = newcomer.Address.GetLeftPart(UriPartial.Authority);
         string[] change = ["--add", $"{Newcomer}={address}", "--remove", $"{lost}"];
-        await AreMembersAsync(cluster, [.. cluster.Nodes.NodeIds.Where(id => id != lost), Newcomer], change);
+        await AreMembersAsync(cluster, [.. cluster.NodeIds.Where(id => id != lost), Newcomer], change);
         await writing.GoesOnAsync();
 
         // One of two old members is gone: nothing commits without the new one.
-        await KillAsync(cluster, cluster.Nodes.NodeIds.First(id => id != lost));
+        await KillAsync(cluster, cluster.NodeIds.First(id => id != lost));
         await writing.GoesOnAsync();
         await writing.EndAsync();
         VerificationReport report = await new ReadBack(cluster.Client, _ledger, StampedLoad.KeyName).RunAsync(Clients);
@@ -41,20 +41,20 @@ public sealed class ReplacementTests : IDisposable
         Assert.Equal(_ledger.Keys, report.KeysChecked);
 
         // The same command again finds it done.
-        await AreMembersAsync(cluster, [.. cluster.Nodes.NodeIds.Where(id => id != lost), Newcomer], change);
+        await AreMembersAsync(cluster, [.. cluster.NodeIds.Where(id => id != lost), Newcomer], change);
     }
 
     [Fact]
     [Trait("Size", "Full")]
     public async Task A_wiped_node_is_not_taken_in_again_under_its_old_number()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync();
+        await using NodeCluster cluster = await NodeCluster.StartAsync();
         await cluster.PutAsync("key", "value");
         int lost = await cluster.FollowerAsync();
         await cluster.CatchUpAsync(lost);
         await KillAsync(cluster, lost);
         await AreMembersAsync(
-            cluster, [.. cluster.Nodes.NodeIds.Where(id => id != lost)], ["--remove", $"{lost}"]);
+            cluster, [.. cluster.NodeIds.Where(id => id != lost)], ["--remove", $"{lost}"]);
 
         await using NodeProcess wiped = await NewNode.StartAsync(cluster, lost, _directory.Path);
         string address = wiped.Address.GetLeftPart(UriPartial.Authority);
@@ -73,11 +73,11 @@ public sealed class ReplacementTests : IDisposable
     [Trait("Size", "Full")]
     public async Task A_leader_that_is_removed_hands_over_and_disturbs_nobody()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync();
+        await using NodeCluster cluster = await NodeCluster.StartAsync();
         await using Writing writing = await Writing.StartAsync(cluster, _ledger);
         int leader = await cluster.LeaderAsync();
 
-        await AreMembersAsync(cluster, [.. cluster.Nodes.NodeIds.Where(id => id != leader)], ["--remove", $"{leader}"]);
+        await AreMembersAsync(cluster, [.. cluster.NodeIds.Where(id => id != leader)], ["--remove", $"{leader}"]);
 
         await writing.GoesOnAsync();
         int next = await cluster.LeaderAsync();
@@ -92,13 +92,13 @@ public sealed class ReplacementTests : IDisposable
         Assert.True(report.IsClean, string.Join(", ", report.Findings));
     }
 
-    private static async Task KillAsync(TestCluster cluster, int node)
+    private static async Task KillAsync(NodeCluster cluster, int node)
     {
-        cluster.Nodes[node].Kill();
-        await cluster.Nodes[node].WaitForExitAsync(TestCluster.Patience);
+        cluster[node].Kill();
+        await cluster[node].WaitForExitAsync(Wait.Patience);
     }
 
-    private static async Task AreMembersAsync(TestCluster cluster, int[] expected, string[] change)
+    private static async Task AreMembersAsync(NodeCluster cluster, int[] expected, string[] change)
     {
         ProgramResult result = await NewNode.MembersAsync(cluster, change);
         Assert.True(result.ExitCode == 0, result.Error);
@@ -116,7 +116,7 @@ public sealed class ReplacementTests : IDisposable
         private readonly CancellationTokenSource _stop = new();
         private Task _clients = Task.CompletedTask;
 
-        public static async Task<Writing> StartAsync(TestCluster cluster, WriteLedger ledger)
+        public static async Task<Writing> StartAsync(NodeCluster cluster, WriteLedger ledger)
         {
             Writing writing = new(new StampedLoad(cluster.Client, ledger, valueBytes: 200), ledger);
             await writing.BeginAsync();
@@ -126,8 +126,8 @@ public sealed class ReplacementTests : IDisposable
         public Task GoesOnAsync()
         {
             long before = ledger.Acknowledged;
-            return TestCluster.EventuallyAsync(
-                "a hundred more writes", () => Task.FromResult(ledger.Acknowledged > before + 100));
+            return Wait.UntilAsync(
+                "a hundred more writes", () => ledger.Acknowledged > before + 100);
         }
 
         public async Task EndAsync()

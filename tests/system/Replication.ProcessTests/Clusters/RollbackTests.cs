@@ -14,15 +14,15 @@ public sealed class RollbackTests : IDisposable
     [Fact]
     public async Task An_older_copy_is_refused_at_every_start_and_its_node_replaced()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync();
+        await using NodeCluster cluster = await NodeCluster.StartAsync();
         await cluster.PutAsync("key", "1");
         int node = await cluster.FollowerAsync();
         await cluster.CatchUpAsync(node);
         await StopAsync(cluster, node);
-        string data = cluster.Nodes.DataDirectory(node);
+        string data = cluster.DataDirectory(node);
         string copy = Path.Combine(_directory.Path, "copy");
         Copy(data, copy);
-        await cluster.Nodes.StartAsync(node);
+        await cluster.StartAsync(node);
         await cluster.PutAsync("key", "2");
         await cluster.CatchUpAsync(node);
         await StopAsync(cluster, node);
@@ -32,11 +32,11 @@ public sealed class RollbackTests : IDisposable
         // The second start shows a higher number than any that was met.
         for (int start = 3; start <= 4; start++)
         {
-            NodeProcess old = await cluster.Nodes.StartAsync(node);
-            await TestCluster.EventuallyAsync("each of the others refuses it", () => Task.FromResult(
-                cluster.Nodes.NodeIds.Where(id => id != node).All(id => old.Log.Recent(500).Any(line =>
+            NodeProcess old = await cluster.StartAsync(node);
+            await Wait.UntilAsync("each of the others refuses it", () =>
+                cluster.NodeIds.Where(id => id != node).All(id => old.Log.Recent(500).Any(line =>
                     line.Contains($"Node {id} ", StringComparison.Ordinal)
-                    && line.Contains("its disk was restored from an older copy", StringComparison.Ordinal)))));
+                    && line.Contains("its disk was restored from an older copy", StringComparison.Ordinal))));
             await cluster.PutAsync("key", $"{start}");
             await StopAsync(cluster, node);
         }
@@ -48,15 +48,15 @@ public sealed class RollbackTests : IDisposable
         Assert.True(replaced.ExitCode == 0, replaced.Error);
 
         // One of two old members is gone: nothing commits without the new one.
-        await StopAsync(cluster, cluster.Nodes.NodeIds.First(id => id != node));
+        await StopAsync(cluster, cluster.NodeIds.First(id => id != node));
         Assert.Equal("4", await cluster.GetAsync("key"));
         await cluster.PutAsync("key", "5");
     }
 
-    private static async Task StopAsync(TestCluster cluster, int node)
+    private static async Task StopAsync(NodeCluster cluster, int node)
     {
-        cluster.Nodes[node].Terminate();
-        Assert.Equal(0, await cluster.Nodes[node].WaitForExitAsync(TestCluster.Patience));
+        cluster[node].Terminate();
+        Assert.Equal(0, await cluster[node].WaitForExitAsync(Wait.Patience));
     }
 
     private static void Copy(string from, string to)

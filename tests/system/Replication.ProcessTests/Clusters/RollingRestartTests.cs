@@ -1,4 +1,5 @@
 using KvProcesses.Clients;
+using KvProcesses.Processes;
 using KvProcesses.Workloads;
 using Replication.Grpc;
 using Replication.ProcessTests.Support;
@@ -22,12 +23,12 @@ public sealed class RollingRestartTests : IDisposable
     public async Task A_rolling_restart_fails_no_write()
     {
         // On a busy machine the default timeouts would cause elections and cut slow clients off, which may fail writes.
-        await using TestCluster cluster = await TestCluster.StartAsync(
+        await using NodeCluster cluster = await NodeCluster.StartAsync(
             "--election-timeout-min", "2s", "--election-timeout-max", "3s", "--stop-grace", "10s");
         await using RollingRestart load = StartWriters(cluster);
 
         List<NodeRestart> restarts = [];
-        foreach (int node in cluster.Nodes.NodeIds)
+        foreach (int node in cluster.NodeIds)
         {
             restarts.Add(await load.RestartAsync(node, settleTime: TimeSpan.Zero));
         }
@@ -40,7 +41,7 @@ public sealed class RollingRestartTests : IDisposable
     [Trait("Size", "Full")]
     public async Task At_default_timeouts_no_write_fails_in_a_restart_or_a_stall()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync();
+        await using NodeCluster cluster = await NodeCluster.StartAsync();
         await using RollingRestart load = StartWriters(cluster);
         await RestartWithoutFailureAsync(cluster, load, isLeader: false);
         await RestartWithoutFailureAsync(cluster, load, isLeader: true);
@@ -48,7 +49,7 @@ public sealed class RollingRestartTests : IDisposable
         // This is what an overloaded machine does: the leader gets no CPU time until the others have given up on it.
         int before = load.Failures.Count;
         int leader = await cluster.LeaderAsync();
-        cluster.Nodes[leader].Pause();
+        cluster[leader].Pause();
         try
         {
             await load.TakeSlowestAsync();
@@ -56,7 +57,7 @@ public sealed class RollingRestartTests : IDisposable
         }
         finally
         {
-            cluster.Nodes[leader].Resume();
+            cluster[leader].Resume();
         }
 
         await load.TakeSlowestAsync();
@@ -64,7 +65,7 @@ public sealed class RollingRestartTests : IDisposable
     }
 
     // A restart is repeated only if the cluster stalled during it. A defect in stopping would fail every attempt.
-    private static async Task RestartWithoutFailureAsync(TestCluster cluster, RollingRestart load, bool isLeader)
+    private static async Task RestartWithoutFailureAsync(NodeCluster cluster, RollingRestart load, bool isLeader)
     {
         for (int attempt = 1; ; attempt++)
         {
@@ -80,16 +81,16 @@ public sealed class RollingRestartTests : IDisposable
         }
     }
 
-    private static void Require(bool condition, TestCluster cluster, RollingRestart load)
+    private static void Require(bool condition, NodeCluster cluster, RollingRestart load)
     {
         if (!condition)
         {
             Assert.Fail(string.Join('\n', load.Failures.Concat(
-                cluster.Nodes.NodeIds.SelectMany(node => File.ReadLines(cluster.Nodes.LogFile(node))))));
+                cluster.NodeIds.SelectMany(node => File.ReadLines(cluster.LogFile(node))))));
         }
     }
 
-    private RollingRestart StartWriters(TestCluster cluster)
+    private RollingRestart StartWriters(NodeCluster cluster)
     {
         _clients.Add(Connect(cluster, discovers: true, 1, 2, 3));
 
@@ -99,22 +100,22 @@ public sealed class RollingRestartTests : IDisposable
         _clients.Add(Connect(cluster, discovers: false, 3, 1));
         IEnumerable<RemoteKeyValueStore> stores = _clients.Select(client => client.KeyValueStore(ClusterClient.Group));
         return new(
-            cluster.Nodes,
+            cluster,
             [.. stores.SelectMany(store => new[] { (store, 16), (store, 16), (store, LargeValueBytes) })])
         {
             DowntimePause = TimeSpan.FromMilliseconds(100),
         };
     }
 
-    private static ReplicationClient Connect(TestCluster cluster, bool discovers, params int[] nodes)
+    private static ReplicationClient Connect(NodeCluster cluster, bool discovers, params int[] nodes)
     {
         ReplicationClientOptions options = new()
         {
             DiscoverMembers = discovers,
-            CallTimeout = TestCluster.Patience,
-            AttemptTimeout = TestCluster.Patience,
+            CallTimeout = Wait.Patience,
+            AttemptTimeout = Wait.Patience,
         };
-        Array.ForEach(nodes, node => options.Endpoints.Add(cluster.Nodes.Addresses[node]));
+        Array.ForEach(nodes, node => options.Endpoints.Add(cluster.Addresses[node]));
         return new ReplicationClient(options);
     }
 }

@@ -1,3 +1,4 @@
+using KvProcesses.Processes;
 using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Clusters;
@@ -7,7 +8,7 @@ public sealed class TornTailTests
     [Fact]
     public async Task A_torn_tail_is_cut_and_reported_and_the_node_catches_up()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync();
+        await using NodeCluster cluster = await NodeCluster.StartAsync();
         for (int i = 0; i < 20; i++)
         {
             await cluster.PutAsync($"key{i}", $"{i}");
@@ -15,18 +16,18 @@ public sealed class TornTailTests
 
         int follower = await cluster.FollowerAsync();
         await cluster.CatchUpAsync(follower);
-        cluster.Nodes[follower].Kill();
-        await cluster.Nodes[follower].WaitForExitAsync(TestCluster.Patience);
-        string file = Directory.GetFiles(Path.Combine(cluster.Nodes.DataDirectory(follower), "wal"), "log.*")
+        cluster[follower].Kill();
+        await cluster[follower].WaitForExitAsync(Wait.Patience);
+        string file = Directory.GetFiles(Path.Combine(cluster.DataDirectory(follower), "wal"), "log.*")
             .Order(StringComparer.Ordinal).Last();
         TearTail(file);
 
-        await using KvProcesses.Processes.NodeProcess node = await cluster.Nodes.StartAsync(follower);
+        await using KvProcesses.Processes.NodeProcess node = await cluster.StartAsync(follower);
 
         await node.Log.WaitForAsync($"Truncated wal/{Path.GetFileName(file)} at offset");
         await cluster.PutAsync("after", "the tear");
         await cluster.CatchUpAsync(follower);
-        int other = cluster.Nodes.NodeIds.First(id => id != follower);
+        int other = cluster.NodeIds.First(id => id != follower);
         Assert.Equal(await ContentAsync(cluster, other), await ContentAsync(cluster, follower));
     }
 
@@ -45,7 +46,7 @@ public sealed class TornTailTests
         stream.Write(torn);
     }
 
-    private static async Task<string> ContentAsync(TestCluster cluster, int node)
+    private static async Task<string> ContentAsync(NodeCluster cluster, int node)
     {
         List<string> items = [];
         await foreach (Kv.KeyValueItem item in cluster.Client.ScanReplicaAsync(node))

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
-using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Commands;
 
@@ -95,7 +94,7 @@ public sealed class BootstrapCommandTests : ToolTestBase
         while (!(said.Contains("Warning:", StringComparison.Ordinal)
                 && said.Contains($"node 2 at http://{_addresses[1]} is unavailable", StringComparison.Ordinal)))
         {
-            said += await replace.StandardError.ReadLineAsync().WaitAsync(TestCluster.Patience)
+            said += await replace.StandardError.ReadLineAsync().WaitAsync(Wait.Patience)
                 ?? throw new InvalidOperationException(said);
         }
 

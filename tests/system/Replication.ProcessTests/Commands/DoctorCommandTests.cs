@@ -4,7 +4,6 @@ using KvProcesses.Processes;
 using Replication.Faster;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.ProcessTests.Support;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Transport.InMemory;
@@ -26,7 +25,7 @@ public sealed class DoctorCommandTests : ToolTestBase
         });
         await using (ReplicaHost past = await ReplicaHost.StartAsync(new()
         {
-            Options = new() { ClusterId = nodes.ClusterId, NodeId = new(1), WriteTimeout = TestCluster.Patience },
+            Options = new() { ClusterId = nodes.ClusterId, NodeId = new(1), WriteTimeout = Wait.Patience },
             Directory = DataDirectory.Open(new PhysicalFileSystem(nodes.DataDirectory(1)), nodes.ClusterId, new(1)),
             Records = new FasterRecordLogFactory(),
             Transport = new InMemoryNetwork().CreateTransport(new(1)),
@@ -67,9 +66,9 @@ public sealed class DoctorCommandTests : ToolTestBase
         {
             Endpoints = { nodes.Addresses[1] },
             CertificateFiles = new() { AuthorityPath = PathOf("certs/ca.pem") },
-            ConnectTimeout = TestCluster.Patience,
+            ConnectTimeout = Wait.Patience,
         });
-        await TestCluster.EventuallyAsync(
+        await Wait.UntilAsync(
             "a write commits", async () => (await writer.KeyValueStore("kv").PutAsync("k", "v")).Revision > 0);
 
         Assert.Equal(
@@ -124,7 +123,7 @@ public sealed class DoctorCommandTests : ToolTestBase
 
         await nodes.KillAsync([3]);
 
-        await TestCluster.EventuallyAsync("the learner has replaced node 3", async () =>
+        await Wait.UntilAsync("the learner has replaced node 3", async () =>
             await client.MembersAsync(1) is { IsJoint: false, Learners.Count: 0 } view
             && view.Voters.Order().SequenceEqual([1, 2, spare]));
         Assert.StartsWith("Checked 3 nodes and 1 group: no findings.", await DoctorAsync(0), StringComparison.Ordinal);
@@ -141,12 +140,12 @@ public sealed class DoctorCommandTests : ToolTestBase
     ];
 
     private Task PutAsync() =>
-        TestCluster.EventuallyAsync("a write commits", async () => (await RunAsync("put", "k", "v")).ExitCode == 0);
+        Wait.UntilAsync("a write commits", async () => (await RunAsync("put", "k", "v")).ExitCode == 0);
 
     // A busy machine can really cause lag and slow flushes for a while.
     private async Task<string> DoctorAsync(int code, string text = "", params string[] options)
     {
-        using CancellationTokenSource limit = new(2 * TestCluster.Patience);
+        using CancellationTokenSource limit = new(2 * Wait.Patience);
         while (true)
         {
             ProgramResult result = await RunAsync(["doctor", "--sample", "1s", "--timeout", "40s", .. options]);

@@ -4,7 +4,6 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 using Google.Protobuf;
-using KvProcesses.Processes;
 using Replication.Errors;
 using Replication.Etcd.Importing;
 using Replication.Grpc;
@@ -37,7 +36,7 @@ public sealed class EtcdImportTests : ToolTestBase
             Assert.Equal(0, await store.CountAsync());
         }
 
-        using EtcdSource copy = new(new($"http://{_served}"), TestCluster.Patience);
+        using EtcdSource copy = new(new($"http://{_served}"), Wait.Patience);
         var refusal = await Assert.ThrowsAsync<ReplicationException>(() => copy.CountAsync(0, default));
         Assert.Contains("import from etcd has not finished", refusal.Message, StringComparison.Ordinal);
 
@@ -135,7 +134,7 @@ public sealed class EtcdImportTests : ToolTestBase
     // Runs an action between the copy and most of its verification.
     private static async Task<EtcdImportResult> ImportAsync(RealEtcd etcd, RemoteKeyValueStore store, Func<Task> action)
     {
-        using EtcdSource source = new(new(etcd.Address), TestCluster.Patience);
+        using EtcdSource source = new(new(etcd.Address), Wait.Patience);
         Lazy<Task> once = new(action);
         return await new EtcdImport(source, async (request, token) =>
         {
@@ -160,7 +159,7 @@ public sealed class EtcdImportTests : ToolTestBase
             await etcd.WaitAsync();
             Connection = [.. Connection, "--timeout=50s"];
             using ReplicationClient client =
-                new(new() { Endpoints = { new($"http://{Connection[1]}") }, CallTimeout = TestCluster.Patience });
+                new(new() { Endpoints = { new($"http://{Connection[1]}") }, CallTimeout = Wait.Patience });
             await test(etcd, client.KeyValueStore("kv"));
         });
     }

@@ -4,11 +4,9 @@ using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using KvProcesses.Processes;
 using Replication.Cli;
 using Replication.Cli.Http;
 using Replication.Cli.Telemetry;
-using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Commands;
 
@@ -112,11 +110,7 @@ public sealed class HttpOptionTests : ToolTestBase
 
         async Task ScrapeUntilAsync(Func<string, bool> isExpected)
         {
-            using CancellationTokenSource timeout = new(TestCluster.Patience);
-            while (!isExpected(await client.GetStringAsync($"http://127.0.0.1:{port}/metrics", timeout.Token)))
-            {
-                await Task.Delay(100, timeout.Token);
-            }
+                await ForAsync(() => client.GetStringAsync($"http://127.0.0.1:{port}/metrics"), isExpected);
         }
     }
 

@@ -1,7 +1,6 @@
 using System.Collections;
 using System.Text;
 using System.Text.RegularExpressions;
-using KvProcesses.Processes;
 using Replication.Cli;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;

@@ -72,11 +72,9 @@ public sealed class LinkCommandTests : ToolTestBase
             string[] west = Connection;
             await SucceedAsync("store", "create", "orders", "--partitions", "2");
             await SucceedAsync(["link", "create", "dr", "--source", east[1], .. store]);
-            using CancellationTokenSource patience = new(TimeSpan.FromMinutes(2));
-            while ((await SucceedAsync(["link", "status", .. store])).Contains("copying", StringComparison.Ordinal))
-            {
-                await Task.Delay(100, patience.Token);
-            }
+            await ForAsync(
+                () => SucceedAsync(["link", "status", .. store]),
+                status => !status.Contains("copying", StringComparison.Ordinal));
 
             int paused = Primitives.PartitionKey.PartitionOf("lost", 2);
             await SucceedAsync(["link", "pause", "dr", "--partition", $"{paused}", .. store]);

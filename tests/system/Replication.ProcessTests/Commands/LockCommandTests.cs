@@ -4,7 +4,6 @@ using Replication.Cli.Commands;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.Primitives;
-using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Commands;
 
@@ -31,7 +30,7 @@ public sealed class LockCommandTests : ToolTestBase
         await NoticeAsync(lost);
         await SucceedAsync("lease", "revoke", await NextLineAsync(lost));
         Assert.Equal(14, await ExitCodeAsync(lost));
-        Assert.Empty(await lost.StandardOutput.ReadToEndAsync().WaitAsync(TestCluster.Patience));
+        Assert.Empty(await lost.StandardOutput.ReadToEndAsync().WaitAsync(Wait.Patience));
 
         Assert.Equal(7, await ExitCodeAsync(ignoring));
         ignoring.StandardInput.Close();
@@ -61,7 +60,7 @@ public sealed class LockCommandTests : ToolTestBase
         int renewals = 0;
         KeepAliveLoop loop = new(new ScriptedStore(unused.KeyValueStore("kv"), "-+-----+"), 1, _ => renewals++);
 
-        await loop.RunAsync(default).WaitAsync(TestCluster.Patience);
+        await loop.RunAsync(default).WaitAsync(Wait.Patience);
 
         Assert.Equal(2, renewals);
     }
@@ -71,7 +70,7 @@ public sealed class LockCommandTests : ToolTestBase
         string? line;
         do
         {
-            line = await tool.StandardError.ReadLineAsync().WaitAsync(TestCluster.Patience);
+            line = await tool.StandardError.ReadLineAsync().WaitAsync(Wait.Patience);
             Assert.NotNull(line);
         }
         while (!line.Contains("until its children end", StringComparison.Ordinal));

@@ -68,7 +68,7 @@ public sealed class LogCommandTests : ToolTestBase
         {
             byte[] bytes = new byte[5];
             await process.StandardOutput.BaseStream.ReadExactlyAsync(bytes).AsTask()
-                .WaitAsync(Support.TestCluster.Patience);
+                .WaitAsync(Wait.Patience);
             return Encoding.UTF8.GetString(bytes);
         }
     });

@@ -1,5 +1,4 @@
 using Replication.Grpc;
-using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Commands;
 
@@ -18,11 +17,7 @@ public sealed class MergeCommandTests : ToolTestBase
             await west.KeyValueStore("kv").PutAsync("k", "older");
             await east.KeyValueStore("kv").PutAsync("k", "newer");
             await west.Links("kv").ResumeAsync("m");
-            using CancellationTokenSource patience = new(TestCluster.Patience);
-            while (!await west.Links("kv").ReadConflictsAsync().AnyAsync())
-            {
-                await Task.Delay(50, patience.Token);
-            }
+            await Wait.UntilAsync(async () => await west.Links("kv").ReadConflictsAsync().AnyAsync());
 
             Assert.Matches("^1\tk\twon\t.*newer\n1\tk\tlost\t.*older", await SucceedAsync("link", "conflicts"));
         });

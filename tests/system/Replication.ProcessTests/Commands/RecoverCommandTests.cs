@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using KvProcesses.Processes;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 

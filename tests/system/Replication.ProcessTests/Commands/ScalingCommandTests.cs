@@ -1,12 +1,6 @@
-using System.Net;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
-using Replication.Grpc;
-using Replication.Hosting;
 using Replication.ProcessTests.Support;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Storage.Records;
 
 namespace Replication.ProcessTests.Commands;
 
@@ -15,16 +9,16 @@ public sealed class ScalingCommandTests : ToolTestBase
     [Fact]
     public async Task A_node_is_added_filled_drained_after_its_death_and_removed()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync();
+        await using NodeCluster cluster = await NodeCluster.StartAsync();
         await using NodeProcess added = await NewNode.StartAsync(cluster, 4, PathOf(""));
         await cluster.PutAsync("a", "1");
-        Connection = ["--endpoints", cluster.Nodes.Addresses[1].Authority];
+        Connection = ["--endpoints", cluster.Addresses[1].Authority];
         await UntilAsync("ready", "store", "create", "orders", "--partitions", "2");
 
         await FailAsync(2, "cannot be combined", "rebalance", "--dry-run", "--cancel");
         await UntilAsync("\"role\":\"learner\"", "node", "add", $"4={added.Address.Authority}", "--json");
         await UntilAsync("\"to\":4", "rebalance", "--dry-run", "--json");
-        await TestCluster.EventuallyAsync("node 4 holds a replica", async () =>
+        await Wait.UntilAsync("node 4 holds a replica", async () =>
             (await RunAsync("rebalance")).ExitCode == 0
             && (int?)(await JsonAsync("rebalance", "--status"))["nodes"]![3]!["replicas"] == 1);
         await UntilAsync("Node 4 leads 'orders#", "transfer-leader", "4", "--store", "orders");
@@ -51,19 +45,8 @@ public sealed class ScalingCommandTests : ToolTestBase
     public async Task Members_changes_the_catalog_if_all_stores_are_placed()
     {
         // The tool's own nodes always have an unplaced store.
-        (InMemoryFileSystem disk, Guid id, int port) = (new InMemoryFileSystem(), Guid.NewGuid(), FreePorts.Take(1)[0]);
-        DataDirectory.Initialize(disk, id, new(1), [new(new(1), new($"http://127.0.0.1:{port}"))], Guid.NewGuid());
-        DataDirectory directory = DataDirectory.Open(disk, id, new(1));
-        GrpcTransport transport = new(new() { Listen = new IPEndPoint(IPAddress.Loopback, port) }, directory);
-        await using ReplicaHost host = await ReplicaHost.StartAsync(new()
-        {
-            Options = new() { ClusterId = id, NodeId = new(1) },
-            Directory = directory,
-            Records = new SegmentRecordLogFactory(),
-            Transport = transport,
-        });
-        transport.Serve(host);
-        Connection = ["--endpoints", $"127.0.0.1:{port}"];
+        await using TestCluster cluster = await TestCluster.StartOnLoopbackAsync(1, TestCluster.DefineNothing);
+        Connection = ["--endpoints", cluster.AddressOf(1).Authority];
         await UntilAsync("ready", "store", "create", "orders", "--partitions", "1");
 
         await UntilAsync("(catalog)", "members", "--add", $"1={Connection[1]},region=eu");
@@ -75,7 +58,7 @@ public sealed class ScalingCommandTests : ToolTestBase
     private async Task<string> UntilAsync(string words, params string[] arguments)
     {
         string output = "";
-        await TestCluster.EventuallyAsync($"'{string.Join(' ', arguments)}' prints {words}", async () =>
+        await Wait.UntilAsync($"'{string.Join(' ', arguments)}' prints {words}", async () =>
         {
             ProgramResult result = await RunAsync(arguments);
             Assert.True(result.ExitCode is 0 or 2 or 9, $"{result}");

@@ -78,7 +78,7 @@ public sealed class StoreCommandTests : ToolTestBase
         KeyValueBatch batch = new();
         for (int i = 0; i < 1010; i++)
         {
-            batch.Put(TestCluster.Bytes($"k{i:D4}"), new byte[500]);
+            batch.Put(ClusterCalls.Bytes($"k{i:D4}"), new byte[500]);
         }
 
         (await client.KeyValueStore("kv").WriteAsync(batch)).EnsureCommitted();
@@ -136,7 +136,7 @@ public sealed class StoreCommandTests : ToolTestBase
         Assert.Equal(14, await ExitCodeAsync(first));
 
         // The pipe stays open for as long as any descendant lives.
-        Assert.Empty(await first.StandardOutput.ReadToEndAsync().WaitAsync(TestCluster.Patience));
+        Assert.Empty(await first.StandardOutput.ReadToEndAsync().WaitAsync(Wait.Patience));
         Assert.True(FencingToken.Parse(await NextLineAsync(second)) > FencingToken.Parse(held[0]));
         PosixSignals.Send(second.Id, PosixSignals.Terminate);
         Assert.Equal(42, await ExitCodeAsync(second));

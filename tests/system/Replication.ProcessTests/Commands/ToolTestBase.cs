@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
 using Replication.Grpc;
-using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Commands;
 
@@ -28,12 +27,12 @@ public abstract class ToolTestBase : IDisposable
     }
 
     protected static async Task<string> NextLineAsync(Process process) =>
-        await process.StandardOutput.ReadLineAsync().WaitAsync(TestCluster.Patience)
+        await process.StandardOutput.ReadLineAsync().WaitAsync(Wait.Patience)
         ?? throw new InvalidOperationException(await process.StandardError.ReadToEndAsync());
 
     protected static async Task<int> ExitCodeAsync(Process process)
     {
-        await process.WaitForExitAsync().WaitAsync(TestCluster.Patience);
+        await process.WaitForExitAsync().WaitAsync(Wait.Patience);
         return process.ExitCode;
     }
 
@@ -64,7 +63,7 @@ public abstract class ToolTestBase : IDisposable
             string? path = null;
             while (path is null)
             {
-                string line = await process.StandardOutput.ReadLineAsync().WaitAsync(TestCluster.Patience)
+                string line = await process.StandardOutput.ReadLineAsync().WaitAsync(Wait.Patience)
                     ?? throw new InvalidOperationException(await errors);
                 path = (string?)JsonNode.Parse(line)!["path"];
             }
@@ -75,7 +74,7 @@ public abstract class ToolTestBase : IDisposable
             Connection = [];
 
             PosixSignals.Send(process.Id, PosixSignals.Terminate);
-            await process.WaitForExitAsync().WaitAsync(TestCluster.Patience);
+            await process.WaitForExitAsync().WaitAsync(Wait.Patience);
             Assert.True(process.ExitCode == 0, await errors);
             return path;
         }
@@ -86,7 +85,7 @@ public abstract class ToolTestBase : IDisposable
     }
 
     protected Task<ProgramResult> RunAsync(params string[] arguments) =>
-        KvNodeProgram.RunAsync([arguments[0], .. Connection, .. arguments[1..]], TestCluster.Patience, Assembly);
+        KvNodeProgram.RunAsync([arguments[0], .. Connection, .. arguments[1..]], Wait.Patience, Assembly);
 
     protected async Task<string> SucceedAsync(params string[] arguments)
     {

@@ -89,11 +89,11 @@ public sealed class ToolTests : ToolTestBase
     [Fact]
     public async Task Scan_pages_and_status_follows_a_transfer_and_a_failure()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync();
+        await using NodeCluster cluster = await NodeCluster.StartAsync();
         string[] keys = [.. Enumerable.Range(0, 1010).Select(i => $"k{i:D4}")];
         await Task.WhenAll(keys.Append("j").Append("l").Select(key => cluster.PutAsync(key, "v")));
         int target = await cluster.FollowerAsync();
-        Connection = ["--endpoints", cluster.Nodes.Addresses[target].Authority];
+        Connection = ["--endpoints", cluster.Addresses[target].Authority];
 
         Assert.Equal(keys.Select(key => $"{key}\tv"), Lines(await SucceedAsync("scan", "--prefix", "k")));
         Assert.Equal("j\tv\n", await SucceedAsync("--prefix=", "scan", "--limit", "1"));
@@ -103,13 +103,13 @@ public sealed class ToolTests : ToolTestBase
             .Select(line => (int)JsonNode.Parse(line)!["groups"]![0]!["leader"]!));
 
         int stopped = (target % 3) + 1;
-        await cluster.Nodes.KillAsync([stopped]);
+        await cluster.KillAsync([stopped]);
         ProgramResult status = await RunAsync("status");
         Assert.Equal(9, status.ExitCode);
         Assert.Matches($@"(?m)^ *{stopped} .* unreachable", status.Output);
 
-        int joiner = await cluster.Nodes.StartNewAsync();
-        Connection = ["--endpoints", cluster.Nodes.Addresses[joiner].Authority];
+        int joiner = await cluster.StartNewAsync();
+        Connection = ["--endpoints", cluster.Addresses[joiner].Authority];
         Assert.Contains($"Node {joiner} knows no leader", (await RunAsync("status")).Error, StringComparison.Ordinal);
     }
 

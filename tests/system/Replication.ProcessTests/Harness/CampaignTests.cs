@@ -2,7 +2,6 @@ using Harness.Campaigns;
 using Harness.Nemeses;
 using Harness.Snapshots;
 using Harness.Workloads;
-using KvProcesses.Processes;
 using Replication.Simulation.Bugs;
 
 namespace Replication.ProcessTests.Harness;

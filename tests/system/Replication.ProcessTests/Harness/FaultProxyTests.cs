@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using Harness.Proxies;
-using KvProcesses.Processes;
 
 namespace Replication.ProcessTests.Harness;
 

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Harness.Drivers;
-using KvProcesses.Processes;
 
 namespace Replication.ProcessTests.Harness;
 

@@ -1,6 +1,5 @@
 using Harness.Campaigns;
 using Harness.Runs;
-using KvProcesses.Processes;
 using Replication.Testing.Checkers;
 
 namespace Replication.ProcessTests.Harness;

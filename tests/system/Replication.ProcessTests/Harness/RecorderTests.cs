@@ -1,5 +1,4 @@
 using Harness.Histories;
-using KvProcesses.Processes;
 using Replication.Testing.Histories;
 
 namespace Replication.ProcessTests.Harness;

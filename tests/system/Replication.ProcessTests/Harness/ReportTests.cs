@@ -3,7 +3,6 @@ using System.Text.Json;
 using Harness.Nemeses;
 using Harness.Report;
 using Harness.Runs;
-using KvProcesses.Processes;
 using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 

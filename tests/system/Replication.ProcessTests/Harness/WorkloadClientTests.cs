@@ -1,6 +1,5 @@
 using Harness.Histories;
 using Harness.Workloads;
-using KvProcesses.Processes;
 using KvProcesses.Workloads;
 using Replication.Primitives;
 using Replication.Testing.Histories;

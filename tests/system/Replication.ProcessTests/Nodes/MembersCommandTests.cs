@@ -12,7 +12,7 @@ public sealed class MembersCommandTests
     [Fact]
     public async Task What_can_not_be_is_refused_with_a_reason_and_changes_nothing()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync();
+        await using NodeCluster cluster = await NodeCluster.StartAsync();
         string before = (await NewNode.MembersAsync(cluster)).Output;
 
         await IsRefusedAsync(cluster, 2, "There is no group 'nowhere'", "--groups", "nowhere");
@@ -28,7 +28,7 @@ public sealed class MembersCommandTests
     [Fact]
     public async Task A_new_node_that_does_not_run_gets_no_vote_and_can_be_taken_out_again()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync();
+        await using NodeCluster cluster = await NodeCluster.StartAsync();
 
         await IsRefusedAsync(
             cluster, 9, "its members are now (1 2 3 4:Learner)", "--add", "4=http://127.0.0.1:1",
@@ -40,8 +40,8 @@ public sealed class MembersCommandTests
     [Fact]
     public async Task Members_are_ranked_by_the_priorities_of_their_regions()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync();
-        string[] add = ["--add", $"2={cluster.Nodes.Addresses[2].GetLeftPart(UriPartial.Authority)},5,region=north"];
+        await using NodeCluster cluster = await NodeCluster.StartAsync();
+        string[] add = ["--add", $"2={cluster.Addresses[2].GetLeftPart(UriPartial.Authority)},5,region=north"];
 
         await IsRefusedAsync(cluster, 2, "which has no priority", [.. add, "--region-priorities", "south=1"]);
         ProgramResult ranked = await NewNode.MembersAsync(cluster, [.. add, "--region-priorities", "north=2,south=1"]);
@@ -76,7 +76,7 @@ public sealed class MembersCommandTests
         Assert.Contains("--endpoints is missing", nowhere.Error, StringComparison.Ordinal);
     }
 
-    private static async Task IsRefusedAsync(TestCluster cluster, int code, string words, params string[] options)
+    private static async Task IsRefusedAsync(NodeCluster cluster, int code, string words, params string[] options)
     {
         ProgramResult result = await NewNode.MembersAsync(cluster, options);
         Assert.True(result.ExitCode == code, $"{result.ExitCode}: {result.Error}");
@@ -85,5 +85,5 @@ public sealed class MembersCommandTests
     }
 
     private static Task<ProgramResult> RunAsync(params string[] arguments) =>
-        KvNodeProgram.RunAsync([.. arguments], TestCluster.Patience);
+        KvNodeProgram.RunAsync([.. arguments], Wait.Patience);
 }

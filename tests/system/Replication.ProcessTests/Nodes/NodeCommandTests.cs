@@ -57,12 +57,12 @@ public sealed class NodeCommandTests : IDisposable
     [Fact]
     public async Task A_directory_in_use_is_refused_and_its_user_goes_on()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync();
+        await using NodeCluster cluster = await NodeCluster.StartAsync();
         int follower = await cluster.FollowerAsync();
 
         ProgramResult second = await RunAsync(
-            "run", "--node-id", $"{follower}", "--cluster-id", $"{cluster.Nodes.ClusterId}",
-            "--data-directory", cluster.Nodes.DataDirectory(follower), "--listen", "127.0.0.1:0");
+            "run", "--node-id", $"{follower}", "--cluster-id", $"{cluster.ClusterId}",
+            "--data-directory", cluster.DataDirectory(follower), "--listen", "127.0.0.1:0");
 
         AssertRefused(3, "", second);
         await cluster.PutAsync("key", "value");

@@ -1,6 +1,5 @@
 using System.Collections;
 using System.CommandLine;
-using KvProcesses.Processes;
 using Replication.Cli;
 using Replication.Cli.Settings;
 using Replication.Parsing;

@@ -1,6 +1,5 @@
 using System.Collections;
 using System.Text.Json;
-using KvProcesses.Processes;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;

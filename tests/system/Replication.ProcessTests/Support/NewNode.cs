@@ -6,22 +6,22 @@ namespace Replication.ProcessTests.Support;
 internal static class NewNode
 {
     /// <summary>Initializes a node to join, and starts it; it has files of its own below the directory.</summary>
-    public static async Task<NodeProcess> StartAsync(TestCluster cluster, int node, string directory)
+    public static async Task<NodeProcess> StartAsync(NodeCluster cluster, int node, string directory)
     {
         string name = Path.Combine(directory, $"joiner{node}-{Guid.NewGuid():N}");
-        List<string> init = ["init", "--node-id", $"{node}", "--cluster-id", $"{cluster.Nodes.ClusterId}",
+        List<string> init = ["init", "--node-id", $"{node}", "--cluster-id", $"{cluster.ClusterId}",
             "--data-directory", name, "--join", "true",
             "--member", $"{node}=http://127.0.0.1:{FreePorts.Take(1)[0]}"];
-        foreach ((int member, Uri address) in cluster.Nodes.Addresses.Where(other => other.Key != node))
+        foreach ((int member, Uri address) in cluster.Addresses.Where(other => other.Key != node))
         {
             init.AddRange(["--member", $"{member}={address.GetLeftPart(UriPartial.Authority)}"]);
         }
 
-        Assert.Equal(0, (await KvNodeProgram.RunAsync(init, TestCluster.Patience)).ExitCode);
+        Assert.Equal(0, (await KvNodeProgram.RunAsync(init, Wait.Patience)).ExitCode);
         return await NodeProcess.StartAsync(new NodeLaunch
         {
             NodeId = node,
-            ClusterId = cluster.Nodes.ClusterId,
+            ClusterId = cluster.ClusterId,
             DataDirectory = name,
             LogFile = $"{name}.log",
         });
@@ -30,11 +30,11 @@ internal static class NewNode
     /// <summary>Gives the command <c>members</c>.</summary>
     /// <param name="cluster">The cluster; its nodes that run are asked.</param>
     /// <param name="options">What is to change.</param>
-    public static Task<ProgramResult> MembersAsync(TestCluster cluster, params string[] options)
+    public static Task<ProgramResult> MembersAsync(NodeCluster cluster, params string[] options)
     {
-        IEnumerable<string> running = cluster.Nodes.Addresses.Where(node => cluster.Nodes.IsRunning(node.Key))
+        IEnumerable<string> running = cluster.Addresses.Where(node => cluster.IsRunning(node.Key))
             .Select(node => node.Value.GetLeftPart(UriPartial.Authority));
         return KvNodeProgram.RunAsync(
-            ["members", "--endpoints", string.Join(',', running), .. options], 2 * TestCluster.Patience);
+            ["members", "--endpoints", string.Join(',', running), .. options], 2 * Wait.Patience);
     }
 }

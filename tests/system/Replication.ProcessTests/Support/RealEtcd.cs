@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Google.Protobuf;
 using Grpc.Net.Client;
-using KvProcesses.Processes;
 using Replication.Etcd.Protocol;
 
 namespace Replication.ProcessTests.Support;
@@ -44,14 +43,7 @@ internal sealed class RealEtcd : IDisposable
     public async Task<RangeResponse> ReadAllAsync() => await Kv.RangeAsync(
         new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) });
 
-    public async Task WaitAsync()
-    {
-        using CancellationTokenSource patience = new(TestCluster.Patience);
-        while (await Record.ExceptionAsync(ReadAllAsync) is not null)
-        {
-            await Task.Delay(50, patience.Token);
-        }
-    }
+    public Task WaitAsync() => PassesAsync(ReadAllAsync);
 
     /// <summary>Puts random bytes. Each character of the key is one byte.</summary>
     public async Task PutAsync(string key, long lease = 0, int bytes = 8)

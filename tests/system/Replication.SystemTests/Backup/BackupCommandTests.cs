@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvProcesses.Processes;
 using Replication.Backup;
 using Replication.Backup.S3;
 using Replication.Grpc;
@@ -50,15 +49,8 @@ public sealed class BackupCommandTests : BackupToolTest
     }
 
     // SeaweedFS creates the bucket at an administrator's first write.
-    private static async Task WaitForBucketAsync(S3BackupStorage bucket)
-    {
-        Stopwatch time = Stopwatch.StartNew();
-        while (await Record.ExceptionAsync(() => bucket.CreateAsync($"{Guid.NewGuid()}", new byte[9999])) is { } error)
-        {
-            Assert.True(time.Elapsed < TimeSpan.FromMinutes(2), error.Message);
-            await Task.Delay(200);
-        }
-    }
+    private static Task WaitForBucketAsync(S3BackupStorage bucket) =>
+        PassesAsync(() => bucket.CreateAsync($"{Guid.NewGuid()}", new byte[9999]));
 
     private async Task GrowAndReadAsync()
     {

@@ -23,12 +23,7 @@ public sealed class BackupScheduleTests : BackupToolTest
 
         // The next number may belong to a backup that began before the write.
         int stale = (await ListAsync()).Select(NumberOf).DefaultIfEmpty().Max() + 1;
-        Stopwatch waited = Stopwatch.StartNew();
-        while (await ListAsync() is not [var oldest, ..] || NumberOf(oldest) <= stale)
-        {
-            Assert.True(waited.Elapsed < TimeSpan.FromMinutes(2), "The first backups were not pruned.");
-            await Task.Delay(300);
-        }
+        await ForAsync(ListAsync, backups => backups is [var oldest, ..] && NumberOf(oldest) > stale);
 
         node.Kill();
         await node.WaitForExitAsync();
@@ -63,13 +58,9 @@ public sealed class BackupScheduleTests : BackupToolTest
         using ReplicationClient source = Connect(1);
         await source.KeyValueStore("kv").PutAsync("k", "v");
 
-        Stopwatch waited = Stopwatch.StartNew();
-        while (!(await RunAsync($"status --endpoints {Address(1)} --timeout 1min"))
-            .Contains("The backup schedule fails on node 1", StringComparison.Ordinal))
-        {
-            Assert.True(waited.Elapsed < TimeSpan.FromMinutes(2), "The failure was not shown.");
-            await Task.Delay(300);
-        }
+        await ForAsync(
+            () => RunAsync($"status --endpoints {Address(1)} --timeout 1min"),
+            status => status.Contains("The backup schedule fails on node 1", StringComparison.Ordinal));
     }
 
     private static int NumberOf(JsonNode backup) => (int)backup["backup"]!;

@@ -3,7 +3,6 @@ using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Text.RegularExpressions;
-using KvProcesses.Processes;
 using Microsoft.Playwright;
 using Replication.Errors;
 using Replication.Grpc;
@@ -152,16 +151,13 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
     [GeneratedRegex("[1-9]")]
     private static partial Regex NotZero();
 
-    private static async Task UntilAsync(ILocator element, Regex text, Func<Task> request)
-    {
-        using CancellationTokenSource limit = new(ToolProcesses.Patience);
-        while (await element.InnerTextAsync() is var shown && !text.IsMatch(shown))
+    private static Task<string> UntilAsync(ILocator element, Regex text, Func<Task> request) => ForAsync(
+        async () =>
         {
-            Assert.False(limit.IsCancellationRequested, $"The page shows '{shown}', not '{text}'.");
             Assert.True(await Record.ExceptionAsync(request) is null or ReplicationException);
-            await Task.Delay(50);
-        }
-    }
+            return await element.InnerTextAsync();
+        },
+        text.IsMatch, $"the page shows '{text}'");
 
     private string Address(int node) => $"127.0.0.1:{_ports[node - 1]}";
 

@@ -18,15 +18,6 @@ public abstract class DatabaseServer : IAsyncDisposable
 
     protected abstract int StopSignal { get; }
 
-    public static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        using CancellationTokenSource limit = new(TimeSpan.FromMinutes(2));
-        while (!await condition())
-        {
-            await Task.Delay(20, limit.Token);
-        }
-    }
-
     public Task StartAsync()
     {
         _process?.Dispose();

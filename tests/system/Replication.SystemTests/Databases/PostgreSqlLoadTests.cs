@@ -36,7 +36,7 @@ public sealed class PostgreSqlLoadTests(PostgreSqlServer server) : IAsyncLifetim
         await sources[0].DisposeAsync();
         Assert.NotNull(await sources[10].GetStringAsync("1"));
         await DisposeAsync();
-        await DatabaseServer.UntilAsync(async () => await CountAsync() == 0);
+        await Wait.UntilAsync(async () => await CountAsync() == 0);
 
         async Task<long> CountAsync() => (long)(await server.ExecuteAsync(
             "SELECT count(*) FROM pg_stat_activity WHERE starts_with(application_name, @k)", name))!;

@@ -143,7 +143,7 @@ public sealed class PostgreSqlSourceTests(PostgreSqlServer server)
         return scan;
     }
 
-    private Task UntilSleepingAsync(long queries) => DatabaseServer.UntilAsync(async () => queries.Equals(
+    private Task UntilSleepingAsync(long queries) => Wait.UntilAsync(async () => queries.Equals(
         await server.ExecuteAsync("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'")));
 
     private Task<object?> CreateAsync(string definition) =>

@@ -128,7 +128,7 @@ public sealed class RedisSourceTests
         await replica.ExecuteAsync("REPLICAOF", "127.0.0.1", $"{primary.Port}");
         Assert.Contains("not synchronized", await demoted.ScanErrorAsync<ReplicationException>());
         primary.Signal(PosixSignals.Continue);
-        await DatabaseServer.UntilAsync(async () => (await replica.ExecuteAsync("INFO")).Contains("link_status:up"));
+        await Wait.UntilAsync(async () => (await replica.ExecuteAsync("INFO")).Contains("link_status:up"));
         await SourceChecks.AssertCopyAsync(demoted);
 
         await primary.KillAsync();

@@ -26,7 +26,7 @@ internal static class SourceChecks
         Assert.True(gap.Range.Contains("db/99"u8) && !gap.Range.Contains(items[^1].Key.Span));
 
         await server.StartAsync();
-        await DatabaseServer.UntilAsync(async () => (await reader.GetAsync("db/1", partial)).Found);
+        await Wait.UntilAsync(async () => (await reader.GetAsync("db/1", partial)).Found);
         items.AddRange(await reader.ScanPagesAsync(query, default, page.ResumeToken).SelectMany(p => p.Items)
             .ToListAsync());
         Assert.Equal(Enumerable.Range(1, 500).Select(n => $"db/{n}").Order(StringComparer.Ordinal),

@@ -29,7 +29,7 @@ public sealed class EtcdDifferentialTests(ITestOutputHelper output) : IDisposabl
         await cluster.Nodes.StartAllAsync();
         await cluster.LeaderAsync();
         (_store, _requests) = (cluster.Client.Store, new(_random));
-        await LoadedCluster.EventuallyAsync("both stores are at revision 1", async () =>
+        await Wait.UntilAsync("both stores are at revision 1", async () =>
             await Record.ExceptionAsync(() => _etcd.ReadAsync(new(KeyRange.All), 1)) is null
             && (await _store.GetAsync(new byte[1])).Revision == 1);
 
@@ -45,7 +45,7 @@ public sealed class EtcdDifferentialTests(ITestOutputHelper output) : IDisposabl
 
     private async Task RunRoundAsync()
     {
-        using CancellationTokenSource limit = new(2 * LoadedCluster.Patience);
+        using CancellationTokenSource limit = new(2 * Wait.Patience);
         List<(byte[] Marker, Task<List<string>> Expected, Task<List<string>> Actual)> watches = [];
         for (int i = 0; i < RequestsPerRound; i++)
         {
@@ -136,7 +136,7 @@ public sealed class EtcdDifferentialTests(ITestOutputHelper output) : IDisposabl
         await ReadAsync(new(KeyRange.All), _compacted);
         if (_compacted > 2)
         {
-            using CancellationTokenSource limit = new(LoadedCluster.Patience);
+            using CancellationTokenSource limit = new(Wait.Patience);
             ChangeQuery query = new(KeyRange.All) { FromRevision = _compacted - 1 };
             Assert.Equal(
                 await RefusalAsync(_etcd.WatchAsync(query, limit.Token)),

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Http.Json;
 using System.Text.Json.Nodes;
-using KvProcesses.Processes;
 using Replication.SystemTests.Kubernetes;
 
 namespace Replication.SystemTests.Etcd;
@@ -17,7 +16,7 @@ internal sealed class ApiServer : IDisposable
     public async Task StartAsync(string endpoints, params string[] options)
     {
         await Plane.StartApiServerAsync(endpoints, ["--watch-cache-sizes=secrets#0", .. options]);
-        await Eventually.PassesAsync(() => KubectlAsync("get namespace default"));
+        await Wait.PassesAsync(() => KubectlAsync("get namespace default"));
     }
 
     /// <summary>Runs a command that must succeed. Spaces separate the arguments.</summary>
@@ -49,7 +48,7 @@ internal sealed class ApiServer : IDisposable
         using BackgroundProgram proxy = Plane.StartKubectl("proxy", $"--port={port}");
         using HttpClient http = new(new SocketsHttpHandler { UseProxy = false });
         await Parallel.ForEachAsync(names, new ParallelOptions { MaxDegreeOfParallelism = 32 }, async (name, token) =>
-            await Eventually.PassesAsync(async () =>
+            await Wait.PassesAsync(async () =>
             {
                 using HttpResponseMessage response = await http.PostAsJsonAsync(
                     $"http://127.0.0.1:{port}{Resources}/{resource}", new { metadata = new { name } }, token);

@@ -65,7 +65,7 @@ public sealed class ApiServerTests
         await WithWatchedWidgetAsync(api, async () =>
         {
             Task creating = api.CreateAsync("secrets", names);
-            await Eventually.PassesAsync(() => api.GetAsync($"secrets/{names[500]}"));
+            await Wait.PassesAsync(() => api.GetAsync($"secrets/{names[500]}"));
             await cluster.KillLeaderAsync();
             Assert.False(creating.IsCompleted);
             await creating;
@@ -93,7 +93,7 @@ public sealed class ApiServerTests
         await api.KubectlAsync("delete configmap deleted");
         await api.KubectlAsync("label configmap changed v=lost");
         string lost = await api.KubectlAsync("get configmap changed --output=json");
-        await Eventually.PassesAsync(async () =>
+        await Wait.PassesAsync(async () =>
             Assert.Equal(202, (await api.ListAsync("configmaps?resourceVersion=0")).Length));
         await primary.Nodes.KillAllAsync();
         await standby.ReplicationAsync("link failover dr --yes");
@@ -101,9 +101,9 @@ public sealed class ApiServerTests
 
         // A consistent list may fail for a while, but the first one that succeeds must be right.
         string[] listed = [];
-        await Eventually.PassesAsync(async () => listed = await api.ListAsync("configmaps"));
+        await Wait.PassesAsync(async () => listed = await api.ListAsync("configmaps"));
         Assert.Equal(surviving, listed);
-        await Eventually.PassesAsync(async () =>
+        await Wait.PassesAsync(async () =>
             Assert.Equal(surviving, await api.ListAsync("configmaps?resourceVersion=0")));
         await api.AssertConflictAsync(lost);
         await WithWatchedWidgetAsync(api, () => Task.CompletedTask);
@@ -142,7 +142,7 @@ public sealed class ApiServerTests
         await api.KubectlAsync("label configmap object-00000 v=1");
         JsonNode updated = await api.GetAsync("configmaps/object-00000");
         await WithWatchedWidgetAsync(api, () => Task.CompletedTask);
-        await Eventually.PassesAsync(async () => Assert.Matches(
+        await Wait.PassesAsync(async () => Assert.Matches(
             "has been compacted",
             (await copy.TryAsync($"get x --rev={updated["metadata"]!["resourceVersion"]}")).Error));
     }
@@ -153,7 +153,7 @@ public sealed class ApiServerTests
     private static async Task WithWatchedWidgetAsync(ApiServer api, Func<Task> action)
     {
         await api.KubectlAsync("create --validate=false --filename=-", Definition);
-        await Eventually.PassesAsync(() => api.KubectlAsync("get widgets"));
+        await Wait.PassesAsync(() => api.KubectlAsync("get widgets"));
         string first = await api.KubectlAsync("create --validate=false --filename=- --output=json", Widget);
         using BackgroundProgram watch = api.Watch("widgets");
         await watch.PrintsAsync("ADDED a 1");
@@ -166,7 +166,7 @@ public sealed class ApiServerTests
         await watch.PrintsAsync("ADDED a 1\nMODIFIED a 2\nDELETED a 2");
 
         // The cache of an idle resource can serve a consistent list only after a progress notification.
-        await Eventually.PassesAsync(async () =>
+        await Wait.PassesAsync(async () =>
         {
             await api.ListAsync("podtemplates");
             Assert.Matches(

@@ -27,7 +27,7 @@ internal sealed class BackgroundProgram : IDisposable
     /// <summary>Gets its output and errors so far.</summary>
     public string Output => string.Join('\n', _lines.OfType<string>());
 
-    public Task PrintsAsync(string text) => Eventually.PassesAsync(() =>
+    public Task PrintsAsync(string text) => Wait.PassesAsync(() =>
     {
         Assert.True(Output.Contains(text, StringComparison.Ordinal), $"'{text}' is missing from:\n{Output}");
         return Task.CompletedTask;
@@ -38,7 +38,7 @@ internal sealed class BackgroundProgram : IDisposable
     public void Kill()
     {
         _process.Kill();
-        _process.WaitForExit(Eventually.Patience);
+        _process.WaitForExit(Wait.Patience);
     }
 
     public void Dispose()

@@ -58,7 +58,7 @@ public sealed class ClientLibraryTests(EtcdCluster cluster) : IClassFixture<Etcd
         Assert.Equal("1", Assert.Single(await client.GetRangeValAsync("dotnet/")).Value);
         await stop.CancelAsync();
         await Record.ExceptionAsync(() => renewing);
-        await Eventually.PassesAsync(async () =>
+        await Wait.PassesAsync(async () =>
         {
             Assert.Empty((await client.GetAsync("dotnet/a")).Kvs);
             Assert.Equal(["Put", "Put", "Delete"], watched.SelectMany(each => each.Events).Select(e => $"{e.Type}"));

@@ -87,7 +87,7 @@ public sealed class EtcdCluster : IAsyncLifetime, IAsyncDisposable
     public async Task KillLeaderAsync()
     {
         using ClusterClient client = new(Nodes);
-        await Nodes.KillAsync([await client.WaitForLeaderAsync(Eventually.Patience)]);
+        await Nodes.KillAsync([await client.WaitForLeaderAsync(Wait.Patience)]);
     }
 
     /// <summary>Runs a command of the tool against this cluster. Spaces separate the arguments.</summary>
@@ -103,11 +103,11 @@ public sealed class EtcdCluster : IAsyncLifetime, IAsyncDisposable
     }
 
     private static Task HealthyAsync(HttpClient http, string[] urls) =>
-        Eventually.PassesAsync(() => Task.WhenAll(urls.Select(url => http.GetStringAsync($"{url}/health"))));
+        Wait.PassesAsync(() => Task.WhenAll(urls.Select(url => http.GetStringAsync($"{url}/health"))));
 
     private static async Task RunAsync(string[] arguments)
     {
-        ProgramResult result = await KvNodeProgram.RunAsync(arguments, Eventually.Patience, ToolProgram.Location);
+        ProgramResult result = await KvNodeProgram.RunAsync(arguments, Wait.Patience, ToolProgram.Location);
         Assert.True(result.ExitCode == 0, $"{string.Join(' ', arguments)}: {result}");
     }
 

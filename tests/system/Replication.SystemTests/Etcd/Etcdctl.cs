@@ -21,7 +21,7 @@ internal sealed class Etcdctl(string endpoints)
     public async Task<JsonNode> JsonAsync(string arguments) => JsonNode.Parse(await RunAsync($"{arguments} -w json"))!;
 
     public Task UntilAsync(string arguments, string pattern) =>
-        Eventually.PassesAsync(async () => Assert.Matches(pattern, await RunAsync(arguments)));
+        Wait.PassesAsync(async () => Assert.Matches(pattern, await RunAsync(arguments)));
 
     private string[] Line(string arguments) =>
         $"--endpoints={endpoints} --dial-timeout=1m --command-timeout=1m {arguments}".Split(' ');

@@ -89,7 +89,7 @@ public sealed class EtcdctlTests(EtcdCluster cluster) : IClassFixture<EtcdCluste
     }
 
     [Fact]
-    public Task One_endpoint_reveals_three_healthy_members_and_their_leader() => Eventually.PassesAsync(async () =>
+    public Task One_endpoint_reveals_three_healthy_members_and_their_leader() => Wait.PassesAsync(async () =>
     {
         Etcdctl node = new(cluster.Urls[0]);
         JsonArray members = (await node.JsonAsync("member list"))["members"]!.AsArray();

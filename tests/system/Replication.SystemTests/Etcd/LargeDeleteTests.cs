@@ -62,7 +62,7 @@ public sealed class LargeDeleteTests(ITestOutputHelper output)
     // The keys alone, at 128 bytes each, leave no room to hold their tombstones in memory.
     private static async Task<long> FillAsync(Uri node)
     {
-        using ReplicationClient client = new(new() { Endpoints = { node }, CallTimeout = Eventually.Patience });
+        using ReplicationClient client = new(new() { Endpoints = { node }, CallTimeout = Wait.Patience });
         RemoteKeyValueStore store = client.KeyValueStore(ClusterClient.Group);
         foreach (int[] keys in Enumerable.Range(0, Keys).Chunk(1000))
         {

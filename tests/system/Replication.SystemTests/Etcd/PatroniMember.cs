@@ -67,7 +67,7 @@ internal sealed class PatroniMember(string name) : IAsyncDisposable
         {
             // SIGQUIT stops it at once, and unlike SIGKILL frees its shared memory.
             PosixSignals.Send(postmaster, 3);
-            await Eventually.PassesAsync(() => Task.Run(() => Assert.False(File.Exists(pidFile))));
+            await Wait.PassesAsync(() => Task.Run(() => Assert.False(File.Exists(pidFile))));
         }
     }
 

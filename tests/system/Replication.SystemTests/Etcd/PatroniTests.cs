@@ -25,14 +25,14 @@ public sealed class PatroniTests(EtcdCluster cluster) : IClassFixture<EtcdCluste
         Assert.Equal(before, await StateAsync());
         Assert.Equal("1", await first.QueryAsync(Timeline));
         await first.QueryAsync("CREATE TABLE orders AS SELECT 7 AS id");
-        await Eventually.PassesAsync(() => second.QueryAsync("TABLE orders"));
+        await Wait.PassesAsync(() => second.QueryAsync("TABLE orders"));
 
         // The two often share a machine.
         await cluster.StartAsync();
         await Task.WhenAll(first.KillAsync(), cluster.KillLeaderAsync());
 
         await second.Patroni.PrintsAsync("the leader with the lock");
-        await Eventually.PassesAsync(async () => Assert.Equal("2", await second.QueryAsync(Timeline)));
+        await Wait.PassesAsync(async () => Assert.Equal("2", await second.QueryAsync(Timeline)));
         Assert.Equal("8", await second.QueryAsync("UPDATE orders SET id = id + 1 RETURNING id"));
         Assert.Equal("second", await ctl.RunAsync("get /service/test/leader --print-value-only"));
 

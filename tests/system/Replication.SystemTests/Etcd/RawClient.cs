@@ -42,7 +42,7 @@ internal sealed class RawClient : IDisposable
         Marshaller<IMessage> marshaller = new(message => message.ToByteArray(), method.OutputType.Parser.ParseFrom);
         using var call = _channel.CreateCallInvoker().AsyncServerStreamingCall<IMessage, IMessage>(
             new(MethodType.ServerStreaming, method.Service.FullName, method.Name, marshaller, marshaller),
-            null, new(deadline: DateTime.UtcNow + Eventually.Patience), request);
+            null, new(deadline: DateTime.UtcNow + Wait.Patience), request);
         while (await NextAsync(call.ResponseStream) is { } response)
         {
             yield return response;
@@ -73,7 +73,7 @@ internal sealed class RawClient : IDisposable
             "compact" => "kv/compaction",
             var name => method.Service.Name == "Lease" ? $"lease/{name["lease".Length..]}" : $"kv/{name}",
         };
-        using CancellationTokenSource limit = new(Eventually.Patience);
+        using CancellationTokenSource limit = new(Wait.Patience);
         using HttpRequestMessage post = new(HttpMethod.Post, $"{_url}/v3/{path}")
         {
             Content = new StringContent(Formatter.Format(request)),

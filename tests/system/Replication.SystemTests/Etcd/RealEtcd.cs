@@ -1,5 +1,3 @@
-using KvProcesses.Processes;
-
 namespace Replication.SystemTests.Etcd;
 
 /// <summary>One etcd process on loopback, which never compacts by itself.</summary>

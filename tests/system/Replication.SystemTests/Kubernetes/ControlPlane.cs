@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Security.Cryptography;
-using KvProcesses.Processes;
 using Replication.SystemTests.Etcd;
 
 namespace Replication.SystemTests.Kubernetes;
@@ -63,20 +62,17 @@ public sealed class ControlPlane : IAsyncLifetime, IDisposable
         Tool.RunAsync("kubectl", [.. KubectlOptions, .. arguments], input);
 
     /// <summary>Repeats a kubectl command until its output meets a condition.</summary>
-    internal async Task UntilAsync(Func<string, bool> condition, params string[] arguments)
-    {
-        Stopwatch elapsed = Stopwatch.StartNew();
-        while (await KubectlAsync(arguments) is var result && !condition(result.Output))
+    internal Task UntilAsync(Func<string, bool> condition, params string[] arguments) => ForAsync(
+        async () =>
         {
             foreach ((Process process, Task<string> log) in _servers.Where(server => server.Process.HasExited))
             {
                 Assert.Fail($"{process.StartInfo.FileName} exited: {await log}");
             }
 
-            Assert.True(elapsed.Elapsed < TimeSpan.FromMinutes(3), $"kubectl {string.Join(' ', arguments)}: {result}");
-            await Task.Delay(500);
-        }
-    }
+            return await KubectlAsync(arguments);
+        },
+        result => condition(result.Output), $"kubectl {string.Join(' ', arguments)}");
 
     private async Task WriteCredentialsAsync(int port)
     {

@@ -1,6 +1,5 @@
 using System.Net;
 using DotNet.Testcontainers.Containers;
-using Replication.SystemTests.Databases;
 using YamlDotNet.RepresentationModel;
 
 namespace Replication.SystemTests.Kubernetes;
@@ -61,7 +60,7 @@ internal sealed class Pod(string name, IContainer container, YamlNode template, 
 
     public ValueTask DisposeAsync() => container.DisposeAsync();
 
-    private static Task UntilAsync(Func<Task<bool>> condition) => DatabaseServer.UntilAsync(async () =>
+    private static Task UntilAsync(Func<Task<bool>> condition) => Wait.UntilAsync(async () =>
     {
         await Task.Delay(200);
         return await condition();

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
 using System.Text;
-using KvProcesses.Processes;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
@@ -57,18 +56,10 @@ public sealed class OtlpTests
         Assert.DoesNotContain(_received, export => export.Body.AsSpan().IndexOf("secret"u8) >= 0);
     }
 
-    private async Task ReceivedAsync(string path, string tenant, byte[] content)
-    {
-        Stopwatch waited = Stopwatch.StartNew();
-        while (!_received.Any(export => export.Path.EndsWith(path, StringComparison.Ordinal)
-            && export.Tenant == tenant && export.Body.AsSpan().IndexOf(content) >= 0))
-        {
-            Assert.True(
-                waited.Elapsed < ToolProcesses.Patience,
-                $"No match at {path} in {string.Join(", ", _received.Select(e => (e.Path, e.Tenant)).Distinct())}");
-            await Task.Delay(50);
-        }
-    }
+    private Task ReceivedAsync(string path, string tenant, byte[] content) => UntilAsync(
+        () => _received.Any(export => export.Path.EndsWith(path, StringComparison.Ordinal)
+            && export.Tenant == tenant && export.Body.AsSpan().IndexOf(content) >= 0),
+        () => $"No match at {path} in {string.Join(", ", _received.Select(e => (e.Path, e.Tenant)).Distinct())}");
 
     private async Task<WebApplication> ListenAsync(bool isGrpc)
     {

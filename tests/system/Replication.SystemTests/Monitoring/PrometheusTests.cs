@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using KvProcesses.Processes;
 
 namespace Replication.SystemTests.Monitoring;
 
@@ -45,7 +44,7 @@ public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
     public async Task Prometheus_scrapes_every_metric_that_the_rules_and_the_Grafana_dashboard_use()
     {
         Process standby = await StartServersAsync();
-        await UntilAsync(() => _tool.RunAsync($"store create placed --replicas 1 --endpoints {Address(0)}"));
+        await PassesAsync(() => _tool.RunAsync($"store create placed --replicas 1 --endpoints {Address(0)}"));
         StartPrometheus();
         string grafana = await File.ReadAllTextAsync(Sample("grafana.json"));
         string[] used = [.. MetricOrLabel().Matches(Rules + grafana).Select(match => match.Value).Distinct()];
@@ -55,11 +54,11 @@ public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
                 .Replace("$__rate_interval", "1m", StringComparison.Ordinal))];
         Assert.NotEmpty(queries);
 
-        await UntilAsync(async () => Assert.Empty(
+        await PassesAsync(async () => Assert.Empty(
             used.Except(await ListAsync("labels")).Except(await ListAsync("label/__name__/values"))));
         foreach (string query in queries)
         {
-            await UntilAsync(async () => Assert.True((await QueryAsync(query)).Count > 0, $"No series: {query}"));
+            await PassesAsync(async () => Assert.True((await QueryAsync(query)).Count > 0, $"No series: {query}"));
         }
 
         JsonArray rules = (await GetAsync("rules"))["groups"]![0]!["rules"]!.AsArray();
@@ -71,13 +70,13 @@ public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
         for (int leader = 1; leader <= 2; leader++)
         {
             await _tool.RunAsync($"transfer-leader {leader} --endpoints {Address(0)},{Address(1)}");
-            await UntilAsync(async () => Assert.Equal(
+            await PassesAsync(async () => Assert.Equal(
                 $"{3 - leader}", $"{Assert.Single(await QueryAsync(Followers))!
                     ["metric"]!["replication_peer_id"]}"));
         }
 
         standby.Kill();
-        await UntilAsync(async () => Assert.Single(await QueryAsync("ALERTS{alertname='ReplicationNodeDown'}")));
+        await PassesAsync(async () => Assert.Single(await QueryAsync("ALERTS{alertname='ReplicationNodeDown'}")));
     }
 
     [GeneratedRegex(@"\b(replication|otel)_\w+")]
@@ -93,22 +92,6 @@ public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
 
     private static (string Name, string Runbook)[] Alerts() => [.. Rules.Split("- alert: ").Skip(1)
         .Select(rule => (rule.Split('\n')[0], Runbook().Match(rule).Groups[1].Value))];
-
-    private static async Task UntilAsync(Func<Task> assertion)
-    {
-        Stopwatch waited = Stopwatch.StartNew();
-        while (waited.Elapsed < ToolProcesses.Patience)
-        {
-            if (await Record.ExceptionAsync(assertion) is null)
-            {
-                return;
-            }
-
-            await Task.Delay(200);
-        }
-
-        await assertion();
-    }
 
     // Ports 0 to 3 serve gRPC, 4 to 7 are scraped, Prometheus has 8, and 9 serves etcd clients.
     private string Address(int index) => $"127.0.0.1:{_ports[index]}";

@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Reflection;
-using KvProcesses.Processes;
 using Replication.Grpc;
 using Replication.Hosting;
 
@@ -53,7 +52,7 @@ public sealed class EmbeddingTests
         Assert.Equal(
             """{"Balance":7,"Payments":[5,2],"IsEmpty":false,"owner":"Ada"}""", await http.GetStringAsync("/account"));
         Assert.Contains("counter", await http.GetStringAsync("/replication/dashboard/state"));
-        await Databases.DatabaseServer.UntilAsync(async () => (await http.GetAsync("/health")).IsSuccessStatusCode);
+        await Wait.UntilAsync(async () => (await http.GetAsync("/health")).IsSuccessStatusCode);
 
         http.DefaultRequestHeaders.Add("Replication-Session", "unsigned");
         using HttpResponseMessage refused = await http.GetAsync("/remote/1");

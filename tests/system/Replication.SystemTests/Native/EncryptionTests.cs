@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
-using KvProcesses.Processes;
-using Replication.SystemTests.Databases;
 
 namespace Replication.SystemTests.Native;
 
@@ -21,7 +19,7 @@ public sealed class EncryptionTests
 
         string[] keys = (await tool.RunAsync("keys rotate master.key --json")).Trim().Split('\n');
         string current = $"{JsonNode.Parse(keys[1])!["keyId"]}";
-        await DatabaseServer.UntilAsync(async () => (await tool.RunAsync($"status {client}")).Contains(
+        await Wait.UntilAsync(async () => (await tool.RunAsync($"status {client}")).Contains(
             $"No plain text remains. No node needs a key other than {current}.", StringComparison.Ordinal));
         server.Kill();
         await server.WaitForExitAsync();

@@ -6,7 +6,6 @@ using System.Text.Json.Nodes;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Grpc.Reflection.V1Alpha;
-using KvProcesses.Processes;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
@@ -77,7 +76,7 @@ public sealed class TrimmingTests(PostgreSqlServer postgres)
 
         // The standby and the cache fill in the background.
         string read = $"--consistency eventual {At(2)}";
-        await DatabaseServer.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
             (await tool.RunAsync($"scan --partial any {read}")).AsSpan().Count("tea") == sources.Count);
         foreach (string source in sources.Keys)
         {

@@ -64,7 +64,7 @@ public sealed class ChangeFaultTests : IAsyncLifetime
         // No checkpoint, no election and no client: the next flush is that of the change.
         await StartAsync("--election-timeout-min", "2s", "--election-timeout-max", "3s");
         MemberChange change = await ReplacementAsync();
-        await change.TeachAsync(LoadedCluster.Patience);
+        await change.TeachAsync(Wait.Patience);
         await _cluster.StopLoadAsync();
         await _cluster.AssertNothingLostAsync(compareReplicas: true);
         int victim = leads ? await _cluster.LeaderAsync() : change.Added!.Value;
@@ -90,7 +90,7 @@ public sealed class ChangeFaultTests : IAsyncLifetime
         await StartAsync(
             "--checkpoint-log-bytes", "64KiB", "--log-bytes-max", "64MiB",
             "--hold-upgrade", isLogical ? "true" : "false");
-        await LoadedCluster.EventuallyAsync("all logs are compacted", _cluster.Client.AreLogsCompactedAsync);
+        await Wait.UntilAsync("all logs are compacted", _cluster.Client.AreLogsCompactedAsync);
 
         // The other keys reach the new node by the snapshot alone.
         await _cluster.StopLoadAsync();
@@ -110,19 +110,19 @@ public sealed class ChangeFaultTests : IAsyncLifetime
         _tracers.AddRange(nodes.Select(node => Tracer.Attach(
             node, Nodes[node].ProcessId, Nodes.LogFile(node), Tracer.Flushes, $"error={error}",
             paths.Select(path => Path.Combine(Nodes.DataDirectory(node), path)))));
-        await LoadedCluster.EventuallyAsync(
-            "strace is attached", () => Task.FromResult(_tracers.All(t => t.IsAttached)));
+        await Wait.UntilAsync(
+            "strace is attached", () => _tracers.All(t => t.IsAttached));
         Assert.All(_tracers, tracer => Assert.Equal(0, tracer.Hits));
 
-        using CancellationTokenSource giveUp = new(LoadedCluster.Patience);
+        using CancellationTokenSource giveUp = new(Wait.Patience);
         Task asking = change.AskAsync(giveUp.Token);
-        await LoadedCluster.EventuallyAsync("a node stops", () => Task.FromResult(!nodes.All(Nodes.IsRunning)));
+        await Wait.UntilAsync("a node stops", () => !nodes.All(Nodes.IsRunning));
         await giveUp.CancelAsync();
         await asking;
         Tracer struck = _tracers.First(tracer => !Nodes.IsRunning(tracer.Node));
         await DetachAsync();
 
-        int code = await Nodes[struck.Node].WaitForExitAsync(LoadedCluster.Patience);
+        int code = await Nodes[struck.Node].WaitForExitAsync(Wait.Patience);
         string[] words = WordsOf(struck.Node)[said[struck.Node]..];
         Stop stop = new(struck.Node, string.Join('\n', words));
         Assert.True(struck.Hits > 0, $"The fault was never injected: the run proves nothing. {stop.Words}");
@@ -137,11 +137,11 @@ public sealed class ChangeFaultTests : IAsyncLifetime
         // The next leader may have met the fault too, and be on its way down.
         foreach (Tracer tracer in _tracers.Where(tracer => tracer.Hits > 0))
         {
-            await Nodes[tracer.Node].WaitForExitAsync(LoadedCluster.Patience);
+            await Nodes[tracer.Node].WaitForExitAsync(Wait.Patience);
         }
 
         await Nodes.StartAllAsync();
-        Assert.Null((await change.FinishAsync(LoadedCluster.Patience)).Objection);
+        Assert.Null((await change.FinishAsync(Wait.Patience)).Objection);
         await _cluster.MoreWritesAsync(20);
         await _cluster.StopLoadAsync();
         await _cluster.AssertNothingLostAsync(compareReplicas: true);

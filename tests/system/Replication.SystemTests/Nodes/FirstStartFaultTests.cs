@@ -72,7 +72,7 @@ public sealed class FirstStartFaultTests : IAsyncLifetime
         try
         {
             NodeProcess victim = await _cluster.Nodes.StartAsync(Victim, launch => fault.Inject(launch, _trace));
-            return (await victim.WaitForExitAsync(LoadedCluster.Patience), victim.Log.Recent(50));
+            return (await victim.WaitForExitAsync(Wait.Patience), victim.Log.Recent(50));
         }
         catch (NodeStartException e) when (e.ExitCode is { } code)
         {

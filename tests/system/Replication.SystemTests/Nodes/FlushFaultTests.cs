@@ -19,7 +19,7 @@ public sealed class FlushFaultTests : IAsyncLifetime
         _cluster.StartLoad();
         await _cluster.MoreWritesAsync(20);
         _cluster.Nodes[Victim].Terminate();
-        Assert.Equal(0, await _cluster.Nodes[Victim].WaitForExitAsync(LoadedCluster.Patience));
+        Assert.Equal(0, await _cluster.Nodes[Victim].WaitForExitAsync(Wait.Patience));
     }
 
     public async Task DisposeAsync()
@@ -82,7 +82,7 @@ public sealed class FlushFaultTests : IAsyncLifetime
         Task<NodeProcess> starting = _cluster.Nodes.StartAsync(Victim, launch => fault.Inject(launch, _trace));
         NodeProcess victim = await starting;
         await _cluster.KillAsync(absent);
-        int code = await victim.WaitForExitAsync(LoadedCluster.Patience);
+        int code = await victim.WaitForExitAsync(Wait.Patience);
         await _cluster.StopLoadAsync();
         Assert.True(FlushFault.Hits(_trace) > 0, "The fault was never injected: the run proves nothing.");
         Assert.Equal(StorageFailed, code);
@@ -107,7 +107,7 @@ public sealed class FlushFaultTests : IAsyncLifetime
             Victim, victim.ProcessId, directory, "fdatasync,close", "error=EIO:delay_enter=11s",
             PathsOf("log").Select(file => Path.Combine(directory, file)));
 
-        Assert.Equal(StorageFailed, await victim.WaitForExitAsync(LoadedCluster.Patience));
+        Assert.Equal(StorageFailed, await victim.WaitForExitAsync(Wait.Patience));
         Assert.Contains(victim.Log.Recent(50), line =>
             line.StartsWith("kvnode: ", StringComparison.Ordinal) && line.Contains("log.", StringComparison.Ordinal));
     }
@@ -117,7 +117,7 @@ public sealed class FlushFaultTests : IAsyncLifetime
         try
         {
             NodeProcess victim = await _cluster.Nodes.StartAsync(Victim, launch => fault.Inject(launch, _trace));
-            int code = await victim.WaitForExitAsync(LoadedCluster.Patience);
+            int code = await victim.WaitForExitAsync(Wait.Patience);
             return (code, victim.Log.Recent(50));
         }
         catch (NodeStartException e) when (e.ExitCode is { } code)

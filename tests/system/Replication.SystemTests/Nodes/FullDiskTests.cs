@@ -48,7 +48,7 @@ public sealed class FullDiskTests : IAsyncLifetime
 
         FillBut(16 << 20);
 
-        await LoadedCluster.EventuallyAsync("another node leads", async () =>
+        await Wait.UntilAsync("another node leads", async () =>
             (await _cluster.Client.ViewAsync(1))?.Leader is 1 or 2
                 && (await _cluster.Client.ViewAsync(2))?.Leader is 1 or 2);
         await _cluster.MoreWritesAsync(50);
@@ -66,17 +66,17 @@ public sealed class FullDiskTests : IAsyncLifetime
         FillBut(0);
 
         // The node pauses if it measures the disk before its next write, and stops if that write fails first.
-        await LoadedCluster.EventuallyAsync("the node reports the full disk", () => Task.FromResult(
+        await Wait.UntilAsync("the node reports the full disk", () =>
             node.Log.Recent(200).Any(line => line.Contains("less than the floor", StringComparison.Ordinal)
-                || line.Contains("No space", StringComparison.OrdinalIgnoreCase))));
+                || line.Contains("No space", StringComparison.OrdinalIgnoreCase)));
         await _cluster.MoreWritesAsync(50);
         File.Delete(Ballast);
-        await LoadedCluster.EventuallyAsync("the node resumes or has stopped", () => Task.FromResult(
+        await Wait.UntilAsync("the node resumes or has stopped", () =>
             !_cluster.Nodes.IsRunning(Victim)
-            || node.Log.Recent(200).Any(line => line.Contains("has enough free space", StringComparison.Ordinal))));
+            || node.Log.Recent(200).Any(line => line.Contains("has enough free space", StringComparison.Ordinal)));
         if (!_cluster.Nodes.IsRunning(Victim))
         {
-            Assert.Equal(StorageFailed, await node.WaitForExitAsync(LoadedCluster.Patience));
+            Assert.Equal(StorageFailed, await node.WaitForExitAsync(Wait.Patience));
             await _cluster.Nodes.StartAsync(Victim);
         }
 
@@ -87,7 +87,7 @@ public sealed class FullDiskTests : IAsyncLifetime
 
     private async Task MakeLeaderAsync(int node)
     {
-        using CancellationTokenSource limit = new(LoadedCluster.Patience);
+        using CancellationTokenSource limit = new(Wait.Patience);
         while (await _cluster.LeaderAsync() is var leader && leader != node)
         {
             limit.Token.ThrowIfCancellationRequested();

@@ -8,25 +8,21 @@ namespace Replication.SystemTests.Nodes;
 /// <summary>Three real nodes under a constant load of stamped writes, in a directory of their own.</summary>
 internal sealed class LoadedCluster : IAsyncDisposable
 {
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
     public const int Keys = 100;
     private const int Clients = 4;
-    private readonly TemporaryDirectory _directory;
     private readonly WriteLedger _ledger = new(Keys);
     private CancellationTokenSource? _stop;
     private Task _clients = Task.CompletedTask;
 
-    private LoadedCluster(TemporaryDirectory directory, NodeCluster nodes)
+    private LoadedCluster(NodeCluster nodes)
     {
-        _directory = directory;
         Nodes = nodes;
-        Client = new ClusterClient(nodes);
         Load = new StampedLoad(Client, _ledger, valueBytes: 500);
     }
 
     public NodeCluster Nodes { get; }
 
-    public ClusterClient Client { get; }
+    public ClusterClient Client => Nodes.Client;
 
     public StampedLoad Load { get; }
 
@@ -35,19 +31,10 @@ internal sealed class LoadedCluster : IAsyncDisposable
     public static Task<LoadedCluster> InitializeAsync(params string[] options) =>
         InitializeWithAsync(KvNodeProgram.Assembly, options);
 
-    public static async Task<LoadedCluster> InitializeWithAsync(string assembly, string[] options, int nodes = 3)
-    {
-        TemporaryDirectory directory = new("replication-system-test");
-        return new LoadedCluster(directory, await NodeCluster.InitializeAsync(new NodeClusterOptions
-        {
-            Directory = directory.Path,
-            Nodes = nodes,
-            Options = options,
-            Assembly = assembly,
-        }));
-    }
+    public static async Task<LoadedCluster> InitializeWithAsync(string assembly, string[] options, int nodes = 3) =>
+        new(await NodeCluster.InitializeAsync(new() { Nodes = nodes, Options = options, Assembly = assembly }));
 
-    public Task<int> LeaderAsync() => Client.WaitForLeaderAsync(Patience);
+    public Task<int> LeaderAsync() => Nodes.LeaderAsync();
 
     public void StartLoad(int keys = Keys)
     {
@@ -70,7 +57,7 @@ internal sealed class LoadedCluster : IAsyncDisposable
     public Task MoreWritesAsync(int count)
     {
         long target = Acknowledged + count;
-        return EventuallyAsync($"{count} more writes are acknowledged", () => Task.FromResult(Acknowledged >= target));
+        return UntilAsync($"{count} more writes are acknowledged", () => Acknowledged >= target);
     }
 
     public Task KillAsync(int node) => Nodes.KillAsync([node]);
@@ -109,21 +96,9 @@ internal sealed class LoadedCluster : IAsyncDisposable
         }
     }
 
-    public static async Task EventuallyAsync(string what, Func<Task<bool>> isTrue)
-    {
-        using CancellationTokenSource limit = new(Patience);
-        while (!await isTrue())
-        {
-            Assert.False(limit.IsCancellationRequested, $"Not so within {Patience.TotalSeconds} s: {what}");
-            await Task.Delay(20, CancellationToken.None);
-        }
-    }
-
     public async ValueTask DisposeAsync()
     {
         await StopLoadAsync();
-        Client.Dispose();
         await Nodes.DisposeAsync();
-        _directory.Dispose();
     }
 }

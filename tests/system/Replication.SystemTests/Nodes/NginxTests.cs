@@ -30,7 +30,7 @@ public sealed class NginxTests
         using Process nginx = Process.Start("/usr/sbin/nginx", ["-p", directory.Path, "-c", config, "-e", "error.log"]);
         try
         {
-            using ReplicationClient client = new(new() { Endpoints = { proxy }, CallTimeout = LoadedCluster.Patience });
+            using ReplicationClient client = new(new() { Endpoints = { proxy }, CallTimeout = Wait.Patience });
             RemoteKeyValueStore store = client.KeyValueStore("kv");
 
             await Task.WhenAll(Enumerable.Range(0, Writers).Select(writer => AppendAsync(store, [(byte)writer])));

@@ -111,7 +111,7 @@ public sealed class ResourceLimitTests : IDisposable
                 Assert.Equal(WriteOutcome.Committed, (await store.DeleteAsync(Key(key))).Outcome);
             }
 
-            await LoadedCluster.EventuallyAsync("space returns and a put is accepted", async () =>
+            await Wait.UntilAsync("space returns and a put is accepted", async () =>
                 new DriveInfo(_directory.Path).AvailableFreeSpace > 350 << 20
                 && (await store.PutAsync(Key(0), new byte[1])).Outcome == WriteOutcome.Committed);
         }

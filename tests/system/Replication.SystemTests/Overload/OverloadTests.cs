@@ -59,14 +59,13 @@ public sealed class OverloadTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    private static async Task UntilAsync(NodeCluster nodes, Func<Task<string?>> findProblem)
-    {
-        for (var time = Stopwatch.StartNew(); await findProblem() is { } problem; await Task.Delay(500))
+    private static Task<string?> UntilAsync(NodeCluster nodes, Func<Task<string?>> findProblem) => ForAsync(
+        () =>
         {
             AssertAlive(nodes);
-            Assert.True(time.Elapsed < Patience, problem);
-        }
-    }
+            return findProblem();
+        },
+        problem => problem is null);
 
     private async Task RunAsync(int storeCount, int mixes, TimeSpan duration)
     {

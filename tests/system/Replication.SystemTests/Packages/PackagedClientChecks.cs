@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using KvProcesses.Processes;
 
 namespace Replication.SystemTests.Packages;
 

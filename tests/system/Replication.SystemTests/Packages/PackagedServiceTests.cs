@@ -5,7 +5,6 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Xml.Linq;
-using KvProcesses.Processes;
 
 namespace Replication.SystemTests.Packages;
 
@@ -161,23 +160,18 @@ public sealed class PackagedServiceTests : IDisposable
         }
     }
 
-    private async Task EventuallyAsync(Func<Task<bool>> condition)
-    {
-        for (Stopwatch watch = Stopwatch.StartNew(); watch.Elapsed.TotalMinutes < 2; await Task.Delay(200))
+    private Task EventuallyAsync(Func<Task<bool>> condition) => UntilAsync(
+        async () =>
         {
             try
             {
-                if (await condition())
-                {
-                    return;
-                }
+                return await condition();
             }
             catch (HttpRequestException e)
             {
                 _log.Enqueue(e.Message);
+                return false;
             }
-        }
-
-        Assert.Fail($"Timed out. The nodes logged:\n{string.Join('\n', _log.TakeLast(100))}");
-    }
+        },
+        () => $"The nodes logged:\n{string.Join('\n', _log.TakeLast(100))}");
 }

@@ -25,15 +25,6 @@ internal sealed class WebServiceInstance(Process process, int port) : IDisposabl
 
     public ConcurrentQueue<string> Failures { get; } = [];
 
-    public static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        using CancellationTokenSource limit = new(ToolProcesses.Patience);
-        while (!await condition())
-        {
-            await Task.Delay(100, limit.Token);
-        }
-    }
-
     public Task WaitForHealthAsync(string probe) => UntilAsync(async () =>
     {
         Assert.False(process.HasExited, $"The instance on port {port} has ended.");
@@ -59,7 +50,7 @@ internal sealed class WebServiceInstance(Process process, int port) : IDisposabl
     public async Task WaitForOrdersAsync()
     {
         int target = Placed.Count + (5 * Clients);
-        await UntilAsync(() => Task.FromResult(Placed.Count >= target || !Failures.IsEmpty));
+        await UntilAsync(() => Placed.Count >= target || !Failures.IsEmpty);
         Assert.Empty(Failures);
     }
 

@@ -62,7 +62,7 @@ public sealed class WebServiceSampleTests(ITestOutputHelper output) : IAsyncLife
 
         await Task.WhenAll(_current.Select(instance => instance.DrainAsync()));
         Assert.Empty(_all.SelectMany(instance => instance.Failures));
-        await WebServiceInstance.UntilAsync(
+        await Wait.UntilAsync(
             async () => await admin.KeyValueStore("orders").CountAsync(KeyRange.Prefix("_outbox/")) == 0);
         await CompareOrdersAndEventsAsync(_current[lost].Http, admin.KeyValueStore("orders"));
         Assert.Equal("paid", await admin.KeyValueStore("invoices").GetStringAsync("1"));
@@ -91,7 +91,7 @@ public sealed class WebServiceSampleTests(ITestOutputHelper output) : IAsyncLife
     private async Task<int> KillLeaderAsync(ReplicationClient admin)
     {
         int slot = -1;
-        await WebServiceInstance.UntilAsync(async () =>
+        await Wait.UntilAsync(async () =>
         {
             RemoteNodeStatus status = await admin.GetStatusAsync(Address(0));
             slot = status.Groups.Single(group => group.Group == "orders").Leader.Value - 1;

@@ -2,7 +2,6 @@ using KvProcesses.Clients;
 using KvProcesses.Processes;
 using Replication.Grpc;
 using Replication.Kv;
-using Replication.SystemTests.Nodes;
 using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Upgrades;
@@ -47,7 +46,7 @@ public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
         int old = await UpgradeAndRollBackAsync(copy);
 
         await RestartAsync(old, Current);
-        await LoadedCluster.EventuallyAsync("only the standby is missing", async () =>
+        await Wait.UntilAsync("only the standby is missing", async () =>
             (await RunAsync(Current, PutWithDeadline)).Error.Contains("linked cluster"));
         await UseEverythingAsync("upgraded", copy, Current);
         await AssertReleaseCannotOpenAsync(1);
@@ -66,7 +65,7 @@ public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
 
         await standby.KillAsync([1]);
         await standby.StartAsync(1, launch => launch with { Assembly = Current });
-        await LoadedCluster.EventuallyAsync("a deadline is accepted", async () =>
+        await Wait.UntilAsync("a deadline is accepted", async () =>
             (await RunAsync(Current, PutWithDeadline)).ExitCode == 0);
         await UseEverythingAsync("both", copy, tool: null);
         await AssertReleaseCannotJoinAsync();
@@ -118,9 +117,9 @@ public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
             AssertSuccess(await RunAsync(tool, ["backup", "create", "--to", Backups, "--incremental"]));
         }
 
-        await LoadedCluster.EventuallyAsync("the key expires", async () => await store.GetStringAsync("brief") is null);
+        await Wait.UntilAsync("the key expires", async () => await store.GetStringAsync("brief") is null);
         await store.PutAsync("copied", round, durability: WriteDurability.GeoAcked(Link));
-        await LoadedCluster.EventuallyAsync("the standby has the records", async () => _rounds.Count
+        await Wait.UntilAsync("the standby has the records", async () => _rounds.Count
             == await copy.ReplicatedLog(Log).ReadAsync(1, ReadConsistency.ConsistentPrefix).CountAsync());
         foreach (string name in _rounds)
         {

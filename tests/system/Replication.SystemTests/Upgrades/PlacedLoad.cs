@@ -6,7 +6,6 @@ using Replication.Hosting;
 using Replication.Log;
 using Replication.Partitioning;
 using Replication.Primitives;
-using Replication.SystemTests.Nodes;
 
 namespace Replication.SystemTests.Upgrades;
 
@@ -58,7 +57,7 @@ internal sealed class PlacedLoad(ReplicationClient client, IReadOnlyList<int> et
             .Select(each => (each.Key, each.Value, each.Value.Count + 10)).ToList();
         foreach ((string name, ConcurrentQueue<string> done, int target) in targets)
         {
-            await LoadedCluster.EventuallyAsync($"{name} makes progress", async () =>
+            await Wait.UntilAsync($"{name} makes progress", async () =>
             {
                 await Task.WhenAll(_writers.Append(_consumer).Where(task => task.IsFaulted));
                 return done.Count >= target;
@@ -72,7 +71,7 @@ internal sealed class PlacedLoad(ReplicationClient client, IReadOnlyList<int> et
         await _stopWriters.CancelAsync();
         await Task.WhenAll(_writers);
         PartitionedLog events = await client.OpenPartitionedLogAsync(Events);
-        await LoadedCluster.EventuallyAsync("the consumer commits the last records", async () =>
+        await Wait.UntilAsync("the consumer commits the last records", async () =>
             (await events.GetInfoAsync()).All(info => info.Consumers is [{ Lag: 0 }]));
         await _stopConsumer.CancelAsync();
         await _consumer.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

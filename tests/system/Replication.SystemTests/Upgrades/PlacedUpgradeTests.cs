@@ -9,7 +9,6 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Storage.Identity;
-using Replication.SystemTests.Nodes;
 using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Upgrades;
@@ -86,7 +85,7 @@ public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit
     private static ReplicationClient ConnectTo(IEnumerable<Uri> addresses)
     {
         ReplicationClientOptions options =
-            new() { CallTimeout = LoadedCluster.Patience, AttemptTimeout = LoadedCluster.Patience / 3 };
+            new() { CallTimeout = Wait.Patience, AttemptTimeout = Wait.Patience / 3 };
         addresses.ToList().ForEach(options.Endpoints.Add);
         return new(options);
     }
@@ -101,7 +100,7 @@ public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit
         ];
 
         // The manual says to repeat a link command that fails for some partitions.
-        await Task.WhenAll(groups.Select(links => LoadedCluster.EventuallyAsync("both clusters respond", async () =>
+        await Task.WhenAll(groups.Select(links => Wait.UntilAsync("both clusters respond", async () =>
         {
             try
             {
@@ -120,12 +119,12 @@ public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit
         foreach (string name in (string[])[ClusterClient.Group, PlacedLoad.Placed])
         {
             await primary.KeyValueStore(name).PutAsync("copied", value);
-            await LoadedCluster.EventuallyAsync($"the standby of {name} has '{value}'", async () =>
+            await Wait.UntilAsync($"the standby of {name} has '{value}'", async () =>
                 await standby.KeyValueStore(name).GetStringAsync("copied", ReadConsistency.ConsistentPrefix) == value);
         }
 
         await (await primary.OpenPartitionedLogAsync(PlacedLoad.Events)).AppendStringAsync("copied", value);
-        await LoadedCluster.EventuallyAsync($"the standby has the record '{value}'", async () =>
+        await Wait.UntilAsync($"the standby has the record '{value}'", async () =>
             await (await standby.OpenPartitionedLogAsync(PlacedLoad.Events))
                 .ReadAsync(null, ReadConsistency.ConsistentPrefix).AnyAsync(each => each.Record.ReadString() == value));
     }
@@ -155,7 +154,7 @@ public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit
         // Node 2 keeps any gate closed, so this build can still move replicas to an empty node of the release.
         int added = await Cluster.Nodes.StartNewAsync();
         await client.Cluster.AddNodeAsync(new(new(added), Cluster.Nodes.Addresses[added]));
-        ClusterPlacement placement = await client.Cluster.DrainNodeAsync(new(3)).WaitAsync(3 * LoadedCluster.Patience);
+        ClusterPlacement placement = await client.Cluster.DrainNodeAsync(new(3)).WaitAsync(3 * Wait.Patience);
         Assert.Equal(6, placement.Groups.Count(group => group.Nodes.Contains(new(added))));
         await client.Cluster.RemoveNodeAsync(new(3));
         await Cluster.Nodes.RetireAsync(3);
@@ -177,7 +176,7 @@ public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit
         using ReplicationClient brief = Connect(1);
         Exception error = await Assert.ThrowsAnyAsync<ReplicationException>(() => brief.Cluster
             .AddNodeAsync(new ClusterMember(new(node), Cluster.Nodes.Addresses[node]))
-            .WaitAsync(2 * LoadedCluster.Patience));
+            .WaitAsync(2 * Wait.Patience));
         Output.WriteLine(error.Message);
         Assert.Matches("release", error.Message);
         Assert.DoesNotContain(

@@ -3,7 +3,6 @@ using KvProcesses.Processes;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Storage.Identity;
-using Replication.SystemTests.Nodes;
 using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Upgrades;
@@ -115,7 +114,7 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
         // It may stop before or after it reports its start.
         if (await Record.ExceptionAsync(() => Cluster.Nodes.StartAsync(3)) is not NodeStartException)
         {
-            Assert.NotEqual(0, await Cluster.Nodes[3].WaitForExitAsync(LoadedCluster.Patience));
+            Assert.NotEqual(0, await Cluster.Nodes[3].WaitForExitAsync(Wait.Patience));
         }
 
         string log = await File.ReadAllTextAsync(Cluster.Nodes.LogFile(3));
@@ -133,7 +132,7 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     private async Task ChangeAsync(string group, MembershipChange change)
     {
         using ReplicationClient client = ConnectPatiently(1);
-        await client.ChangeMembershipAsync(group, change).WaitAsync(LoadedCluster.Patience);
+        await client.ChangeMembershipAsync(group, change).WaitAsync(Wait.Patience);
     }
 
     private async Task RestartAllAsync(string build)
@@ -158,7 +157,7 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
         await StartAsync(node, Current);
     }
 
-    private Task ExpectVotersAsync(params int[] voters) => LoadedCluster.EventuallyAsync(
+    private Task ExpectVotersAsync(params int[] voters) => Wait.UntilAsync(
         $"the voters of {Added} are {string.Join(", ", voters)}",
         async () => (await ReportAsync(1)).Groups.Any(group => group.Status.Group == Added && !group.Members.Changing
             && group.Members.Members.All(member => member.Role == Grpc.Api.V1.Member.Types.Role.Voter)
@@ -168,7 +167,7 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     private async Task<string> ExpectFindingAsync(string kind, string evidence)
     {
         JsonNode? finding = null;
-        await LoadedCluster.EventuallyAsync($"the doctor reports: {evidence}", async () =>
+        await Wait.UntilAsync($"the doctor reports: {evidence}", async () =>
         {
             finding = await FindAsync(kind);
             return $"{finding?["evidence"]}".Contains(evidence, StringComparison.Ordinal);

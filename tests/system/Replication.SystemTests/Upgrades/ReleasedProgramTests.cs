@@ -1,5 +1,3 @@
-using KvProcesses.Processes;
-
 namespace Replication.SystemTests.Upgrades;
 
 /// <summary>Compiles a program against a release, replaces the libraries with this build's, and runs it.</summary>

@@ -1,5 +1,3 @@
-using KvProcesses.Processes;
-
 namespace Replication.SystemTests.Upgrades;
 
 /// <summary>Checks that the expected results of <c>ReplayTests</c> are those of the real release 0.3. With

@@ -51,7 +51,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : UpgradeTestB
         last = await RollBackAsync(last);
         await AssertRevisionsWaitForAsync(last, asked: second);
         await RestartAsync(last, Current);
-        await LoadedCluster.EventuallyAsync("revisions are on", async () =>
+        await Wait.UntilAsync("revisions are on", async () =>
             (await Cluster.Client.Store.GetAsync(new byte[1])).Revision > 0);
         KeyValuePage start = await Cluster.Client.Store.ReadRangeAsync(Everything);
         await Cluster.MoreWritesAsync(200);
@@ -63,7 +63,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : UpgradeTestB
         await AssertCatalogWorksAsync(first);
 
         await LinkAsync(standby);
-        await LoadedCluster.EventuallyAsync("the standby has the released data", async () =>
+        await Wait.UntilAsync("the standby has the released data", async () =>
             await Record.ExceptionAsync(async () => Assert.Equal(inserted[0], await standby.Client.Store.GetStringAsync(
                 inserted[0], ReadConsistency.ConsistentPrefix))) is null);
     }
@@ -87,7 +87,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : UpgradeTestB
         int[] old = [.. Cluster.Nodes.NodeIds.Where(id => id != upgraded)];
         ProgramResult result = await KvNodeProgram.RunAsync(
             ["doctor", "--sample", "1s", "--timeout", "60s", "--endpoints", Cluster.Nodes.Addresses[old[0]].Authority],
-            LoadedCluster.Patience, Path.Combine(AppContext.BaseDirectory, "Replication.Cli.dll"));
+            Wait.Patience, Path.Combine(AppContext.BaseDirectory, "Replication.Cli.dll"));
 
         Assert.True(result.ExitCode == 16, $"{result}");
         Assert.Matches(
@@ -98,7 +98,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : UpgradeTestB
     private async Task AssertRevisionsWaitForAsync(int node, int asked)
     {
         using ReplicationClient client = Connect(asked);
-        await LoadedCluster.EventuallyAsync($"the error names node {node}", async () =>
+        await Wait.UntilAsync($"the error names node {node}", async () =>
         {
             KeyValueStoreException error = await Assert.ThrowsAsync<KeyValueStoreException>(
                 () => client.KeyValueStore(ClusterClient.Group).ReadChangesAsync(new(KeyRange.All)).AsTask());
@@ -127,7 +127,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : UpgradeTestB
     private async Task AssertHistoryAsync(int node, KeyValuePage start)
     {
         // A client turns to another node if this one is slow.
-        await LoadedCluster.EventuallyAsync($"node {node} serves the past read", async () =>
+        await Wait.UntilAsync($"node {node} serves the past read", async () =>
         {
             using ReplicationClient client = Connect(node);
             KeyValuePage past = await client.KeyValueStore(ClusterClient.Group)

@@ -58,7 +58,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
     protected static void AssertSuccess(ProgramResult result) => Assert.True(result.ExitCode == 0, $"{result}");
 
     protected static Task<ProgramResult> RunToolAsync(string build, string[] arguments) => KvNodeProgram.RunAsync(
-        arguments, LoadedCluster.Patience, Path.Combine(Path.GetDirectoryName(build)!, "Replication.Cli.dll"));
+        arguments, Wait.Patience, Path.Combine(Path.GetDirectoryName(build)!, "Replication.Cli.dll"));
 
     protected Task<ProgramResult> RunAsync(string build, string[] arguments) =>
         RunToolAsync(build, [.. arguments, "--timeout", "50s", "--endpoints", Cluster.Nodes.Addresses[1].Authority]);
@@ -76,8 +76,8 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
     private protected async Task<Grpc.Api.V1.NodeReport> ReportAsync(int node)
     {
         using ReplicationClient client =
-            new(new() { Endpoints = { Cluster.Nodes.Addresses[node] }, ConnectTimeout = LoadedCluster.Patience });
-        return (await client.CreateSurvey().RunAsync(LoadedCluster.Patience, default)).Find(node)?.Report ?? new();
+            new(new() { Endpoints = { Cluster.Nodes.Addresses[node] }, ConnectTimeout = Wait.Patience });
+        return (await client.CreateSurvey().RunAsync(Wait.Patience, default)).Find(node)?.Report ?? new();
     }
 
     /// <summary>Waits until every running node has the cluster's record.</summary>
@@ -85,7 +85,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
     {
         foreach (int node in Cluster.Nodes.NodeIds.Where(Cluster.Nodes.IsRunning))
         {
-            await LoadedCluster.EventuallyAsync(
+            await Wait.UntilAsync(
                 $"node {node} has the record", async () => (await ReportAsync(node)).Record is { Version: > 0 });
         }
     }
@@ -120,7 +120,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
     /// <summary>Replaces a node with an empty one of the release, which needs a snapshot. Returns its id.</summary>
     protected async Task<int> RollBackAsync(int node)
     {
-        await LoadedCluster.EventuallyAsync("the logs are compacted", Cluster.Client.AreLogsCompactedAsync);
+        await Wait.UntilAsync("the logs are compacted", Cluster.Client.AreLogsCompactedAsync);
         await StopAsync(node);
         await Cluster.Nodes.RetireAsync(node);
         string endpoints = string.Join(',', Cluster.Nodes.Addresses.Values.Select(address => address.Authority));
@@ -135,9 +135,9 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
         await Cluster.StopLoadAsync();
 
         // An election interrupts the command, which is idempotent.
-        await LoadedCluster.EventuallyAsync($"node {added} replaces node {node}", async () =>
+        await Wait.UntilAsync($"node {added} replaces node {node}", async () =>
         {
-            ProgramResult result = await KvNodeProgram.RunAsync(replace, 2 * LoadedCluster.Patience, Current);
+            ProgramResult result = await KvNodeProgram.RunAsync(replace, 2 * Wait.Patience, Current);
             output.WriteLine($"{result}");
             return result.ExitCode == 0;
         });
@@ -161,12 +161,12 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
         using ReplicationClient client = Connect(await Cluster.LeaderAsync());
         int node = await Cluster.Nodes.StartNewAsync();
         MembershipChange add = new() { Voters = [new(new(node), Cluster.Nodes.Addresses[node])] };
-        using CancellationTokenSource limit = new(LoadedCluster.Patience);
+        using CancellationTokenSource limit = new(Wait.Patience);
 
         Task<Exception?> attempt = TryAddAsync(limit.Token);
-        await LoadedCluster.EventuallyAsync("the leader refuses the node", () => Task.FromResult(
+        await Wait.UntilAsync("the leader refuses the node", () =>
             Cluster.Nodes.NodeIds.SelectMany(id => Cluster.Nodes[id].Log.Recent(200))
-                .Any(line => line.Contains($"ignores node {node}"))));
+                .Any(line => line.Contains($"ignores node {node}")));
         limit.CancelAfter(TimeSpan.FromSeconds(2));
 
         Assert.NotNull(await attempt);
@@ -175,7 +175,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
         Assert.Equal(voters, (await Cluster.Client.MembersAsync(voters[0]))!.Voters);
         await StopAsync(node);
         await Cluster.Nodes.StartAsync(node, launch => launch with { Assembly = Current });
-        await LoadedCluster.EventuallyAsync("the upgraded node joins", async () => await TryAddAsync(default) is null);
+        await Wait.UntilAsync("the upgraded node joins", async () => await TryAddAsync(default) is null);
 
         Task<Exception?> TryAddAsync(CancellationToken token) =>
             Record.ExceptionAsync(() => client.ChangeMembershipAsync(ClusterClient.Group, add, token));
@@ -184,7 +184,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
     protected ReplicationClient Connect(int node) => new(new() { Endpoints = { Cluster.Nodes.Addresses[node] } });
 
     protected ReplicationClient ConnectPatiently(int node) =>
-        new(new() { Endpoints = { Cluster.Nodes.Addresses[node] }, CallTimeout = LoadedCluster.Patience });
+        new(new() { Endpoints = { Cluster.Nodes.Addresses[node] }, CallTimeout = Wait.Patience });
 
     protected Task<List<string>> StartLoad()
     {
@@ -242,7 +242,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
             long missed = await CommitNewEntriesAsync();
             foreach (int other in Cluster.Nodes.NodeIds.Where(id => id != node))
             {
-                await LoadedCluster.EventuallyAsync($"node {other} compacts entry {missed}", async () =>
+                await Wait.UntilAsync($"node {other} compacts entry {missed}", async () =>
                     (await Cluster.Client.ViewAsync(other))?.CompactedIndex > missed);
             }
         }
@@ -254,7 +254,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
     {
         Assert.True(Cluster.Nodes.IsRunning(node), string.Join('\n', Cluster.Nodes[node].Log.Recent(20)));
         Cluster.Nodes[node].Terminate();
-        Assert.Equal(0, await Cluster.Nodes[node].WaitForExitAsync(LoadedCluster.Patience));
+        Assert.Equal(0, await Cluster.Nodes[node].WaitForExitAsync(Wait.Patience));
     }
 
     protected async Task StartAsync(int node, string assembly, params string[] options)
@@ -268,7 +268,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
     private async Task CatchUpAsync(int node)
     {
         long committed = await CommitNewEntriesAsync();
-        await LoadedCluster.EventuallyAsync($"node {node} applies entry {committed}", async () =>
+        await Wait.UntilAsync($"node {node} applies entry {committed}", async () =>
             (await Cluster.Client.ViewAsync(node))?.AppliedIndex >= committed);
     }
 

@@ -1,4 +1,4 @@
-namespace KvProcesses.Processes;
+namespace Replication.TestSupport;
 
 /// <summary>A new directory below the system's temporary one, deleted on dispose unless it shall be kept.</summary>
 public sealed class TemporaryDirectory : IDisposable

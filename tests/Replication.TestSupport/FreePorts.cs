@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 
-namespace KvProcesses.Processes;
+namespace Replication.TestSupport;
 
 /// <summary>Finds ports for nodes that must know each other's addresses before they start.</summary>
 /// <remarks>
