@@ -1,5 +1,3 @@
-using System.Reflection;
-
 namespace Replication.Architecture.Tests.Layers;
 
 /// <summary>No folder depends on itself through other folders or through files in the project's root.</summary>
@@ -13,17 +11,6 @@ public sealed class FolderCycleTests
         Cycles(EdgesOf(project)), "Move the type down, or pass the lower folder an interface or a delegate.");
 
     [Fact]
-    public void Revisions_and_Geo_use_no_folder_above_them()
-    {
-        Edge[] edges = EdgesOf("Replication");
-
-        Assert.Contains(edges, edge => edge is ("Geo", "Revisions", _));
-        Repository.AssertNone(
-            edges.Where(edge => edge is ("Revisions" or "Geo", "Geo" or "Kv" or "Log", _)).Select(edge => edge.Use),
-            "Move what stores and links share to src/Replication/Revisions.");
-    }
-
-    [Fact]
     public void A_cycle_through_a_root_file_is_found()
     {
         Edge[] chain = [new("A", "B", "1"), new("B", "Root.cs", "2")];
@@ -34,14 +21,9 @@ public sealed class FolderCycleTests
 
     private static Edge[] EdgesOf(string project)
     {
-        Dictionary<string, string> folders = SourceFolders.Of(project);
-        using CompiledUses uses = new(Assembly.Load(project).Location);
-        IEnumerable<Edge> all =
-            from use in uses.All()
-            let user = folders.GetValueOrDefault(use.User.Split('`')[0])
-            let target = folders.GetValueOrDefault(use.Target.Split('`')[0])
-            where user is not null && target is not null && user != target
-            select new Edge(user, target, use.ToString());
+        IEnumerable<Edge> all = SourceFolders.UsesIn(project)
+            .Select(each => new Edge(each.From.Split('/')[0], each.To.Split('/')[0], each.Use.ToString()))
+            .Where(edge => edge.From != edge.To);
         Edge[] edges = [.. all.DistinctBy(edge => (edge.From, edge.To))];
         Assert.True(edges.Length > 20, $"Only {edges.Length} dependencies were found in {project}.");
         return edges;

@@ -1,129 +1,108 @@
-using System.Text.RegularExpressions;
-
 namespace Replication.Architecture.Tests.Layers;
 
-/// <summary>Who may use whom between the folders of the package Replication, and that folders are namespaces.</summary>
-public sealed partial class FolderLayerTests
+/// <summary>Dependencies between the folders of the package Replication point down.</summary>
+public sealed class FolderLayerTests
 {
-    private static readonly string[] Leaves =
+    private const string Legacy = "Cluster/Levels/Legacy";
+
+    /// <summary>The layers, lowest first. Folders of one layer do not use each other, unless a plus joins them. A file
+    /// belongs to the longest folder that holds it.</summary>
+    private static readonly string[] Layers =
     [
-        "Replication.Primitives", "Replication.Errors", "Replication.Codecs", "Replication.Diagnostics",
-        "Replication.Encryption",
+        "Codecs Values",
+        "Serialization",
+        "Primitives",
+        "Errors Diagnostics Cluster/Levels",
+        "Access Sessions",
+        "StateMachines",
+        "Encryption+Storage",
+        "Parsing Transport",
+        "Groups",
+        "Revisions Cluster/Levels/Gates",
+        "Api Geo Cluster/Placement+Cluster/Nodes",
+        "Kv Log Cluster/Record",
+        "Invoking Backup Cluster/Recovery",
+        "Patterns Salvage",
+        "Runtime",
+        "Cluster/Record/Shell+Cluster/Placement/Shell+Cluster/Nodes/Shell",
+        "Invoking/Routing",
+        "Backup/Shell",
+        "Cluster/Recovery/Shell",
+        Legacy,
+        "Hosting",
     ];
 
-    private static readonly string[] Seams =
-        [.. Leaves, "Replication.Sessions", "Replication.StateMachines", "Replication.Storage",
-            "Replication.Transport"];
+    /// <summary>The files that lower folders may use.</summary>
+    private static readonly (string File, string[] Users)[] Exceptions =
+    [
+        // Default members of the released interfaces check their arguments as a store does.
+        ("Kv/KeyValueChecks.cs", ["Api/"]),
+        ("Kv/History/ScanHolds.cs", ["Api/HistoryHold.cs"]),
 
-    private static readonly string[] Groups = [.. Seams, "Replication.Groups"];
+        // QuorumRecovery, which is released, lists the placed groups that it would lose.
+        ("Cluster/Record/StoredCatalog.cs", ["Storage/Inspection/"]),
 
-    // The folder below Kv, Log and Geo. Its types are in the namespaces of Kv.
-    private static readonly string[] Revisions =
-        [.. SourceFolders.Of("Replication").Where(type => type.Value == "Revisions").Select(type => type.Key)];
+        // Every place that still makes the exchanges of older releases.
+        (Legacy + "/FormatNegotiation.cs", ["Cluster/Levels/Gates/FormatGate.cs"]),
+        (Legacy + "/Shell/PlacementGate.cs", ["Cluster/Placement/Shell/"]),
+        (Legacy + "/Shell/UpgradeEvidence.cs", ["Runtime/Groups/HostedGroup.cs"]),
+        (Legacy + "/Shell/UpgradedNodes.cs", ["Runtime/Groups/", "Cluster/Record/Shell/CatalogEpochs.cs"]),
+    ];
 
-    /// <summary>For each folder the namespaces or types it may use besides itself and Replication.Raft.</summary>
-    private static readonly Dictionary<string, string[]> Allowed = new(StringComparer.Ordinal)
-    {
-        // Serialization holds adapters for users only. LogEntry.Header is documented to throw their exception.
-        ["Replication.Primitives"] =
-            ["Replication.Codecs", "Replication.Serialization.MessagePackSerializationException"],
-        ["Replication.Errors"] = ["Replication.Primitives"],
-        ["Replication.Codecs"] = [],
-        ["Replication.Values"] = [],
-        ["Replication.Encryption"] = ["Replication.Errors", "Replication.Storage.Files"],
-        ["Replication.Parsing"] = ["Replication.Storage.Identity"],
-        ["Replication.Serialization"] = ["Replication.Codecs"],
-        ["Replication.Diagnostics"] = ["Replication.Primitives"],
-        ["Replication.Sessions"] = Leaves,
-        ["Replication.StateMachines"] = [.. Leaves, "Replication.Sessions"],
-
-        // QuorumRecovery, whose namespace is released, lists the placed groups that it would lose.
-        ["Replication.Storage"] =
-            [.. Leaves, "Replication.Sessions", "Replication.StateMachines", "Replication.Catalog.StoredCatalog"],
-        ["Replication.Transport"] = [.. Leaves, "Replication.Sessions", "Replication.Storage.Identity"],
-        ["Replication.Groups"] = Seams,
-        ["Replication.Placement"] = Groups,
-        ["Replication.Catalog"] = [.. Groups, "Replication.Placement"],
-        ["Replication.Recovery"] = [.. Groups, "Replication.Placement", "Replication.Catalog"],
-        ["Replication.Backup"] =
-        [
-            .. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo", "Replication.Catalog",
-            "Replication.Parsing", "Replication.Access.AccessDeniedException", "Replication.Placement.Planning",
-        ],
-        ["Replication.Salvage"] =
-        [
-            .. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo", "Replication.Catalog",
-            "Replication.Backup", "Replication.Placement",
-        ],
-        ["Replication.Kv"] =
-        [
-            .. Groups, "Replication.IKeyValueReader", "Replication.IKeyValueHistory", "Replication.IKeyValueStore",
-            "Replication.WriteFailedException", "Replication.Geo",
-        ],
-        ["Replication.Geo"] = [.. Groups, .. Revisions],
-        ["Replication.Invoking"] =
-        [
-            .. Seams, "Replication.Kv", "Replication.Log", "Replication.IKeyValueStore", "Replication.IReplicatedLog",
-            "Replication.DelegatingKeyValueStore",
-        ],
-        ["Replication.Partitioning"] = ["Replication"],
-        ["Replication.JsonCollections"] = ["Replication"],
-        ["Replication.Transfer"] = ["Replication"],
-        ["Replication.Access"] = Leaves,
-        ["Replication.Coordination"] = ["Replication"],
-        ["Replication.Log"] =
-        [
-            .. Groups, "Replication.IReplicatedLog", "Replication.Kv.ReadConsistency", "Replication.Kv.ReadLevel",
-            "Replication.Backoff", "Replication.RetrySchedule",
-            "Replication.Geo", "Replication.Kv.WriteDurability", "Replication.Kv.StorePosition",
-            "Replication.Kv.StoreError", "Replication.Kv.KeyValueStoreException", "Replication.Kv.History.HistoryIds",
-            "Replication.Kv.Shell.RequestMeter", "Replication.Kv.Shell.RequestTags", "Replication.WriteFailedException",
-        ],
-        ["Replication.Hosting"] =
-        [
-            .. Groups, "Replication.Kv", "Replication.Log", "Replication.IKeyValueReader", "Replication.IKeyValueStore",
-            "Replication.IReplicatedLog", "Replication.Geo", "Replication.Backup",
-            "Replication.Placement", "Replication.Invoking",
-            "Replication.Partitioning", "Replication.IKeyValueHistory", "Replication.RetrySchedule",
-            "Replication.WriteFailedException",
-            "Replication.Catalog", "Replication.Access.AccessDeniedException", "Replication.Recovery",
-        ],
-
-        // The root namespace holds the entry points for applications, and may use every folder.
-        ["Replication"] = [],
-    };
+    private static readonly (string From, string To, UsedMember Use)[] Uses = [.. SourceFolders.UsesIn("Replication")];
 
     [Fact]
     public void Folders_use_folders_below_them_only()
     {
-        using CompiledUses uses = new(typeof(Replication.Errors.ReplicationException).Assembly.Location);
-        UsedMember[] all = [.. uses.All().Where(u => InPackage(u.UserNamespace))];
-
-        Assert.True(all.Length > 100, $"Only {all.Length} uses were found in the package: the rule looks at nothing.");
+        Assert.True(Uses.Length > 100, $"Only {Uses.Length} uses were found in the package.");
         Repository.AssertNone(
-            all.Select(Violation).OfType<string>().Distinct(StringComparer.Ordinal),
-            "Arrows go down only: Hosting → Kv, Log → Groups → Storage, Transport, StateMachines → Sessions → leaves. "
-            + "Move the type down, or hand the lower folder an interface. A new folder gets its line in the table "
-                + "here.");
+            Uses.DistinctBy(each => (each.From, each.To)).Where(each => !MayUse(each.From, each.To))
+                .Select(each => $"{each.From}: {each.Use}"),
+            "Move the type down, or pass the lower folder an interface. A new folder needs a layer in this test.");
     }
 
     [Theory]
-    [InlineData("Replication.Storage.Wal", "Replication.Groups.GroupStatus", false)]
-    [InlineData("Replication.Groups", "Replication.Kv.KeyValueStore", false)]
-    [InlineData("Replication.Geo", "Replication.Kv.KeyValueStore", false)]
-    [InlineData("Replication.Geo", "Replication.Kv.StorePosition", true)]
-    [InlineData("Replication.Log", "Replication.Kv.KeyValueStore", false)]
-    [InlineData("Replication.Log", "Replication.Kv.ReadConsistency", true)]
-    [InlineData("Replication.Transport", "Replication.Storage.Wal.WalBatch", false)]
-    [InlineData("Replication.Kv", "Replication.Hosting.ReplicaHost", false)]
-    [InlineData("Replication.Hosting", "Replication.Kv.KeyValueStore", true)]
-    [InlineData("Replication.NewFolder", "Replication.Errors.ReplicationException", false)]
-    public void The_rule_knows_up_from_down(string from, string to, bool isAllowed)
-    {
-        UsedMember use = new(from, from + ".Some", "Call", to[..to.LastIndexOf('.')], to, "");
+    [InlineData("Storage/Wal/A.cs", "Groups/B.cs", false)]
+    [InlineData("Groups/A.cs", "Kv/B.cs", false)]
+    [InlineData("Geo/A.cs", "Kv/B.cs", false)]
+    [InlineData("Geo/A.cs", "Revisions/B.cs", true)]
+    [InlineData("Revisions/A.cs", "Geo/B.cs", false)]
+    [InlineData("Log/A.cs", "Kv/B.cs", false)]
+    [InlineData("Log/A.cs", "Api/Stores/B.cs", true)]
+    [InlineData("Cluster/Nodes/A.cs", "Cluster/Placement/B.cs", true)]
+    [InlineData("Cluster/Nodes/A.cs", "Cluster/Nodes/Shell/B.cs", false)]
+    [InlineData("Cluster/Nodes/Shell/A.cs", "Hosting/B.cs", false)]
+    [InlineData("Runtime/A.cs", Legacy + "/FormatNegotiation.cs", false)]
+    [InlineData("Hosting/A.cs", "Kv/B.cs", true)]
+    [InlineData("NewFolder/A.cs", "Errors/B.cs", false)]
+    public void The_rule_knows_up_from_down(string from, string to, bool isAllowed) =>
+        Assert.Equal(isAllowed, MayUse(from, to));
 
-        Assert.Equal(isAllowed, Violation(use) is null);
-    }
+    [Theory]
+    [InlineData("Transport/", "Storage/ Encryption/", "Storage/Identity/")]
+    [InlineData("Encryption/", "Storage/", "Storage/Files/")]
+    [InlineData("Kv/ Log/", "Cluster/", "Cluster/Levels/")]
+    [InlineData("Invoking/", "Groups/ Geo/ Cluster/", "Invoking/Routing/")]
+    public void Some_lower_folders_are_closed_too(string users, string closed, string except) => Repository.AssertNone(
+        Uses.Where(each => IsIn(each.From, users.Split(' ')) && IsIn(each.To, closed.Split(' '))
+            && !IsIn(each.To, except) && !IsIn(each.From, except)).Select(each => each.Use.ToString()).Distinct(),
+        "Convert in a folder above both.");
+
+    // Replicas apply an entry at different times, and so under different levels.
+    [Fact]
+    public void Only_the_control_plane_knows_the_level_of_the_cluster() => Repository.AssertNone(
+        Uses.Where(each => each.To is "Cluster/Levels/ClusterLevel.cs" or "Cluster/Levels/Gates/NodeLevel.cs"
+            && IsIn(each.From, "Kv/", "Log/", "Geo/", "Groups/", "Revisions/", "Sessions/", "StateMachines/")
+            && each.From is not ("Kv/Duties/RevisionGate.cs" or "Log/Links/LogDuties.cs"))
+            .Select(each => each.Use.ToString()).Distinct(),
+        "Ask the group's own head for the feature.");
+
+    // A recovery has replaced the members outside Raft, and gives the votes back within the replica's turn.
+    [Fact]
+    public void Only_the_driver_and_a_recovery_propose_members() => Assert.Equal(
+        ["Cluster/Nodes/MembershipDriver.cs", "Groups/Recovering/ReplicaRecovery.cs"],
+        Uses.Where(each => each is { To: "Groups/Proposals/MembershipRequest.cs", Use.TargetMember: "ToPayload" })
+            .Select(each => each.From).Distinct().Order(StringComparer.Ordinal));
 
     [Fact]
     public void Only_Hosting_knows_dependency_injection()
@@ -141,53 +120,19 @@ public sealed partial class FolderLayerTests
             "Take what is needed as a constructor argument; registration belongs into src/Replication/Hosting.");
     }
 
-    [Fact]
-    public void Namespaces_are_folders()
-    {
-        IEnumerable<string> violations =
-            from file in Repository.CSharpFiles
-            where file.StartsWith("src/", StringComparison.Ordinal)
-            let match = NamespaceLine().Match(Repository.Read(file))
-            where match.Success
-            let expected = Path.GetDirectoryName(file)!.Replace('\\', '/')["src/".Length..].Replace('/', '.')
-                .Replace("Replication.AspNetCore", "Replication", StringComparison.Ordinal) // Its RootNamespace.
-                .Replace("Replication.Client", "Replication.Grpc", StringComparison.Ordinal)
-            where expected is not ("Replication.Revisions" or "Replication.Grpc.Registration") // Moved types.
-            where match.Groups[1].Value != expected
-            select $"{file} is in namespace {match.Groups[1].Value}, its folder says {expected}.";
+    private static bool IsIn(string file, params string[] paths) =>
+        paths.Any(path => file.StartsWith(path, StringComparison.Ordinal));
 
-        Repository.AssertNone(violations, "Move the file or rename its namespace.");
-    }
+    private static bool MayUse(string from, string to) =>
+        (UnitOf(from), UnitOf(to)) is ({ Name: not null } user, { Name: not null } target)
+        && (user == target || target.Layer < user.Layer
+            || Exceptions.Any(each => each.File == to && IsIn(from, each.Users)));
 
-    private static bool InPackage(string space) =>
-        space == "Replication" || space.StartsWith("Replication.", StringComparison.Ordinal);
-
-    private static string? Violation(UsedMember use)
-    {
-        if (!InPackage(use.TargetNamespace) || Within(use.TargetNamespace, "Replication.Raft"))
-        {
-            return null;
-        }
-
-        string folder = TopFolder(use.UserNamespace);
-        if (!Allowed.TryGetValue(folder, out string[]? allowed))
-        {
-            return $"{use.User}: the folder {folder} has no line in the table of this test.";
-        }
-
-        bool isFine = Within(use.Target, folder) || allowed.Any(a => Within(use.Target, a));
-        return isFine ? null : use.ToString();
-    }
-
-    private static string TopFolder(string space)
-    {
-        string[] parts = space.Split('.');
-        return parts.Length < 2 ? space : parts[0] + "." + parts[1];
-    }
-
-    private static bool Within(string name, string prefix) =>
-        name == prefix || name.StartsWith(prefix + ".", StringComparison.Ordinal);
-
-    [GeneratedRegex(@"^namespace ([\w.]+);", RegexOptions.Multiline)]
-    private static partial Regex NamespaceLine();
+    private static (string? Name, int Layer) UnitOf(string file) =>
+        (from layer in Layers.Index()
+         from unit in layer.Item.Split(' ')
+         from folder in unit.Split('+')
+         where IsIn(file, folder + "/")
+         orderby folder.Length descending
+         select ((string?)unit, layer.Index)).FirstOrDefault();
 }

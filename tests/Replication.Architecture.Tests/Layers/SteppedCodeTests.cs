@@ -7,8 +7,8 @@ public sealed class SteppedCodeTests
     [
         "Replication.Primitives", "Replication.Errors", "Replication.Codecs", "Replication.Sessions",
         "Replication.StateMachines", "Replication.Storage", "Replication.Groups", "Replication.Kv", "Replication.Log",
-        "Replication.Geo.State", "Replication.Geo.Merging", "Replication.Catalog",
-        "Replication.Placement",
+        "Replication.Geo.State", "Replication.Geo.Merging", "Replication.Cluster.Levels", "Replication.Cluster.Record",
+        "Replication.Cluster.Nodes", "Replication.Cluster.Placement",
     ];
 
     /// <summary>
@@ -77,7 +77,7 @@ public sealed class SteppedCodeTests
             stepped.Where(IsBanned).Select(u => u.ToString()).Distinct(StringComparer.Ordinal),
             "Stepped code completes through callbacks to its executor and takes time as an argument. Awaiting code "
                 + "belongs "
-            + "into src/Replication/Hosting or a folder named Shell; files and their system calls into Storage/Files.");
+            + "into src/Replication/Runtime or a folder named Shell; files and their system calls into Storage/Files.");
     }
 
     [Fact]
