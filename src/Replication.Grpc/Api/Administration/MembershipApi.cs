@@ -126,7 +126,8 @@ internal sealed class MembershipApi(
             await host.ChangeMembershipAsync(request.Group, change, context.WorkToken()).ConfigureAwait(false);
             return new ChangeMembersResponse
             {
-                NodeId = self.Value, Members = MembersOf(host.StatusOf(request.Group)),
+                NodeId = self.Value,
+                Members = MembersOf(host.StatusOf(request.Group)),
             };
         }
         catch (UnauthorizedAccessException e)

@@ -258,7 +258,9 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
         IServedHost host = Calls.Host ?? throw errors.Starting(request.Group, WriteOutcome.Unspecified);
         StatusResponse response = new()
         {
-            NodeId = self.Value, Fault = host.Fault?.Message ?? "", UptimeMs = (long)host.Uptime.TotalMilliseconds,
+            NodeId = self.Value,
+            Fault = host.Fault?.Message ?? "",
+            UptimeMs = (long)host.Uptime.TotalMilliseconds,
         };
         foreach (Replication.Groups.GroupStatus status in host.Statuses)
         {

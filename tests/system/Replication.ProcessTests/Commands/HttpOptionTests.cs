@@ -110,7 +110,7 @@ public sealed class HttpOptionTests : ToolTestBase
 
         async Task ScrapeUntilAsync(Func<string, bool> isExpected)
         {
-                await ForAsync(() => client.GetStringAsync($"http://127.0.0.1:{port}/metrics"), isExpected);
+            await ForAsync(() => client.GetStringAsync($"http://127.0.0.1:{port}/metrics"), isExpected);
         }
     }
 
