@@ -113,6 +113,7 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
     public void Every_profile_gets_at_least_one_percent_of_the_seeds()
     {
         MethodInfo[] profiles = [.. typeof(SimulationConfig).Assembly.GetTypes()
+            .Concat(typeof(Profile).Assembly.GetTypes())
             .SelectMany(type => type.GetMethods(BindingFlags.Public | BindingFlags.Static))
             .Where(method => method.ReturnType == typeof(SimulationConfig)
                 && method.GetParameters() is [{ Name: "seed" }])];
