@@ -80,7 +80,10 @@ public sealed class TestCluster(ClusterMember[] members) : ILinkableCluster
 
     private bool IsOnLoopback => members is [{ Address.IsLoopback: true }, ..];
 
-    public ReplicaHost this[int node] => _hosts[node];
+    private string OwnStore => IsOnLoopback ? "kv" : Store;
+
+    public ReplicaHost this[int node] => _hosts.GetValueOrDefault(node)
+        ?? throw new KeyNotFoundException($"Node {node} is not running. Running: [{string.Join(", ", Running)}].");
 
     public static ClusterMember Member(int id) => new(new NodeId(id), new Uri($"http://node{id}"));
 
@@ -179,7 +182,7 @@ public sealed class TestCluster(ClusterMember[] members) : ILinkableCluster
             Engines = Engines,
             TimeProvider = TimeOf?.Invoke(node) ?? Time,
             LoggerFactory = Loggers,
-            KeyValueStores = { IsOnLoopback ? "kv" : Store },
+            KeyValueStores = { OwnStore },
         };
         if (!IsOnLoopback)
         {
@@ -194,7 +197,12 @@ public sealed class TestCluster(ClusterMember[] members) : ILinkableCluster
 
     public async Task StopNodeAsync(ReplicaHost host)
     {
-        _hosts.Remove(host.NodeId.Value);
+        // A restarted node has another host by now.
+        if (_hosts.ContainsValue(host))
+        {
+            _hosts.Remove(host.NodeId.Value);
+        }
+
         await host.DisposeAsync();
     }
 
@@ -210,10 +218,12 @@ public sealed class TestCluster(ClusterMember[] members) : ILinkableCluster
     }
 
     /// <summary>Waits until one of the hosts leads, the given one if any, and the others follow it.</summary>
-    public async Task<ReplicaHost> LeaderAsync(string group = Store, int? node = null)
+    public async Task<ReplicaHost> LeaderAsync(string? group = null, int? node = null)
     {
+        group ??= OwnStore;
+        string what = $"all of {Hosts.Count} hosts follow {(node is null ? "one leader" : $"node {node}")} in {group}";
         ReplicaHost? leader = null;
-        await Wait.UntilAsync(IsLed, () => string.Join('\n', Hosts.Select(Describe)), "all follow one leader");
+        await Wait.UntilAsync(IsLed, () => string.Join('\n', Hosts.Select(Describe)), what);
         return leader!;
 
         bool IsLed()
