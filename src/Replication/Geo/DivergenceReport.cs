@@ -1,4 +1,5 @@
 using System.Collections.ObjectModel;
+using System.Text.Json.Serialization;
 using Replication.Primitives;
 
 namespace Replication.Geo;
@@ -12,7 +13,13 @@ namespace Replication.Geo;
 /// <param name="IsComplete">Whether it lists every change. If the history had been compacted, it lists only the final
 /// state of each affected key.</param>
 public sealed record DivergenceReport(
-    long Id, string Link, long FirstRevision, long LastRevision, long Changes, bool IsComplete);
+    long Id, string Link, long FirstRevision, long LastRevision, long Changes, bool IsComplete)
+{
+    /// <summary>Gets the id of the history in which the revision before <see cref="FirstRevision"/> lies. It is 0 if
+    /// unknown, as in a report of release 0.4 or of data that the new primary never shared.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long HistoryId { get; init; }
+}
 
 /// <summary>A change in a <see cref="DivergenceReport"/>.</summary>
 /// <param name="Revision">Its revision or log position; 0 for a delete in an incomplete report.</param>
@@ -29,4 +36,15 @@ public readonly record struct DivergentChange(
         get => field ?? ReadOnlyDictionary<string, string>.Empty;
         init => field = value is { Count: > 0 } ? value : null;
     }
+
+    /// <summary>Gets when the key expires: its deadline, or the end of its time to live without keep-alives. Null if
+    /// it is permanent or <see cref="IsLeased"/>.</summary>
+    public DateTimeOffset? ExpiresAt { get; init; }
+
+    /// <summary>Gets the key's lease; 0 for none. A key with its own expiry has one too.</summary>
+    public long LeaseId { get; init; }
+
+    /// <summary>Gets whether the key belongs to a lease whose end is unknown, as that of every shared lease is.
+    /// </summary>
+    public bool IsLeased => LeaseId != 0 && ExpiresAt is null;
 }

@@ -121,6 +121,9 @@ public sealed class GroupLinks
         long reportId, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         LinkMessage request = new(LinkCall.ReadReport, "") { ReportId = reportId };
+
+        // An increment keeps its key's lease, so a time to live counts from the first change that has the lease.
+        Dictionary<long, long> ttlEnds = [];
         while (await CallAsync(request, cancellationToken).ConfigureAwait(false) is { IsDone: false } page)
         {
             foreach (ShippedChange change in ShippedChange.Decode(page.Payload)!)
@@ -129,10 +132,28 @@ public sealed class GroupLinks
                 yield return new(change.Revision, change.Timestamp, change.Key, change.Value[start..], change.IsDelete)
                 {
                     Headers = HeaderCodec.Read(change.Value.Span[..start]),
+                    ExpiresAt = EndOf(change) is long end ? DateTimeOffset.FromUnixTimeMilliseconds(end) : null,
+                    LeaseId = change.Lease,
                 };
             }
 
             request = request with { Row = request.Row + 1 };
+        }
+
+        long? EndOf(ShippedChange change)
+        {
+            if (change.HasDeadline)
+            {
+                return -change.LeaseTerm;
+            }
+
+            if (change.LeaseTerm >= 0 || change.Timestamp == default)
+            {
+                return null;
+            }
+
+            ttlEnds.TryAdd(change.Lease, change.Timestamp.UnixMilliseconds - change.LeaseTerm);
+            return ttlEnds[change.Lease];
         }
     }
 

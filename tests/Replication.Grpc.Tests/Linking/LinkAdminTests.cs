@@ -28,7 +28,8 @@ public sealed class LinkAdminTests : TwoSiteTest, IDisposable
         await RetryAsync(() => west.UpdateAsync(new() { Group = "kv", Link = "dr", Source = EndpointsOf(East) }));
         await west.PauseAsync(Dr);
         Assert.True(await west.GetStatusAsync(Store) is { Role: LinkRole.Standby, Links: [{ IsPaused: true }] });
-        long lost = (await East.Store.PutAsync("lost", "2")).Revision;
+        DateTimeOffset deadline = new(2100, 1, 1, 0, 0, 0, TimeSpan.Zero);
+        long lost = (await East.Store.PutUntilAsync("lost", "2", deadline)).Revision;
 
         PromotionResponse promotion = await west.FailoverAsync(Dr);
         Assert.Equal((2, kept), (promotion.Epoch, promotion.Cut));
@@ -40,6 +41,8 @@ public sealed class LinkAdminTests : TwoSiteTest, IDisposable
         using var writes = east.ReadDivergence(byId);
         LostWrite write = await writes.ResponseStream.ReadAllAsync().SingleAsync();
         Assert.Equal((lost, "lost", "2"), (write.Revision, write.Key.ToStringUtf8(), write.Value.ToStringUtf8()));
+        Assert.Equal(deadline.ToUnixTimeMilliseconds(), write.ExpiresAtMs);
+        Assert.True(report.HistoryId != 0 && write is { LeaseId: not 0, IsLeased: false });
         await east.DeleteDivergenceAsync(byId);
         await FailsAsync(StatusCode.NotFound, LinkErrorCode.NotFound, east.DeleteDivergenceAsync(byId));
 

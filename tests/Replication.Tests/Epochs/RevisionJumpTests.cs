@@ -43,7 +43,9 @@ public sealed class RevisionJumpTests : BackupTestBase
         await east.UntilAsync(status => status.Role == GeoRole.Fenced);
         Assert.False(Serves(east.Store));
         await east.Links.FailbackAsync(Site.Link);
-        Assert.Equal([new DivergenceReport(1, Site.Link, lost, lost, 1, true)], east.Store.Replica.Head!.Geo.Reports);
+        Assert.Equal(
+            [new(1, Site.Link, lost, lost, 1, true) { HistoryId = west.Store.Replica.Head!.Epochs[0].HistoryId }],
+            east.Store.Replica.Head!.Geo.Reports);
         await north.Links.ResumeAsync("other");
         foreach (Site standby in (Site[])[east, north])
         {

@@ -95,7 +95,9 @@ public sealed class FailoverTests
         (long, string, bool)[] expected = isCompacted
             ? [(cut + 2, "lost", false), (0, "kept", true)]
             : [(cut + 1, "lost", false), (cut + 2, "lost", false), (cut + 3, "kept", true)];
-        Assert.Equal(new DivergenceReport(1, Site.Link, cut + 1, cut + 3, expected.Length, !isCompacted), report);
+        Assert.Equal(
+            new(1, Site.Link, cut + 1, cut + 3, expected.Length, !isCompacted) { HistoryId = lost.Position.HistoryId },
+            report);
         await east.RestartAsync();
         Assert.Equal(expected, await east.Links.ReadDivergenceAsync(1)
             .Select(change => (change.Revision, TestCluster.Text(change.Key), change.IsDelete)).ToArrayAsync());

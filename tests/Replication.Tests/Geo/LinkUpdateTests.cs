@@ -145,7 +145,8 @@ public sealed class LinkUpdateTests
 
         DivergenceReport? report = await south.LogLinks().UpdateAsync(To(west, isAhead) with { Name = Site.Link });
 
-        Assert.Equal(isAhead ? new(1, Site.Link, 2, 2, 1, IsComplete: true) : null, report);
+        long history = (await west.Log().ReadAsync(1).FirstAsync()).HistoryId;
+        Assert.Equal(isAhead ? new(1, Site.Link, 2, 2, 1, IsComplete: true) { HistoryId = history } : null, report);
         await south.AssertMirrorsAsync(west);
     }
 

@@ -64,7 +64,8 @@ public sealed class LogFailoverTests
         DivergenceReport? report = await east.LogLinks().FailbackAsync(Site.Link).WaitAsync(Wait.Patience);
 
         (long, string)[] lost = isTrimmed ? [(3, "b")] : [(2, "a"), (3, "b")];
-        Assert.Equal(new DivergenceReport(1, Site.Link, 2, 3, lost.Length, !isTrimmed), report);
+        long history = (await west.Log().ReadAsync(1).FirstAsync()).HistoryId;
+        Assert.Equal(new(1, Site.Link, 2, 3, lost.Length, !isTrimmed) { HistoryId = history }, report);
         Assert.Equal(StoreError.SessionLost, await LinkTests.ErrorAsync(delivered.WaitAsync(Wait.Patience)));
         Assert.Equal(StoreError.SessionLost, await LinkTests.ErrorAsync(resumed.WaitAsync(Wait.Patience)));
         await behind.MoveNextAsync();

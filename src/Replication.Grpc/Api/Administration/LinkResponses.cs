@@ -79,6 +79,9 @@ internal static class LinkResponses
         Value = ApiConversions.Wrap(change.Value),
         IsDelete = change.IsDelete,
         Headers = { change.Headers.ToDictionary() },
+        ExpiresAtMs = change.ExpiresAt?.ToUnixTimeMilliseconds() ?? 0,
+        LeaseId = change.LeaseId,
+        IsLeased = change.IsLeased,
     };
 
     public static LinkConflict Of(MergeConflict conflict) => new()
@@ -106,6 +109,7 @@ internal static class LinkResponses
         LastRevision = report.LastRevision,
         Changes = report.Changes,
         IsComplete = report.IsComplete,
+        HistoryId = report.HistoryId,
     };
 
     private static MergedPrefix Of(MergeRule rule) => new()

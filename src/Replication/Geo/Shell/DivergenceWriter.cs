@@ -31,7 +31,19 @@ internal sealed class DivergenceWriter(LinkedReplica replica, CopyPipeline pipel
         }
 
         await FlushAsync().ConfigureAwait(false);
-        return new DivergenceReport(id, link.Name, cut + 1, last, count, isComplete);
+        return new DivergenceReport(id, link.Name, cut + 1, last, count, isComplete)
+        {
+            HistoryId = SharedHistoryAt(((GroupHead)state.Metadata!).Epochs, cut),
+        };
+    }
+
+    // The cut is also 0 if the source has unrelated data. Its snapshot then lacks that history.
+    private long SharedHistoryAt(HistoryEpoch[] epochs, long cut)
+    {
+        long history = epochs.LastOrDefault(epoch => epoch.AfterRevision < cut, epochs[0]).HistoryId;
+        return cut > 0 || pipeline.Progress.Seed?.At.Epochs.Any(epoch => epoch.HistoryId == history) == true
+            ? history
+            : 0;
     }
 
     private IEnumerable<ShippedChange> Changes(EngineSnapshot state, long after, long last)

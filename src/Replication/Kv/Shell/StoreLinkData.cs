@@ -64,11 +64,7 @@ internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, S
                 return (page, item.Key.ToArray());
             }
 
-            // A key that has not changed since still has its lease.
-            long term = item is { LeaseId: not 0, LeaseTerm: 0 }
-                ? LeaseRow.Of(state.Row(SystemTable.Leases, item.LeaseId)!.Value).Term
-                : item.LeaseTerm;
-            page.Add(Ship(item with { LeaseTerm = term }));
+            page.Add(Ship(WithLeaseTerm(state, item)));
             maxBytes -= page[^1].Bytes;
         }
 
@@ -77,7 +73,7 @@ internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, S
 
     public IEnumerable<ShippedChange> ReadDifferences(EngineSnapshot state, long after) => Enumerable.Concat(
         state.Rows(KeySpace.User, default, default).Where(key => key.Revisions.Mod > after)
-            .Select(key => Ship(KeyValueItem.Of(state.RecordOf(key)), key.Timestamp)),
+            .Select(key => Ship(WithLeaseTerm(state, KeyValueItem.Of(state.RecordOf(key))), key.Timestamp)),
         state.Rows(KeySpace.Staging, default, default, withValues: false)
             .Where(key => key.Revisions.Create <= after && state.Find(KeySpace.User, key.Key.Span) is null)
             .Select(key => new ShippedChange { Key = key.Key, IsDelete = true }));
@@ -138,6 +134,12 @@ internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, S
             Lease = item.LeaseId,
             LeaseTerm = item.LeaseTerm,
         };
+
+    // Only an item from history has the term. Any other is current, so its lease still exists.
+    private static KeyValueItem WithLeaseTerm(EngineSnapshot state, in KeyValueItem item) =>
+        item is { LeaseId: not 0, LeaseTerm: 0 }
+            ? item with { LeaseTerm = LeaseRow.Of(state.Row(SystemTable.Leases, item.LeaseId)!.Value).Term }
+            : item;
 
     private (HistoryReader, HistoryMark)? Seek(EngineSnapshot state, long revision)
     {
