@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
 using Replication.Geo;
+using Replication.Transfer;
 
 namespace Replication.Cli.Output;
 
@@ -89,9 +90,15 @@ internal static class LinkText
             + $"{string.Join(", ", roles.Select(role => $"{role.Value} {role.Key}"))}.";
     }
 
+    /// <summary>Formats a change in four columns, and a fifth if the key expires.</summary>
     public static string Row(DivergentChange change) => string.Join(
-        '\t', $"{change.Revision}", TypeOf(change), DataText.Escape(change.Key.Span),
-        DataText.Escape(change.Value.Span));
+        '\t', $"{change.Revision}", ReportExport.TypeOf(change), DataText.Escape(change.Key.Span),
+        DataText.Escape(change.Value.Span)) + change switch
+        {
+            { ExpiresAt: { } end } => $"\texpires {end.UtcDateTime:yyyy-MM-dd'T'HH:mm:ss.fff'Z'}",
+            { IsLeased: true } => $"\tlease {change.LeaseId}",
+            _ => "",
+        };
 
     public static JsonObject ToJson(string group, GeoStatus status) => new()
     {
@@ -120,26 +127,8 @@ internal static class LinkText
         ["lastRevision"] = report.LastRevision,
         ["changes"] = report.Changes,
         ["complete"] = report.IsComplete,
+        ["historyId"] = $"{report.HistoryId}",
     };
-
-    public static JsonObject ToJson(DivergenceReport report, DivergentChange change)
-    {
-        JsonObject json = new()
-        {
-            { "report", report.Id },
-            { "revision", change.Revision },
-            { "timestamp", $"{change.Timestamp.Value}" },
-            { "type", TypeOf(change) },
-            DataText.Property("key", change.Key.Span),
-            DataText.Property("value", change.Value.Span),
-        };
-        foreach ((string name, string value) in change.Headers)
-        {
-            (json["headers"] ??= new JsonObject())[name] = value;
-        }
-
-        return json;
-    }
 
     private static JsonObject ToJson(LinkStatus link) => new()
     {
@@ -191,7 +180,4 @@ internal static class LinkText
     };
 
     private static string? NameOf(GeoRole? role) => role?.ToString().ToLowerInvariant();
-
-    private static string TypeOf(DivergentChange change) =>
-        change.IsDelete ? "delete" : change.Key.IsEmpty ? "append" : "put";
 }

@@ -10,13 +10,14 @@ using Replication.Transfer;
 
 namespace Replication.Cli.Transfer;
 
-/// <summary>Loads a JSON or CSV file into a store or a log.</summary>
+/// <summary>Loads a JSON or CSV file, or an exported divergence report, into a store or a log.</summary>
 internal static class ImportCommand
 {
     public const int SampleBytes = 1 << 20;
 
     private static readonly Argument<string> Input = CommandLine.Argument(
-        "FILE", "JSON Lines, JSON or CSV; - for standard input", SettingText.Path, isOptional: true);
+        "FILE", "JSON Lines, JSON, CSV or an exported divergence report; - for standard input", SettingText.Path,
+        isOptional: true);
 
     private static readonly Option<string> Key =
         CommandLine.Option("--key", "COLUMN", "the column or JSON field that holds the key", TransferCommand.Name);
@@ -40,6 +41,9 @@ internal static class ImportCommand
         text => PartitionedPosition.Parse(text.Trim().Trim('"', '.')));
 
     private static readonly Option<bool> DryRun = CommandLine.Flag("--dry-run", "check the file and write nothing");
+
+    private static readonly Option<bool> AllowUnproven = CommandLine.Flag(
+        "--allow-unproven", "import a divergence report that is incomplete, from 0.4, or beyond the target's history");
 
     private static readonly Option<WriteDurability> Durability = CommandLine.Option(
         "--durability", "LEVEL", "quorum (default), all, regions:N, regions:NAME,NAME or geo:LINK",
@@ -81,6 +85,7 @@ internal static class ImportCommand
         {
             Input, Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, DryRun,
             Durability, Format, CodePage, Separator, HeaderLine, NoHeader, NoQuotes, KeepCase, Records, SearchAfter,
+            AllowUnproven,
         }.With([.. EtcdSourceOptions.All, EtcdImportCommand.Abandon]),
         ChooseAsync);
 
@@ -136,7 +141,7 @@ internal static class ImportCommand
         [
             Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, Durability, Format,
             CodePage, Separator, HeaderLine, KeepCase, TransferCommand.Log, SearchAfter, PartitionOptions.Number,
-            PartitionOptions.Key, NoHeader, NoQuotes, Records,
+            PartitionOptions.Key, NoHeader, NoQuotes, Records, AllowUnproven,
         ];
         Option[] unfit = hasFile ? [.. EtcdSourceOptions.All, EtcdImportCommand.Abandon]
             : abandons ? [.. forFiles, .. EtcdSourceOptions.All, DryRun]
@@ -173,6 +178,13 @@ internal static class ImportCommand
             PartitionKey = parsed.GetValue(PartitionOptions.Key),
             DryRun = parsed.GetValue(DryRun),
             Progress = progress,
+            AllowUnproven = parsed.GetValue(AllowUnproven),
+            OpenOutbox = name => context.Client.ReplicatedLog(name),
+            OnSkipped = revision =>
+            {
+                progress.Clear();
+                ReportImportText.Print(context, revision, isLog: log is not null);
+            },
         };
         using Import import = await CreateAsync(context, log, options);
         import.Warn = InputWarnings.Write;
@@ -204,7 +216,14 @@ internal static class ImportCommand
         }
 
         progress.Clear();
-        Print(context, import);
+        if (import.DivergenceReports is { } reports)
+        {
+            ReportImportText.Finish(context, reports);
+        }
+        else
+        {
+            Print(context, import);
+        }
     }
 
     private static async Task<Import> CreateAsync(ClientContext context, string? log, ImportOptions options)

@@ -73,7 +73,7 @@ internal static class KeyOwnership
         return key;
     }
 
-    private static bool IsLockKey(ReadOnlySpan<byte> key) =>
+    public static bool IsLockKey(ReadOnlySpan<byte> key) =>
         key.StartsWith("_locks/"u8) || key.StartsWith("_elections/"u8);
 
     private static ReadOnlySpan<byte> LockNameOf(ReadOnlySpan<byte> key)

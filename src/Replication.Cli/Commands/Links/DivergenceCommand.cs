@@ -1,11 +1,11 @@
 using System.CommandLine;
-using System.Text;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Geo;
 using Replication.Parsing;
 using Replication.Storage.Files;
+using Replication.Transfer;
 
 namespace Replication.Cli.Commands;
 
@@ -15,8 +15,9 @@ internal static class DivergenceCommand
     private static readonly Argument<long?> Id = CommandLine.Argument<long?>(
         "ID", "the report (default: list or export all)", text => StoreText.Positive(text), isOptional: true);
 
-    private static readonly Option<string> Export =
-        CommandLine.Option("--export", "FILE", "write the changes to a new file, as JSON lines", SettingText.Path);
+    private static readonly Option<string> Export = CommandLine.Option(
+        "--export", "FILE", "write the changes to a new file, as JSON lines that 'import' accepts",
+        SettingText.Path);
 
     private static readonly Option<bool> Delete = CommandLine.Flag("--delete", "delete the report, after any export");
 
@@ -41,7 +42,8 @@ internal static class DivergenceCommand
         [
             .. links.RequireAll(await links.GetStatusAsync()).SelectMany(
                 part => part.Status!.Reports,
-                (part, report) => new Found(links.Partitions[part.Partition], report, part.Partition)),
+                (part, report) => new Found(
+                    links.Partitions[part.Partition], report, part.Partition, part.Status!.Revision)),
         ];
         await (parsed.GetValue(Export) is { } file ? ExportAsync(context, reports, file) : ListAsync(context, reports));
     }
@@ -50,14 +52,15 @@ internal static class DivergenceCommand
     {
         ParseResult parsed = context.Arguments;
         (long? id, string? file) = (parsed.GetValue(Id), parsed.GetValue(Export));
-        DivergenceReport[] reports = [.. (await links.GetStatusAsync()).Reports.Where(r => r.Id == (id ?? r.Id))];
+        GeoStatus status = await links.GetStatusAsync();
+        DivergenceReport[] reports = [.. status.Reports.Where(r => r.Id == (id ?? r.Id))];
         if (id is not null && reports.Length == 0)
         {
             throw new LinkException(
                 LinkError.NotFound, $"This cluster has no divergence report {id}. Ask the cluster that failed back.");
         }
 
-        Found[] found = Array.ConvertAll(reports, report => new Found(links, report, null));
+        Found[] found = Array.ConvertAll(reports, report => new Found(links, report, null, status.Revision));
         if (parsed.GetValue(Delete))
         {
             Confirmation.Require(parsed, id is null
@@ -105,7 +108,7 @@ internal static class DivergenceCommand
     {
         await foreach (DivergentChange change in Read(links, report, stop))
         {
-            context.Print(LinkText.Row(change), LinkText.ToJson(report, change));
+            context.Print(LinkText.Row(change), ReportExport.ToJson(report.Id, change));
         }
     }
 
@@ -133,12 +136,9 @@ internal static class DivergenceCommand
             {
                 foreach (Found found in reports)
                 {
-                    await foreach (DivergentChange change in Read(found.Links, found.Report, CancellationToken.None))
-                    {
-                        string line = found.Label(LinkText.ToJson(found.Report, change)).ToJsonString() + "\n";
-                        await output.WriteAsync(Encoding.UTF8.GetBytes(line));
-                        count++;
-                    }
+                    count += await ReportExport.WriteAsync(
+                        output, found.Report, found.Partition, found.Revision,
+                        Read(found.Links, found.Report, CancellationToken.None));
                 }
             }
 
@@ -165,7 +165,7 @@ internal static class DivergenceCommand
         }
     }
 
-    private sealed record Found(GroupLinks Links, DivergenceReport Report, int? Partition)
+    private sealed record Found(GroupLinks Links, DivergenceReport Report, int? Partition, long Revision)
     {
         public JsonObject Label(JsonObject json)
         {

@@ -38,6 +38,16 @@ internal static class OutboxRows
         ];
     }
 
+    /// <summary>Finds where the key of a row has its revision; 0 if the key has another form.</summary>
+    public static int StampOffsetOf(ReadOnlySpan<byte> key) =>
+        key.IndexOf("}/~"u8) is > 0 and int tagEnd && key.Length - tagEnd > "}/~0000000000000000".Length
+            ? tagEnd + 2
+            : 0;
+
+    /// <summary>Gets the name of the log from the key of a row.</summary>
+    public static string LogOf(ReadOnlySpan<byte> key) =>
+        Uri.UnescapeDataString(Encoding.UTF8.GetString(key).Split('/')[1]);
+
     /// <summary>Gives an event its id. Refuses one that the log would refuse, since it would block the rest.</summary>
     public static byte[] Encode(OutboxEvent outboxEvent, string key)
     {

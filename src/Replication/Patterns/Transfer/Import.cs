@@ -20,21 +20,27 @@ internal abstract class Import(ImportOptions options, int maxBatchRecords, Parti
     private readonly List<Spool.Block> _batches = [];
     private readonly ArrayBufferWriter<byte> _open = new();
     private int _openRecords;
+    private int _joinedRecords;
 
     public ImportOptions Options => options;
 
     public virtual bool IsLog => false;
 
-    public virtual ImportResult Result => new(Records, Imported, Skipped);
+    public ImportResult Result => DivergenceReports?.Result ?? Counts;
+
+    /// <summary>Gets what takes this import's place if the input has divergence reports; otherwise null.</summary>
+    public ReportImport? DivergenceReports { get; private set; }
 
     /// <summary>Gets whether the checks have passed, so that records may have been written.</summary>
-    public bool IsWriting { get; private set; }
+    public bool IsWriting { get => DivergenceReports?.IsWriting ?? field; private set; }
 
     /// <summary>Gets or sets the name of the exported store or log; null if the input is not an export.</summary>
     public string? Source { get; set; }
 
     /// <summary>Gets or sets what receives, in the tool's words, what the user may not expect.</summary>
     public Action<string> Warn { get; set; } = _ => { };
+
+    protected virtual ImportResult Counts => new(Records, Imported, Skipped);
 
     protected long Records { get; set; }
 
@@ -52,8 +58,27 @@ internal abstract class Import(ImportOptions options, int maxBatchRecords, Parti
         long line, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, Expiry expiry = default,
         Dictionary<string, string>? headers = null);
 
+    /// <summary>Declares that the input has divergence reports.</summary>
+    public void ExpectReports() => DivergenceReports = CreateReportImport();
+
+    /// <summary>Puts the next records, which have a total size, into one batch.</summary>
+    public void KeepTogether(int records, long bytes)
+    {
+        if (_openRecords > 0 && (_openRecords + records > maxBatchRecords || _open.WrittenCount + bytes > _batchBytes))
+        {
+            CloseBatch();
+        }
+
+        _joinedRecords = records;
+    }
+
     public async Task<ImportResult> CompleteAsync(CancellationToken cancellationToken)
     {
+        if (DivergenceReports is not null)
+        {
+            return await DivergenceReports.CompleteAsync(cancellationToken).ConfigureAwait(false);
+        }
+
         EndInput();
         await PrepareAsync(cancellationToken).ConfigureAwait(false);
         await CommitAsync(cancellationToken).ConfigureAwait(false);
@@ -79,21 +104,27 @@ internal abstract class Import(ImportOptions options, int maxBatchRecords, Parti
         return IsWriting ? WriteAsync(cancellationToken) : Task.CompletedTask;
     }
 
-    public void Dispose() => _spool.Dispose();
+    public void Dispose()
+    {
+        _spool.Dispose();
+        DivergenceReports?.Dispose();
+    }
 
     /// <summary>Repeats an idempotent call for long enough to outlast an election.</summary>
-    protected static async Task<T> RetryAsync<T>(Func<Task<T>> call, CancellationToken cancellationToken)
+    public static async Task<T> RetryAsync<T>(Func<Task<T>> call, CancellationToken cancellationToken)
     {
         using CancellationTokenSource giveUp = new(RetryTime);
         return await Backoff.RetryAsync(call, giveUp.Token, cancellationToken).ConfigureAwait(false);
     }
 
+    public static ReplicationException HistoryChanged(string group) => new(
+        $"'{group}' was promoted, restored or recovered during the import, and may have lost part of it. Repeat the "
+        + "import.");
+
     protected static ImportFormatException TooLarge(long line, ArgumentException refusal) =>
         new(line, $"The cluster does not accept this record. {refusal.Message}", refusal);
 
-    protected static ReplicationException HistoryChanged(string group) => new(
-        $"'{group}' was promoted, restored or recovered during the import, and may have lost part of it. Repeat the "
-        + "import.");
+    protected virtual ReportImport? CreateReportImport() => null;
 
     /// <summary>Makes the checks that need all records or the cluster.</summary>
     protected abstract Task CheckAsync(CancellationToken cancellationToken);
@@ -113,7 +144,11 @@ internal abstract class Import(ImportOptions options, int maxBatchRecords, Parti
             Largest = new(line, expiry, label.ToArray(), value.ToArray());
         }
 
-        if (_openRecords == maxBatchRecords
+        if (_joinedRecords > 0)
+        {
+            _joinedRecords--;
+        }
+        else if (_openRecords == maxBatchRecords
             || (_openRecords > 0 && _open.WrittenCount + label.Length + value.Length > _batchBytes))
         {
             CloseBatch();

@@ -40,6 +40,19 @@ public sealed class ImportOptions
     /// <summary>Gets or sets whether the input is only checked.</summary>
     public bool DryRun { get; set; }
 
+    /// <summary>Gets or sets whether a divergence report is imported although that cannot be proved safe: it is
+    /// incomplete or from release 0.4, or the target has another history or has compacted it. A key that the target
+    /// is known to have changed is still never overwritten. Reports only.</summary>
+    public bool AllowUnproven { get; set; }
+
+    /// <summary>Gets or sets what receives each revision of a divergence report that is not imported, in order and one
+    /// call at a time. It does not receive those that an earlier run has imported. Reports only.</summary>
+    public Action<SkippedRevision>? OnSkipped { get; set; }
+
+    /// <summary>Gets or sets what opens a log of the target's cluster by name, so that outbox events which it already
+    /// has are not imported. Without it, a store's report with events needs <see cref="AllowUnproven"/>.</summary>
+    public Func<string, IReplicatedLog>? OpenOutbox { get; set; }
+
     /// <summary>Gets or sets what receives the counts so far after each batch, one call at a time.</summary>
     public IProgress<ImportResult>? Progress { get; set; }
 
@@ -63,5 +76,11 @@ public sealed class ImportOptions
 /// <summary>The counts of an import.</summary>
 /// <param name="Records">The records read from the input.</param>
 /// <param name="Imported">The records written.</param>
-/// <param name="Skipped">The keys that had expired, or the log records that an earlier run had appended.</param>
-public readonly record struct ImportResult(long Records, long Imported, long Skipped);
+/// <param name="Skipped">The keys that had expired, or the log records that an earlier run had appended. For a
+/// divergence report, whose records are its changes, all that this run does not write.</param>
+public readonly record struct ImportResult(long Records, long Imported, long Skipped)
+{
+    /// <summary>Gets how many of the skipped changes of a divergence report stay lost; see
+    /// <see cref="SkippedRevision.IsUnresolved"/>.</summary>
+    public long Unresolved { get; init; }
+}

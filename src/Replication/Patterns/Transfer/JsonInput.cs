@@ -39,7 +39,13 @@ internal sealed class JsonInput
         (byte[] sample, Stream whole) =
             await ImportText.PeekAsync(utf8, JsonWrapper.SampleBytes, cancellationToken).ConfigureAwait(false);
         using Stream text = whole;
-        input._wrapper = JsonWrapper.Find(sample, input._state, import);
+        if (import.Options is { KeyField: null, ValueField: null, RecordsField: null }
+            && ReportLine.Starts(sample, input._state))
+        {
+            import.ExpectReports();
+        }
+
+        input._wrapper = import.DivergenceReports is null ? JsonWrapper.Find(sample, input._state, import) : null;
         if (input._wrapper is { IsMap: true } && import.Options.RecordsField is null)
         {
             import.Warn("The input is one object, so each of its fields becomes a key. If it is a record, add --key.");
@@ -72,6 +78,7 @@ internal sealed class JsonInput
         }
 
         record.Frame.RequireClosed(input._line);
+        import.DivergenceReports?.EndReport();
     }
 
     /// <summary>Finds the first quote, escape or control character after an opening; -1 if either is absent.
@@ -86,7 +93,8 @@ internal sealed class JsonInput
     /// other line, and returns the number of bytes that it read.</summary>
     private int ReadPlainLines(ReadOnlySpan<byte> data)
     {
-        if (_isInArray || _wrapper is not null || _import is { IsLog: true } or { Options.KeyField: not null })
+        if (_isInArray || _wrapper is not null
+            || _import is { IsLog: true } or { Options.KeyField: not null } or { DivergenceReports: not null })
         {
             return 0;
         }
@@ -136,7 +144,10 @@ internal sealed class JsonInput
                     }
 
                     isInRecord = false;
-                    _record.Submit();
+                    if (_import.DivergenceReports is null)
+                    {
+                        _record.Submit();
+                    }
                 }
 
                 _isInArray = reader.CurrentDepth > 0 || reader.TokenType == JsonTokenType.StartArray;
@@ -155,6 +166,18 @@ internal sealed class JsonInput
         return consumed;
     }
 
+    private static bool TryReadChange(ref Utf8JsonReader reader, ReportImport reports, long line)
+    {
+        if (!JsonDocument.TryParseValue(ref reader, out JsonDocument? parsed))
+        {
+            return false;
+        }
+
+        using JsonDocument document = parsed;
+        reports.Add(document.RootElement, line);
+        return true;
+    }
+
     private bool TryRead(ref Utf8JsonReader reader, ReadOnlySpan<byte> data, long line)
     {
         string? key = _wrapper is { IsMap: true } ? _wrapper.Field : null;
@@ -167,8 +190,10 @@ internal sealed class JsonInput
         int start = (int)reader.TokenStartIndex;
         try
         {
-            return (key is null ? _record.TryRead(ref reader, line) : _record.TryReadValue(ref reader, key, line))
-                && (Utf8.IsValid(data[start..(int)reader.BytesConsumed]) ? true : throw BadText(null));
+            bool isWhole = _import.DivergenceReports is { } reports ? TryReadChange(ref reader, reports, line)
+                : key is null ? _record.TryRead(ref reader, line)
+                : _record.TryReadValue(ref reader, key, line);
+            return isWhole && (Utf8.IsValid(data[start..(int)reader.BytesConsumed]) ? true : throw BadText(null));
         }
         catch (Exception error) when (error is InvalidOperationException or ArgumentException)
         {

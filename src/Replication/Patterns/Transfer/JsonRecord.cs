@@ -278,7 +278,7 @@ internal sealed class JsonRecord : IDisposable
         }
         else if (part == Part.Headers)
         {
-            _headers = ReadHeaders(document.RootElement);
+            _headers = ReadHeaders(document.RootElement, _line);
         }
         else
         {
@@ -306,14 +306,15 @@ internal sealed class JsonRecord : IDisposable
     private ImportFormatException BadKey() =>
         Error("""The key must be a string, a number or a MongoDB id such as {"$oid":"..."}.""");
 
-    private Dictionary<string, string> ReadHeaders(JsonElement json)
+    public static Dictionary<string, string> ReadHeaders(JsonElement json, long line)
     {
         Dictionary<string, string> headers = [];
         return json.ValueKind == JsonValueKind.Object && json.EnumerateObject().All(header =>
             header is { Name.Length: > 0, Value.ValueKind: JsonValueKind.String }
             && headers.TryAdd(header.Name, header.Value.GetString()!))
             ? headers
-            : throw Error("'headers' must be an object of strings, whose names are distinct and not empty.");
+            : throw new ImportFormatException(
+                line, "'headers' must be an object of strings, whose names are distinct and not empty.");
     }
 
     private byte[] ReadBase64(ref Utf8JsonReader reader) =>

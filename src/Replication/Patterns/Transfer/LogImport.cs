@@ -60,6 +60,11 @@ internal sealed class LogImport : Import
         Stage(line, default, label, value);
     }
 
+    /// <summary>Tells this input from others with the same records. Call it before the first record.</summary>
+    public void Identify(ReadOnlySpan<byte> identity) => _hash.Add(identity, default);
+
+    protected override ReportImport CreateReportImport() => new LogReportImport([_log], Options);
+
     protected override async Task CheckAsync(CancellationToken cancellationToken)
     {
         _mark = _mark with

@@ -16,7 +16,7 @@ internal abstract class PartitionedImport(ImportOptions options, int count)
 
     public int Count => count;
 
-    public override ImportResult Result => new(
+    protected override ImportResult Counts => new(
         Parts.Sum(part => part.Result.Records), Parts.Sum(part => part.Result.Imported),
         Parts.Sum(part => part.Result.Skipped));
 
@@ -47,6 +47,7 @@ internal abstract class PartitionedImport(ImportOptions options, int count)
 /// <summary>Imports keys into a partitioned store.</summary>
 internal sealed class PartitionedStoreImport : PartitionedImport
 {
+    private readonly PartitionedStore _store;
     private readonly byte[] _prefix;
 
     public PartitionedStoreImport(PartitionedStore store, ImportOptions options)
@@ -54,7 +55,7 @@ internal sealed class PartitionedStoreImport : PartitionedImport
     {
         ImportOptions own = options.ReportingTo(this);
         Parts = [.. store.Partitions.Select(partition => new StoreImport(partition, own, this))];
-        _prefix = ValueFormats.Encode(options.KeyPrefix ?? "");
+        (_store, _prefix) = (store, ValueFormats.Encode(options.KeyPrefix ?? ""));
     }
 
     public override void Add(
@@ -62,6 +63,8 @@ internal sealed class PartitionedStoreImport : PartitionedImport
         Dictionary<string, string>? headers = null) =>
         Parts[KeyOwnership.PartitionOf(_prefix.Length == 0 ? key : (byte[])[.. _prefix, .. key], Count)]
             .Add(line, key, value, expiry);
+
+    protected override ReportImport CreateReportImport() => new StoreReportImport(_store.Partitions, Options);
 }
 
 /// <summary>Imports records into a partitioned log by their partition keys.</summary>
@@ -118,6 +121,8 @@ internal sealed class PartitionedLogImport : PartitionedImport
 
         Parts[partition].Add(line, default, value, default, headers);
     }
+
+    protected override ReportImport CreateReportImport() => new LogReportImport(_log.Partitions, Options);
 
     protected override async Task CheckAsync(CancellationToken cancellationToken)
     {

@@ -73,6 +73,8 @@ internal sealed class StoreImport : Import
         Stage(line, expiry, key, value);
     }
 
+    protected override ReportImport CreateReportImport() => new StoreReportImport([_store], Options);
+
     protected override async Task CheckAsync(CancellationToken cancellationToken)
     {
         IEnumerable<StagedRecord> records = ReadBatches(0, 1, cancellationToken).SelectMany(batch => batch);
@@ -152,7 +154,7 @@ internal sealed class StoreImport : Import
     }
 
     // An unknown store or link is an ArgumentException too.
-    private static bool IsAboutSize(Exception error) =>
+    public static bool IsAboutSize(Exception error) =>
         error is KeyValueStoreException { Error: StoreError.TransactionTooLarge }
         || (error is ArgumentException && (error.Message.Contains("BytesMax", StringComparison.Ordinal)
             || error.Message.Contains(nameof(KeyValueLimits.BatchOperationsMax), StringComparison.Ordinal)));

@@ -7,7 +7,9 @@ namespace Replication;
 
 /// <summary>Exports stores and logs as JSON Lines, and imports JSON Lines or a JSON array.</summary>
 /// <remarks>Streams need not be seekable, and stay open. An import checks all its input before it writes, and keeps
-/// what exceeds 4 MiB in a temporary file meanwhile. It is not atomic.</remarks>
+/// what exceeds 4 MiB in a temporary file meanwhile. It is not atomic. An import also takes an exported
+/// divergence report. It then skips each revision with a key that the target has changed since, and tells
+/// <see cref="ImportOptions.OnSkipped"/>.</remarks>
 public static class TransferExtensions
 {
     /// <summary>Writes the keys and values of one revision, with their expiry.</summary>

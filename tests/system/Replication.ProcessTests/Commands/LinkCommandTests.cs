@@ -6,7 +6,7 @@ namespace Replication.ProcessTests.Commands;
 public sealed class LinkCommandTests : ToolTestBase
 {
     [Fact]
-    public async Task A_failover_over_tls_needs_confirmation_and_its_lost_write_is_exported()
+    public async Task A_failover_over_tls_needs_confirmation_and_its_lost_write_is_imported()
     {
         string[] addresses = [.. FreePorts.Take(2).Select(port => $"127.0.0.1:{port}")];
         await SucceedAsync("certs", "--output", PathOf("east"), "--nodes", "1");
@@ -27,7 +27,7 @@ public sealed class LinkCommandTests : ToolTestBase
         ProgramResult refused = await RunAsync(["link", "failover", "dr", .. west]);
         Assert.Equal(2, refused.ExitCode);
         Assert.Matches("(?s)standby.*Current RPO: .*Add --yes", refused.Error);
-        await SucceedAsync(["put", "lost", "2", .. east]);
+        await SucceedAsync(["put", "lost", "2", "--ttl", "1h", .. east]);
 
         JsonNode promotion = await JsonAsync(["link", "failover", "dr", "--yes", .. west]);
         Assert.Equal((2, true), ((int)promotion["epoch"]!, (bool)promotion["changed"]!));
@@ -40,6 +40,22 @@ public sealed class LinkCommandTests : ToolTestBase
         Assert.Equal("put lost 2", $"{change["type"]} {change["key"]} {change["value"]}");
         JsonNode status = await JsonAsync(["link", "status", .. east]);
         Assert.Equal("standby primary []", $"{status["role"]} {status["links"]![0]!["peerRole"]} {status["reports"]}");
+
+        string[] import = ["import", PathOf("lost.jsonl"), .. west];
+        Assert.Matches("^Would import 1 of 1 changes", await SucceedAsync([.. import, "--dry-run"]));
+        Assert.Matches("^Imported 1 of 1 changes", await SucceedAsync(import));
+        Assert.Matches("An earlier run imported 1", await SucceedAsync(import));
+        Assert.Equal("2", (await SucceedAsync(["get", "lost", .. west])).Trim());
+        Assert.InRange((DateTime)change["expiresAt"]!, DateTime.UtcNow, DateTime.UtcNow.AddHours(1));
+
+        // Release 0.4 exported these fields.
+        await File.WriteAllTextAsync(PathOf("lost.jsonl"), $$"""
+            {"report":1,"revision":{{change["revision"]}},"timestamp":"1","type":"put","key":"lost","value":"3"}
+            """);
+        await FailAsync(9, "--allow-unproven", import);
+        ProgramResult skipped = await RunAsync([.. import, "--allow-unproven"]);
+        Assert.Equal(13, skipped.ExitCode);
+        Assert.Matches("^Line 1: skipped revision .*: key 'lost' has changed since", skipped.Output);
     }
 
     [Fact]
@@ -91,6 +107,8 @@ public sealed class LinkCommandTests : ToolTestBase
             await SucceedAsync(["link", "divergence", "--export", PathOf("lost.jsonl"), .. store]);
             JsonNode change = JsonNode.Parse(await File.ReadAllTextAsync(PathOf("lost.jsonl")))!;
             Assert.Equal($"{paused} lost", $"{change["partition"]} {change["key"]}");
+            Connection = west;
+            Assert.Matches("^Imported 1 of 1", await SucceedAsync(["import", PathOf("lost.jsonl"), .. store]));
         });
     });
 

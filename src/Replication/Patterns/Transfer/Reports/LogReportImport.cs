@@ -1,0 +1,158 @@
+using System.Text;
+using Replication.Errors;
+using Replication.Kv;
+using Replication.Kv.History;
+using Replication.Log;
+using Replication.Partitioning;
+using Replication.Primitives;
+
+namespace Replication.Transfer;
+
+/// <summary>Appends the lost records of a log, each batch whole. A <see cref="LogImport"/> makes that safe to repeat.
+/// </summary>
+/// <param name="partitions">The partitions of the target, or only the target.</param>
+/// <param name="options">The options.</param>
+internal sealed class LogReportImport(IReadOnlyList<IReplicatedLog> partitions, ImportOptions options)
+    : ReportImport(options)
+{
+    // More than the header that marks a batch as imported.
+    private const int MarkBytes = 256;
+
+    protected override bool IsLog => true;
+
+    protected override async Task<Func<Task>> PrepareAsync(StagedReport report, CancellationToken cancellationToken)
+    {
+        int index = PartitionOf(report, cancellationToken);
+        IReplicatedLog log = partitions[index];
+        long? chosen = Options.SearchFrom ?? Options.SearchAfter?.CursorOf(index).Position + 1;
+        long from = await Import.RetryAsync(() => FindStartAsync(report, log, chosen, cancellationToken),
+            cancellationToken).ConfigureAwait(false);
+        await RunAsync(report, log, from, isCheck: true, cancellationToken).ConfigureAwait(false);
+        return () => RunAsync(report, log, from, isCheck: false, cancellationToken);
+    }
+
+    private static bool IsEvent(LostChange change) => change.Record.DecodeHeaders() is { } headers
+        && headers.ContainsKey(OutboxEvent.IdHeader) && headers.ContainsKey(OutboxEvent.TypeHeader)
+        && headers.ContainsKey(OutboxEvent.KeyHeader);
+
+    // The export of a single partition names none, but the keys of its records do.
+    private int PartitionOf(StagedReport report, CancellationToken stop)
+    {
+        if (partitions.Count == 1)
+        {
+            return 0;
+        }
+
+        int? index = report.Partition;
+        foreach (LostChange change in report.ReadRevisions(isLog: true, stop).SelectMany(batch => batch))
+        {
+            if (change.Record.DecodeHeaders()?.GetValueOrDefault(PartitionedLog.KeyHeader) is { Length: > 0 } key)
+            {
+                int owner = PartitionKey.PartitionOf(key, partitions.Count);
+                index = owner == (index ?? owner) ? owner : throw Misfit();
+            }
+        }
+
+        return index < partitions.Count ? index.Value : throw Misfit();
+
+        ImportFormatException Misfit() => new(report.Line, $"{report.Name} does not belong to one of the target's "
+            + $"{partitions.Count} partitions. Import it into a single partition, or into a log like its source.");
+    }
+
+    /// <summary>Finds the position from which an earlier run may have appended.</summary>
+    private async Task<long> FindStartAsync(
+        StagedReport report, IReplicatedLog log, long? chosen, CancellationToken stop)
+    {
+        LogInfo info = await log.GetInfoAsync(ReadConsistency.Linearizable, stop).ConfigureAwait(false);
+        long from = 1;
+        if (report.Summary is { HistoryId: not 0 } summary)
+        {
+            if (HistoryIds.LineageOf(summary.HistoryId) == HistoryIds.LineageOf(info.HistoryId)
+                && await IncludesAsync(log, new(summary.HistoryId, summary.Cut, default), stop).ConfigureAwait(false))
+            {
+                from = summary.Cut + 1;
+            }
+            else
+            {
+                RequireConsent(report, $"continues a history that log '{log.Name}' does not have up to position "
+                    + $"{summary.Cut}. Check the log's name and the cluster");
+            }
+        }
+
+        from = chosen ?? from;
+        if (from is > 0 && from < info.FirstPosition)
+        {
+            RequireConsent(report, $"may already be imported: log '{log.Name}' was trimmed before position "
+                + $"{info.FirstPosition}, and cannot be searched for an earlier run");
+            return info.FirstPosition;
+        }
+
+        return from;
+    }
+
+    private static async Task<bool> IncludesAsync(IReplicatedLog log, LogCursor cursor, CancellationToken stop)
+    {
+        try
+        {
+            await log.ReadAfterAsync(cursor, ReadConsistency.Linearizable, stop).AnyAsync(stop).ConfigureAwait(false);
+            return true;
+        }
+        catch (ReplicationException error)
+            when (error is LogTrimmedException or KeyValueStoreException { Error: StoreError.SessionLost })
+        {
+            // A log checks a cursor's history before its bounds.
+            return error is LogTrimmedException;
+        }
+    }
+
+    // Each run stages the records again, so that only one report at a time takes memory for that.
+    private async Task RunAsync(
+        StagedReport report, IReplicatedLog log, long from, bool isCheck, CancellationToken stop)
+    {
+        Counter counter = new(this);
+        using LogImport import = new(
+            log, new() { SearchFrom = from, DryRun = isCheck || Options.DryRun, Progress = isCheck ? null : counter });
+        foreach ((int number, List<LostChange> batch) in report.ReadRevisions(isLog: true, stop).Index())
+        {
+            if (number == 0)
+            {
+                // Two reports may have equal records.
+                import.Identify(Encoding.UTF8.GetBytes($"{batch[0].Revision}:{batch[0].Timestamp.Value}"));
+            }
+
+            long bytes = batch.Sum(change => (long)change.Record.Label.Length + change.Record.Value.Length);
+            bool fits = batch.Count == 1
+                || (batch.Count <= LogLimits.MaxBatchRecords && bytes + MarkBytes <= LogLimits.MaxBatchBytes);
+            SkipReason? reason = batch.TrueForAll(IsEvent) ? SkipReason.OutboxEvents
+                : fits ? null : SkipReason.TooLarge;
+            if (reason is null)
+            {
+                import.KeepTogether(batch.Count, bytes);
+                batch.ForEach(each => import.Add(
+                    each.Record.Line, default, each.Record.Value.Span, default, each.Record.DecodeHeaders()));
+            }
+            else if (!isCheck)
+            {
+                Skip(report.Skip(batch, reason.Value));
+            }
+        }
+
+        await import.CompleteAsync(stop).ConfigureAwait(false);
+        if (!isCheck)
+        {
+            CountRepeated(import.Result.Skipped);
+        }
+    }
+
+    private sealed class Counter(ReportImport whole) : IProgress<ImportResult>
+    {
+        private long _imported;
+
+        public void Report(ImportResult value)
+        {
+            long added = value.Imported - _imported;
+            _imported = value.Imported;
+            whole.CountImported(added);
+        }
+    }
+}

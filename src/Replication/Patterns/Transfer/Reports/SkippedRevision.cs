@@ -1,0 +1,56 @@
+namespace Replication.Transfer;
+
+/// <summary>A revision of a divergence report that an import did not write. For a log it is a batch of records.
+/// </summary>
+public sealed record SkippedRevision
+{
+    /// <summary>Gets the number of its report.</summary>
+    public long ReportId { get; init; }
+
+    /// <summary>Gets the partition of its report; null if the file names none.</summary>
+    public int? Partition { get; init; }
+
+    /// <summary>Gets the revision, or the batch's first position; 0 for a delete in an incomplete report.</summary>
+    public long Revision { get; init; }
+
+    /// <summary>Gets the line of its first change in the input, from 1.</summary>
+    public long Line { get; init; }
+
+    /// <summary>Gets the number of its changes.</summary>
+    public int Changes { get; init; }
+
+    /// <summary>Gets why it was not written.</summary>
+    public SkipReason Reason { get; init; }
+
+    /// <summary>Gets the key that caused this; empty if the reason concerns no single key.</summary>
+    public ReadOnlyMemory<byte> Key { get; init; }
+
+    /// <summary>Gets whether its write stays lost unless you make it yourself.</summary>
+    public bool IsUnresolved =>
+        Reason is SkipReason.Changed or SkipReason.FollowsSkipped or SkipReason.Leased or SkipReason.TooLarge;
+}
+
+/// <summary>Why an import did not write a revision of a divergence report.</summary>
+public enum SkipReason
+{
+    /// <summary>Someone else has changed one of its keys since the cut.</summary>
+    Changed = 0,
+
+    /// <summary>It shares a key with an earlier revision that is unresolved.</summary>
+    FollowsSkipped = 1,
+
+    /// <summary>It attaches a key to a shared lease, or deletes a key that a keep-alive may be renewing.</summary>
+    Leased = 2,
+
+    /// <summary>It exceeds the limits of one transaction or batch.</summary>
+    TooLarge = 3,
+
+    /// <summary>It would change nothing: its keys have expired or are already absent.</summary>
+    NoEffect = 4,
+
+    /// <summary>It has only locks, elections or deletes of the outbox relay.</summary>
+    Internal = 5,
+
+    /// <summary>It has only outbox events, which reach their log through the store.</summary>
+    OutboxEvents = 6,
+}
