@@ -55,11 +55,6 @@ internal static class LinkText
         {
             Console.WriteLine(DataText.Printable(line));
         }
-
-        if (status is { Role: GeoRole.Fenced, IsSeeding: false })
-        {
-            Console.WriteLine("Another cluster has replaced this one. Run 'replication link failback' here.");
-        }
     }
 
     /// <summary>Writes a row for each link of each partition, and then their errors and reports.</summary>

@@ -46,6 +46,7 @@ internal sealed class Primary(ReplicationClient client, int index, GeoStatus sta
 
             // The link is being created, or was deleted.
             _ when IsLinked(first!, second!) != IsLinked(second!, first!) => IsLinked(first!, second!) ? 0 : 1,
+            _ when IsUnused(first!) != IsUnused(second!) => IsUnused(first!) ? 1 : 0,
             _ => current,
         };
 
@@ -54,6 +55,10 @@ internal sealed class Primary(ReplicationClient client, int index, GeoStatus sta
 
         static bool IsLinked(GeoStatus from, GeoStatus to) => from.Links.Any(l => l.Peer.ClusterId == to.ClusterId);
     }
+
+    /// <summary>Tells whether a group may be only the other region's unused declaration of a store that has no link.
+    /// It calls itself a primary too.</summary>
+    public static bool IsUnused(GeoStatus status) => status is { Links.Count: 0, Epoch: <= 1, Revision: <= 1 };
 
     public void Retire(TimeSpan grace)
     {

@@ -131,6 +131,14 @@ internal sealed class PrimaryTracker : IDisposable
 
         Primary? old = _primary;
         int? index = Primary.Choose(_clusters[0].Status, _clusters[1].Status, old?.Index);
+
+        // The cluster that does not respond, or that is a standby of the name, may have the real data.
+        if (index is int chosen && index != old?.Index && Primary.IsUnused(_clusters[chosen].Status!)
+            && _clusters[1 - chosen] is { Failure: not ArgumentException, Status: not { Links.Count: 0 } })
+        {
+            index = null;
+        }
+
         if (index != old?.Index || (old is not null && old.Epoch != _clusters[old.Index].Status!.Epoch))
         {
             _primary = index is int i ? new(_clusters[i].Client, i, _clusters[i].Status!, _group, Time) : null;

@@ -117,6 +117,7 @@ internal sealed class LinkAuthorization(Func<string, GeoStatus?> statusOf)
             LinkCall.Describe or LinkCall.DescribeMesh or LinkCall.Inspect or LinkCall.Unregister or LinkCall.Leave
                 when message.Sender is null => [],
             LinkCall.Arbitrate => [(Write, ArbiterKeys)],
+            LinkCall.Probe when message.Predecessor is not null => [Standby(default)],
             LinkCall.Register => [Standby(message.End?.Prefix)],
             LinkCall.CheckJoin or LinkCall.Join => Merged(message.Mesh?.Rules).DefaultIfEmpty(Standby(default)),
             LinkCall.Pull => Merged(statusOf(group)?.ActiveActive?.Rules),

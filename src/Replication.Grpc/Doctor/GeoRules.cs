@@ -23,7 +23,7 @@ internal static class GeoRules
             return new(
                 FindingKind.LaggingLink, Severity.Critical,
                 $"{subject} is fenced. This cluster may have writes that the primary lacks, so it serves no writes "
-                    + "and copies nothing until it has failed back.",
+                    + $"and copies nothing until it has failed back. {link.Error}".TrimEnd(),
                 $"Run 'replication link failback {arguments}', which moves those writes into a divergence report. If "
                     + "a failback is already copying, wait for it.");
         }

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Cluster.Placement.Planning;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Surveys;
@@ -80,7 +81,8 @@ internal static class RecordRules
         .Concat(Deleted(survey))
         .Concat(RecordOf(survey) is { } record
             ? Pinned(survey, record).Concat(Regions(survey, record))
-            : Gate(survey));
+            : [])
+        .Concat(Gate(survey));
 
     private static IEnumerable<IGrouping<T, int>> NodesBy<T>(Survey survey, Func<ClusterRecord, IEnumerable<T>> read) =>
         from node in survey.Nodes
@@ -183,16 +185,19 @@ internal static class RecordRules
             && (survey.Groups is [] || survey.Groups.Any(group => group.Status.Leader is { NodeId: > 0 }));
         int[] blocking =
             [.. waiting.Where(id => holding.Contains(id) || (isSettled && survey.Find(id)?.Report?.Record is null))];
+        bool hasRecord = RecordOf(survey) is not null;
+        string release = FormatLevels.RowOf(hasRecord ? Feature.HistorySegments : Feature.Record).Release;
         if (blocking.Length > 0 && !survey.Nodes.Any(node => node.Report?.Record is { IsUnsupported: true }))
         {
             yield return new(
                 FindingKind.UpgradePending, Severity.Warning,
-                $"The upgrade to release 0.4 waits for {Amounts.Nodes(blocking)}. Until then, the cluster has no "
-                    + "record of its nodes and groups.",
+                $"The upgrade to release {release} waits for {Amounts.Nodes(blocking)}. Until then, " + (hasRecord
+                    ? "links cannot prove that a standby continues the same history."
+                    : "the cluster has no record of its nodes and groups."),
                 holding.Length > 0
                     ? $"To finish it, restart {Amounts.Nodes(holding)} without '--hold-upgrade true' and "
                         + "'--enable-revisions false'. Define or remove any dormant group that has no name."
-                    : "Run release 0.4 there without '--hold-upgrade true', or remove a lost node with "
+                    : $"Run release {release} there without '--hold-upgrade true', or remove a lost node with "
                         + "'replication node remove ID'.")
             { Nodes = blocking, Stops = holding.Length > 0 ? holding : blocking };
         }

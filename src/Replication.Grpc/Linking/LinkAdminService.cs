@@ -18,7 +18,8 @@ internal sealed class LinkAdminService(LinkService exchange) : LinkAdmin.LinkAdm
             LinkResponses.Of(await links.GetStatusAsync(token).ConfigureAwait(false)));
 
     public override Task<LinkChangeResponse> Create(CreateLinkRequest request, ServerCallContext context) =>
-        InvokeAsync(request.Group, context, (links, token) => links.CreateAsync(LinkRequests.Read(request), token));
+        RunAsync(request.Group, context, async (links, token) => LinkResponses.OfChange(
+            await links.CreateWithReportAsync(LinkRequests.Read(request), token).ConfigureAwait(false)));
 
     public override Task<LinkChangeResponse> Update(UpdateLinkRequest request, ServerCallContext context) =>
         RunAsync(request.Group, context, async (links, token) =>
@@ -45,6 +46,10 @@ internal sealed class LinkAdminService(LinkService exchange) : LinkAdmin.LinkAdm
     public override Task<PromotionResponse> Failover(NamedLinkRequest request, ServerCallContext context) =>
         RunAsync(request.Group, context, async (links, token) =>
             LinkResponses.Of(await links.FailoverAsync(request.Link, token).ConfigureAwait(false)));
+
+    public override Task<PromotionResponse> ForceFailover(ForceFailoverRequest request, ServerCallContext context) =>
+        RunAsync(request.Group, context, async (links, token) => LinkResponses.Of(
+            await links.ForceFailoverAsync(request.Link, request.IsPrimaryStopped, token).ConfigureAwait(false)));
 
     public override Task<LinkChangeResponse> Failback(NamedLinkRequest request, ServerCallContext context) =>
         RunAsync(request.Group, context, async (links, token) =>

@@ -14,6 +14,7 @@ internal static class LinkRequests
         Target = Read(request.Target),
         Prefix = request.Prefix.Memory,
         Arbiter = request.Arbiter is { } arbiter ? Read(arbiter) : null,
+        DiscardDivergentWrites = request.DiscardDivergentWrites,
     };
 
     public static LinkUpdate Read(UpdateLinkRequest request) => new(request.Link)

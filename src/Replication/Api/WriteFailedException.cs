@@ -38,7 +38,7 @@ public sealed class WriteFailedException(WriteOutcome outcome, RejectReason reas
             + "nodes is running and reachable, then retry.",
         (WriteOutcome.Rejected, RejectReason.CopyRuleUnmet) =>
             $"The write was rejected ({reason}) and had no effect. The members cannot provide the requested "
-            + "durability: check their regions, or choose a lower level.",
+            + "durability: check their regions, or for GeoAcked the link's status, or choose a lower level.",
         (WriteOutcome.Rejected, _) => $"The write was rejected ({reason}) and had no effect.",
         _ => "The outcome of the write is unknown: it may have taken effect, or may do so later. Retry only if "
             + "repeating it is harmless, or write with the request ids of a session.",

@@ -20,17 +20,17 @@ public sealed class GroupLinks
         _call(message, token);
 
     /// <summary>Makes this cluster's empty group a standby. It then copies the source in the background.</summary>
+    /// <remarks>With <see cref="LinkDefinition.DiscardDivergentWrites"/>, a group with data fails back, as in
+    /// <see cref="FailbackAsync"/>. Its status then lists any report.</remarks>
     public Task CreateAsync(LinkDefinition link, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(link);
         LinkChecks.Validate(link);
-        bool hasLimit = link.Arbiter?.MaxLag is not null;
-        return CallAsync(
-            new(LinkCall.Create, link.Name) { Definition = link, NeedsUpgrade = hasLimit }, cancellationToken);
+        return CreateWithReportAsync(link, cancellationToken);
     }
 
     /// <summary>Gives this standby's link new addresses, another primary or a new lag limit. The standby keeps its
-    /// data if the source's history includes it. A source that is not a primary, or has a lower epoch, is refused.
+    /// data if the source's history includes it. A source that is not a primary, or was replaced, is refused.
     /// </summary>
     /// <remarks>On a primary, it changes only where that cluster reaches the standby or the arbiter. A cluster that is
     /// fenced or discards writes fails back, as in <see cref="FailbackAsync"/>.</remarks>
@@ -92,6 +92,28 @@ public sealed class GroupLinks
     public async Task<Promotion> FailoverAsync(string link, CancellationToken cancellationToken = default) =>
         (await CallAsync(new(LinkCall.Failover, link), cancellationToken).ConfigureAwait(false)).Promotion!;
 
+    /// <summary>Fails over although the other cluster holds its arbiter's lease. The arbiter refuses further renewals,
+    /// and this waits until the lease has ended. Repeat an interrupted call, because the lease is not given back.
+    /// </summary>
+    /// <remarks>On a primary it does nothing, unless the arbiter refuses it or the other cluster is a primary of the
+    /// same epoch. It then makes this cluster the only primary.</remarks>
+    /// <param name="link">The link.</param>
+    /// <param name="isPrimaryStopped">Whether to go ahead if the arbiter cannot be reached. <b>This gives up the
+    /// guarantee of one primary</b>: if the other cluster still runs, both can acknowledge writes.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public async Task<Promotion> ForceFailoverAsync(
+        string link, bool isPrimaryStopped = false, CancellationToken cancellationToken = default)
+    {
+        LinkMessage request = new(LinkCall.ForceFailover, link) { IsPrimaryStopped = isPrimaryStopped };
+        while (true)
+        {
+            if (await CallAsync(request, cancellationToken).ConfigureAwait(false) is { Promotion: { } promotion })
+            {
+                return promotion;
+            }
+        }
+    }
+
     /// <summary>Makes later fencing tokens and lease ids of this cluster use at least an epoch: at once on a primary,
     /// otherwise from the next promotion. Readers and leases continue. Held locks fire <c>Lost</c> when the new epoch
     /// begins, because their tokens are too low. The group needs no link.</summary>
@@ -104,6 +126,8 @@ public sealed class GroupLinks
 
     /// <summary>Makes this former primary a standby, and waits until it is one. Its lost writes are saved in a report
     /// and then discarded. The failback continues if the wait is canceled.</summary>
+    /// <remarks>If the other cluster has deleted the link, this adds it again, with a suffix if its name is taken.
+    /// </remarks>
     /// <returns>The report; null if nothing was lost.</returns>
     public async Task<DivergenceReport?> FailbackAsync(string link, CancellationToken cancellationToken = default)
     {
@@ -111,6 +135,7 @@ public sealed class GroupLinks
         do
         {
             reply = await CallAsync(new(LinkCall.Failback, link), cancellationToken).ConfigureAwait(false);
+            link = NameIn(reply, link);
         }
         while (!reply.IsDone);
         return reply.Report;
@@ -180,10 +205,25 @@ public sealed class GroupLinks
         UpdateChecks.Validate(update);
         LinkMessage request = new(LinkCall.Update, update.Name) { Update = update, NeedsUpgrade = true };
         LinkMessage reply = await CallAsync(request, cancellationToken).ConfigureAwait(false);
-        DivergenceReport? report =
-            reply.IsDone ? null : await FailbackAsync(update.Name, cancellationToken).ConfigureAwait(false);
+        DivergenceReport? report = reply.IsDone ? null
+            : await FailbackAsync(NameIn(reply, update.Name), cancellationToken).ConfigureAwait(false);
         return (report, reply.Warning);
     }
+
+    internal async Task<DivergenceReport?> CreateWithReportAsync(
+        LinkDefinition link, CancellationToken cancellationToken = default)
+    {
+        LinkChecks.Validate(link);
+        bool hasLimit = link.Arbiter?.MaxLag is not null;
+        await CallAsync(
+            new(LinkCall.Create, link.Name) { Definition = link, NeedsUpgrade = hasLimit }, cancellationToken)
+            .ConfigureAwait(false);
+        return link.DiscardDivergentWrites
+            ? await FailbackAsync(link.Name, cancellationToken).ConfigureAwait(false)
+            : null;
+    }
+
+    private static string NameIn(LinkMessage reply, string asked) => reply.Link.Length > 0 ? reply.Link : asked;
 
     private async Task<LinkMessage> CallAsync(LinkMessage request, CancellationToken cancellationToken)
     {

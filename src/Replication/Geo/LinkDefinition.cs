@@ -14,12 +14,17 @@ public sealed record LinkDefinition(string Name, ClusterAddress Source)
 
     /// <summary>Gets the arbiter for automatic failover; null for none.</summary>
     public LinkArbiter? Arbiter { get; init; }
+
+    /// <summary>Gets whether a group that has data, such as a restored standby, may be linked. What the source lacks
+    /// is saved in a <see cref="DivergenceReport"/> and then discarded. By default that fails with
+    /// <see cref="LinkError.NotEmpty"/>.</summary>
+    public bool DiscardDivergentWrites { get; init; }
 }
 
 /// <summary>A store in a third cluster, in which the primary holds a lease. The primary stops before the lease ends,
 /// and the standby promotes itself afterwards.</summary>
 /// <param name="Cluster">The third cluster.</param>
-/// <param name="Store">The store. Each link uses two keys below <c>replication/arbiter/</c>.</param>
+/// <param name="Store">The store. Each link uses three keys below <c>replication/arbiter/</c>.</param>
 /// <param name="LeaseDuration">From 1 s to 1 hour. An outage of the arbiter this long stops writes.</param>
 public sealed record LinkArbiter(ClusterAddress Cluster, string Store, TimeSpan LeaseDuration)
 {

@@ -49,8 +49,12 @@ public sealed class PartitionedLinks
             ExceptionDispatchInfo.Throw(refusal);
         }
 
-        return await ChangeAsync((part, token) => DoneAsync(part.CreateAsync(link, token)), cancellationToken)
-            .ConfigureAwait(false);
+        return await ChangeAsync(
+            async (part, token) => new()
+            {
+                Report = await part.CreateWithReportAsync(link, token).ConfigureAwait(false),
+            },
+            cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Changes the link's addresses or primary, as <see cref="GroupLinks.UpdateAsync"/> does.</summary>

@@ -14,6 +14,8 @@ namespace Replication.Runtime;
 internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerable<HostedGroup>> groups)
     : IAsyncDisposable
 {
+    private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(10);
+
     private readonly CancellationTokenSource _stop = new();
 
     public CancellationToken Stopping => _stop.Token;
@@ -43,7 +45,7 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
         parts.Metrics.Observe(
             MetricNames.LinkRpo, "s", "The standby has every write acknowledged this long ago.",
             () => Measure(link => link.Rpo?.TotalSeconds));
-        parts.Metrics.Observe(MetricNames.LinkUp, null, "Leader: 0 if the link reports an error.", MeasureHealth);
+        parts.Metrics.Observe(MetricNames.LinkUp, null, "Leader: 1 while the other cluster is copying.", MeasureHealth);
         foreach (HostedGroup group in groups())
         {
             group.Links?.Published();
@@ -68,7 +70,7 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
         where hosted.Client.Status.Raft.Role == RaftRole.Leader
         from link in (hosted.Links?.Status.Links ?? []).Where(link => !link.IsPaused).GroupBy(link => link.Name)
         select new Measurement<long>(
-            link.All(peer => peer.Error is null) ? 1 : 0,
+            link.All(peer => peer.Error is null && peer.SinceContact < MaxSilence) ? 1 : 0,
             new(MetricNames.GroupName, hosted.Name), new(MetricNames.LinkName, link.Key));
 
     // An unknown value is left out, because any number could understate it. A link with two peers reports the worse.

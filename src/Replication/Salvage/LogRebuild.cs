@@ -61,7 +61,7 @@ internal sealed class LogRebuild(LsmEngine engine, GroupRecord record, GroupRepo
     protected override IEnumerable<byte[]> Prerequisites(IEnumerable<ReadOnlyMemory<byte>> commands) =>
         Engine.Metadata is not LogHead head
         || (!head.Has(Feature.EventStreams) && commands.Any(command => LogStreamMachine.Handles(command.Span)))
-            ? [new LogUpkeep(1, Random.Shared.NextInt64()) { Upgrades = true }.ToPayload()]
+            ? [new LogUpkeep(1, Random.Shared.NextInt64()) { Format = GroupFormat.Upgraded }.ToPayload()]
             : [];
 
     protected override byte[]? Adapt(ReadOnlyMemory<byte> command)

@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Geo;
 using Replication.Kv;
 
@@ -20,5 +21,20 @@ public sealed class ArbiterOverGrpcTests
             () => sites.Standby.LinksOf("kv").GetStatusAsync(), status => status.Role == GeoRole.Primary);
         Assert.Equal("v", await sites.Standby.Client.KeyValueStore("kv").GetStringAsync("k"));
         // end
+    }
+
+    [Fact]
+    public async Task A_placed_store_arbitrates_a_forced_failover()
+    {
+        await using LinkedClusters<TestCluster> sites =
+            await LinkedClusters.StartAsync(_ => TestCluster.StartOnLoopbackAsync(1), "kv", TimeSpan.FromSeconds(2));
+        await sites.Arbiter[1].UpdateStoreAsync("kv", replicas: 1);
+
+        Promotion promotion = await sites.Standby.LinksOf("kv").ForceFailoverAsync(LinkedClusters.Link);
+
+        Assert.Equal(2, promotion.Epoch);
+        await sites.Standby.Client.KeyValueStore("kv").PutAsync("k", "v");
+        await Assert.ThrowsAsync<NotPrimaryException>(
+            () => sites.Primary.Client.KeyValueStore("kv").PutAsync("k", "w"));
     }
 }

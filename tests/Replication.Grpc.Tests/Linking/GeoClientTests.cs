@@ -32,6 +32,20 @@ public sealed class GeoClientTests : TwoSiteTest
     }
 
     [Fact]
+    public async Task An_empty_store_without_a_link_is_not_taken_for_the_primary()
+    {
+        await East.Store.PutAsync(Key, Key);
+        ReplicationClientOptions away = new() { Endpoints = { new($"http://127.0.0.1:{FreePorts.Take(1)[0]}") } };
+        ReplicationClientOptions west = West.Options();
+        west.CallTimeout = TimeSpan.FromSeconds(2);
+        using GeoReplicationClient alone = new(west, away);
+        using GeoReplicationClient both = new(West.Options(), East.Options());
+
+        await Assert.ThrowsAsync<NotPrimaryException>(() => alone.GetPrimaryAsync("kv"));
+        Assert.Same(both.Clusters[1], await both.GetPrimaryAsync("kv"));
+    }
+
+    [Fact]
     public async Task The_higher_epoch_wins_while_the_old_primary_still_accepts_writes()
     {
         await West.FollowAsync(East);

@@ -113,6 +113,23 @@ public sealed class ClusterMetricTests
         await metrics.UntilAsync(MetricNames.LinkRpo, 1, "kv dr", rpo => rpo > 2);
     }
 
+    [Fact]
+    public async Task A_link_to_a_fenced_cluster_is_down_on_both_sides()
+    {
+        using TestAuthority authority = new();
+        await using Site east = await new Site(authority).StartAsync();
+        await using Site west = await new Site(authority).StartAsync();
+        using Measurements successor = new(west.Id), fenced = new(east.Id);
+        await west.FollowAsync(east);
+
+        await west.Links.FailoverAsync("dr");
+        await Wait.ForAsync(() => west.Links.GetStatusAsync(), at => at.Links[0].PeerRole == Geo.GeoRole.Fenced);
+
+        Assert.All([successor, fenced], site => Assert.Equal(0, site.Gauge(MetricNames.LinkUp, 1)["kv dr"]));
+        await east.Links.FailbackAsync("dr");
+        await successor.UntilAsync(MetricNames.LinkUp, 1, "kv dr", up => up == 1);
+    }
+
     private static Task LeadAsync(TestCluster cluster, int node) => Wait.UntilAsync(async () =>
     {
         NodeId leader = cluster[node].Status("kv").Raft.Leader;

@@ -91,9 +91,9 @@ public sealed class ArbiterScenarios
     [Fact]
     public Task A_pause_on_a_draining_primary_reaches_the_standby() => Play(world =>
     {
-        world.Network.Cuts.Add(new(world.West, world.Sites[2]));
         GeoOperator.Call(world, world.West, "switchover", links => links.SwitchoverAsync(GeoWorld.Link));
         Assert.True(world.RunFor(5_000, () => world.East.State.Role == GeoRole.Draining));
+        world.Network.Cuts.Add(new(world.West, world.Sites[2]));
 
         Run(world, world.East, node => node.Links.Operator.PauseAsync(GeoWorld.Link));
 

@@ -21,7 +21,7 @@ public sealed class FoundingLevelTests
         await cluster.StartNodeAsync(1, Prepare(1, ClusterLevel.None));
         await cluster.StartNodeAsync(2, Prepare(2, ClusterLevel.None));
 
-        Assert.Equal(GroupFormat.Recorded, await WriteAsync(cluster));
+        Assert.Equal(GroupFormat.Segmented, await WriteAsync(cluster));
         await cluster.UntilRecordedAsync();
 
         ReplicaHost late = await cluster.StartNodeAsync(3, Prepare(3, ClusterLevel.None));
@@ -36,7 +36,7 @@ public sealed class FoundingLevelTests
         await using TestCluster cluster = await StartAsync(
             CatalogCluster.Configure, founders: [],
             wrap: inner => new FilteredPeers(inner) { Drops = (_, sent) => dropsReports && sent is CatalogMessage });
-        InMemoryFileSystem[] disks = [Prepare(1, ClusterLevel.Record), Prepare(2, ClusterLevel.Record)];
+        InMemoryFileSystem[] disks = [Prepare(1, FormatLevels.Newest), Prepare(2, FormatLevels.Newest)];
         await cluster.StartNodeAsync(1, disks[0]);
         await cluster.StartNodeAsync(2, disks[1]);
         await cluster.LeaderAsync();
@@ -47,7 +47,7 @@ public sealed class FoundingLevelTests
         await cluster.StartNodeAsync(2, disks[1]);
 
         await cluster.UntilRecordedAsync();
-        Assert.Equal(GroupFormat.Recorded, await WriteAsync(cluster));
+        Assert.Equal(GroupFormat.Segmented, await WriteAsync(cluster));
     }
 
     [Fact]
@@ -77,7 +77,7 @@ public sealed class FoundingLevelTests
         ReplicaHost one = cluster.Node(1);
         await (hasRecord
             ? cluster.UntilRecordedAsync()
-            : UntilAsync(() => one.FindGroup(Store)!.Gate!.Level.Promised == ClusterLevel.Record));
+            : UntilAsync(() => one.FindGroup(Store)!.Gate!.Level.Promised == FormatLevels.Newest));
         MembershipChange change = new() { Voters = [Member(3) with { IsWitness = true }] };
 
         var refusal = await Assert.ThrowsAsync<ClusterException>(() => one.ChangeMembershipAsync(Store, change));

@@ -27,6 +27,7 @@ public sealed class RecordFixtureTests : IDisposable
     [InlineData("format5.zip")]
     [InlineData("stamps.zip")]
     [InlineData("10761f4c-record.zip")]
+    [InlineData("format6.zip")]
     [InlineData(null)]
     public async Task A_directory_with_the_record_opens(string? fixture)
     {
@@ -38,7 +39,7 @@ public sealed class RecordFixtureTests : IDisposable
         }
 
         PhysicalFileSystem files = new(_root);
-        AssertFiles(files);
+        AssertFiles(files, fixture is null or "format6.zip" ? ClusterLevel.Standby : ClusterLevel.Record);
 
         // It is only a copy, which must not stand in for the catalog's snapshot and log.
         files.Delete(SavedRecord.FileName);
@@ -57,7 +58,7 @@ public sealed class RecordFixtureTests : IDisposable
         Assert.Equal(1, host.Placement.View.Placement.LastRecovery);
     }
 
-    private static void AssertFiles(PhysicalFileSystem files)
+    private static void AssertFiles(PhysicalFileSystem files, ClusterLevel level)
     {
         DataDirectoryInspection found = DataDirectoryInspection.Read(files);
         Assert.Empty(found.Findings);
@@ -65,8 +66,8 @@ public sealed class RecordFixtureTests : IDisposable
         Assert.InRange(catalog.Committed.Index.Value, 1, catalog.Last.Index.Value - 1);
 
         Assert.Equal(2, FoundingDirectory.NodeIdOf(files, new(ConfiguredId)).Value);
-        Assert.Equal(ClusterLevel.Record, CatalogVote.Read(files, found.Incarnation).Level);
-        Assert.Equal(ClusterLevel.Record, FoundingLevel.Read(files));
+        Assert.Equal(level, CatalogVote.Read(files, found.Incarnation).Level);
+        Assert.Equal(level, FoundingLevel.Read(files));
         Dictionary<string, GroupRecord> groups = GroupCatalog.Read(files).ToDictionary(group => group.Name);
         Assert.True(groups["late"] is { IsSeeded: true, IsPlaced: false, IsFromCatalog: false });
         Assert.True(groups[Store] is { IsPlaced: true, IsFromCatalog: false });
@@ -115,7 +116,7 @@ public sealed class RecordFixtureTests : IDisposable
         await cluster.StopNodeAsync(await DeclareAsync("late"));
 
         // Only a bootstrap writes this file, and this node was enrolled.
-        FoundingLevel.Write(files, ClusterLevel.Record);
+        FoundingLevel.Write(files, FormatLevels.Newest);
 
         async Task<ReplicaHost> DeclareAsync(string name)
         {

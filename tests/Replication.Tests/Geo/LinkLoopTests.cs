@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Cluster.Levels;
 using Replication.Geo.Shell;
 using Replication.Log.Links;
 using Replication.Log.Machine;
@@ -17,13 +18,13 @@ public sealed class LinkLoopTests
         using TestReplica log = new(isLog: true);
 
         // The copy loop reads a log only once it has its link metadata, which the format upgrade writes.
-        log.Apply(milliseconds: 1, new LogUpkeep(1, 7) { Upgrades = true }.ToPayload());
+        log.Apply(milliseconds: 1, new LogUpkeep(1, 7) { Format = GroupFormat.Upgraded }.ToPayload());
         FakeGroupClient group = new(log) { Role = RaftRole.Leader, RefusesReads = true };
 
         _ = LoopsOf(group, log.Log!).RunAsync(CancellationToken.None);
 
-        // The seconds that the probe, copy, arbiter and merge loops wait.
-        Assert.Equal([1, 0.25, 60, 0.25], group.Waits.Select(wait => wait.Timeout.TotalSeconds));
+        // The seconds that the probe, copy, arbiter, quorum and merge loops wait.
+        Assert.Equal([1, 0.25, 60, 60, 0.25], group.Waits.Select(wait => wait.Timeout.TotalSeconds));
 
         group.RefusesReads = false;
         group.NowMilliseconds += 60_000;
@@ -31,7 +32,7 @@ public sealed class LinkLoopTests
         group.Waits.Clear();
         Array.ForEach(due, wait => wait.SetResult());
 
-        Assert.Equal([1, 1, 60, 60], group.Waits.Select(wait => wait.Timeout.TotalSeconds));
+        Assert.Equal([1, 1, 60, 60, 60], group.Waits.Select(wait => wait.Timeout.TotalSeconds));
     });
 
     private static LinkLoops LoopsOf(FakeGroupClient group, LogStateMachine machine)
@@ -41,6 +42,6 @@ public sealed class LinkLoopTests
             new(Guid.Empty, Transport: null, Entropy: 0, NullLogger.Instance));
         LinkContacts contacts = new(replica);
         ArbiterLease arbiter = new(replica, contacts);
-        return new(replica, contacts, arbiter, new(replica, contacts, arbiter));
+        return new(replica, contacts, arbiter);
     }
 }

@@ -9,7 +9,7 @@ public sealed class TraitTests
     public void Stored_command_kinds_keep_their_meaning()
     {
         Assert.Equal([2, 3, 4, 6, 7, 9, 10, 15, 16, 17, 18, 35], Kinds(traits => traits.IsWrite));
-        Assert.Equal([0, 1, 2, 3, 4, 5, 6, 7, 8, 15, 16, 17, 18, 28, 29], Kinds(traits => !traits.MayTakeLong));
+        Assert.Equal([0, 1, 2, 3, 4, 5, 6, 7, 8, 15, 16, 17, 18, 28, 29, 30], Kinds(traits => !traits.MayTakeLong));
         Assert.Equal(Enumerable.Range(0, 14), Kinds(traits => !traits.NeedsUpgrade));
 
         static IEnumerable<int> Kinds(Func<StoreCommandTraits, bool> has) =>
@@ -21,7 +21,7 @@ public sealed class TraitTests
     {
         Assert.Equal([1], Calls(traits => traits.Sender == LinkSender.Anyone));
         Assert.Equal([0, .. Enumerable.Range(10, 15), 30, 31, 63], Calls(traits => traits.AllowsPeer));
-        Assert.Equal([30, 31, .. Enumerable.Range(40, 9), 50, 51, 52, 60], Calls(traits => traits.IsAdministration));
+        Assert.Equal([30, 31, .. Enumerable.Range(40, 13), 60], Calls(traits => traits.IsAdministration));
         Assert.Equal([20, 21, 22, 23, 24, 50, 51, 52], Calls(traits => traits.IsMesh));
         Assert.Equal([17, 18, 24], Calls(traits => traits.IsStream));
 

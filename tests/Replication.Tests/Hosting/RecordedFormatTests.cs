@@ -40,21 +40,45 @@ public sealed class RecordedFormatTests : BackupTestBase
     }
 
     [Fact]
+    public void Format_6_keeps_its_bytes_and_its_segments()
+    {
+        List<byte[]> encoded = [];
+        foreach (bool isLog in (bool[])[false, true])
+        {
+            byte[] entry = isLog
+                ? new LogUpkeep(1, 7) { Format = GroupFormat.Segmented }.ToPayload()
+                : StoreCommand.Of(StoreCommandKind.BeginSegment, 7, 1, 64, 1000, 0, 1000, 6).ToPayload();
+            using TestReplica source = new(isLog), copy = new(isLog);
+            source.Apply(1, entry);
+            source.Apply(2, GateEntry(isLog, isRecorded: true));
+            source.SendTo(copy);
+            copy.Install();
+            copy.Restart();
+
+            var head = (GroupHead)((IRevisionEngine)copy.Engine).PublishedMetadata!;
+            Assert.True(head is { Format: GroupFormat.Segmented, Segments: [.., { Id: > 0 }] });
+            encoded.AddRange([entry, head.Encode()]);
+        }
+
+        GoldenFile.AssertEqual("Hosting", "format6.golden.txt", encoded.Select(bytes => Convert.ToHexString(bytes)));
+    }
+
+    [Fact]
     public void A_head_of_a_later_format_is_refused()
     {
         byte[] head = new StoreHead { ChunkBytes = 16, IsUpgraded = true, IsRecorded = true }.Encode();
-        head[Array.LastIndexOf(head, GroupFormat.Recorded)]++;
+        head[Array.LastIndexOf(head, GroupFormat.Recorded)] = GroupFormat.Segmented + 1;
 
         Assert.Throws<NewerFormatException>(() => StoreHead.Decode(head));
     }
 
     [Fact]
-    public async Task New_groups_start_in_format_5_and_restored_ones_wait_for_their_own_gate()
+    public async Task New_groups_start_in_format_6_and_restored_ones_wait_for_their_own_gate()
     {
         await using TestCluster cluster = await TestCluster.StartAsync(founders: [TestCluster.Member(1)]);
         Source = await cluster.LeaderAsync();
         await WriteAsync(Source);
-        Assert.Equal((5, 5), FormatsOf(Source));
+        Assert.Equal((6, 6), FormatsOf(Source));
         await BackUpAsync();
         await WriteAsync(Source);
         await BackUpAsync(incremental: true);
@@ -71,11 +95,34 @@ public sealed class RecordedFormatTests : BackupTestBase
         isHeld = false;
         await restored.StopNodeAsync(host);
         host = await restored.StartNodeAsync(1, disk);
-        await Wait.UntilAsync(() => FormatsOf(host) == (5, 5));
+        await Wait.UntilAsync(() => FormatsOf(host) == (6, 6));
+    }
+
+    [Fact]
+    public async Task A_restore_keeps_the_identity_of_its_increments()
+    {
+        await Store.PutAsync("full", "1");
+        await BackUpAsync();
+
+        // This is what the leader of a linked store proposes in a new term.
+        var gate = StoreCommand.Of(StoreCommandKind.BeginSegment, 7, 1, 64, 1000, 0, 1000, 6);
+        await Source.FindGroup("kv")!.Client.ProposeAsync(gate.ToPayload(), default);
+        long revision = (await Store.PutAsync("increment", "1")).Revision;
+        await BackUpAsync(incremental: true);
+
+        ReplicaHost restored = await RestoreAsync();
+        await restored.ReadBarrierAsync("kv");
+
+        Assert.Equal(IdsOf(Source), IdsOf(restored));
+        Assert.Equal(2, IdsOf(restored).Distinct().Count(id => id > 0));
+
+        long[] IdsOf(ReplicaHost host) => Array.ConvertAll(
+            [revision - 1, revision],
+            at => HistorySegments.IdAt(host.FindGroup("kv")!.Duties!.Machine.PublishedHead!.Segments, at));
     }
 
     private static byte[] GateEntry(bool isLog, bool isRecorded) => isLog
-        ? new LogUpkeep(1, 7) { Upgrades = true, IsRecorded = isRecorded }.ToPayload()
+        ? new LogUpkeep(1, 7) { Format = isRecorded ? GroupFormat.Recorded : GroupFormat.Upgraded }.ToPayload()
         : StoreCommand.Of(
             isRecorded ? StoreCommandKind.UpgradeToRecorded : StoreCommandKind.Upgrade, 7, 1, 64, 1000, 0, 1000, 6)
             .ToPayload();

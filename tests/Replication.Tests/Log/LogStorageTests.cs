@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo;
 using Replication.Geo.State;
@@ -134,7 +135,7 @@ public sealed class LogStorageTests : IDisposable
         return [.. state.Scan(LogKeys.OfRecord(0), default).Select(record => LogKeys.PositionOf(record.Key.Span))];
     }
 
-    private void Upgrade() => Apply(new LogUpkeep(1, 7) { Upgrades = true }.ToPayload());
+    private void Upgrade() => Apply(new LogUpkeep(1, 7) { Format = GroupFormat.Upgraded }.ToPayload());
 
     private void Trim(long before) =>
         Apply(LogCommandCodec.TrimPayload(CommandEnvelope.ForCommand(default), before, new ExactBufferWriter()));

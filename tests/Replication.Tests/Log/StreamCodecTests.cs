@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Log;
 using Replication.Log.Links;
@@ -63,7 +64,7 @@ public sealed class StreamCodecTests
     public void A_damaged_command_is_applied_whole_or_not_at_all_and_the_head_round_trips()
     {
         using TestReplica replica = new(isLog: true);
-        replica.Apply(1, new LogUpkeep(1, 7) { Upgrades = true }.ToPayload());
+        replica.Apply(1, new LogUpkeep(1, 7) { Format = GroupFormat.Upgraded }.ToPayload());
         int refused = 0;
         for (int round = 0; round < 2000; round++)
         {

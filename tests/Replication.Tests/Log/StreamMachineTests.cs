@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Log.Links;
@@ -182,7 +183,7 @@ public sealed class StreamMachineTests : IDisposable
     [InlineData(false, true)]
     public async Task From_format_5_a_reset_to_the_start_outlasts_retention(bool isRecorded, bool isToStart)
     {
-        LogUpkeep upgrade = new(1, 7) { Upgrades = true, IsRecorded = isRecorded };
+        LogUpkeep upgrade = new(1, 7) { Format = isRecorded ? GroupFormat.Recorded : GroupFormat.Upgraded };
         await _group.ProposeAsync(upgrade.ToPayload(), default);
         await _log.ConsumeAllAsync();
         await _log.SetRetentionAsync(new() { MaxBytes = 10 });
@@ -216,7 +217,7 @@ public sealed class StreamMachineTests : IDisposable
     [Fact]
     public async Task The_starts_of_consumers_keep_their_bytes_through_a_snapshot_and_a_restart()
     {
-        await _group.ProposeAsync(new LogUpkeep(1, 7) { Upgrades = true, IsRecorded = true }.ToPayload(), default);
+        await _group.ProposeAsync(new LogUpkeep(1, 7) { Format = GroupFormat.Recorded }.ToPayload(), default);
         await _log.ClaimConsumerAsync("plain", "a", Hour);
         await _log.ClaimConsumerAsync("reset", "a", Hour);
         await _log.SetRetentionAsync(new() { MaxBytes = 10 });
@@ -241,7 +242,7 @@ public sealed class StreamMachineTests : IDisposable
         await _log.AppendBatchAsync(Batch(3));
         LogConsumerClaim claim = await _log.ConsumeAllAsync();
 
-        await _group.ProposeAsync(new LogUpkeep(2, 9) { Upgrades = true }.ToPayload(), default);
+        await _group.ProposeAsync(new LogUpkeep(2, 9) { Format = GroupFormat.Upgraded }.ToPayload(), default);
 
         await _log.AssertResumesAsync(claim, 4);
     }
@@ -352,7 +353,7 @@ public sealed class StreamMachineTests : IDisposable
     }
 
     private async Task UpgradeAsync() =>
-        await _group.ProposeAsync(new LogUpkeep(1, 7) { Upgrades = true }.ToPayload(), default);
+        await _group.ProposeAsync(new LogUpkeep(1, 7) { Format = GroupFormat.Upgraded }.ToPayload(), default);
 
     private async Task RetainAsync() =>
         await _group.ProposeAsync(LogControl.Retain(RetentionClock.MaxStep).ToPayload(), default);

@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Cluster.Recovery;
 using Replication.Errors;
 using Replication.Hosting;
@@ -71,7 +72,8 @@ public sealed class CancelTests
     {
         Interruption interruption = new(RecoveryStage.Fence);
         await using TestCluster cluster = await PlacedCluster.StartAsync(
-            3, wrap: inner => interruption.Wrap(new FilteredPeers(inner) { IsOlder = IsOlder, OlderVersion = 7 }));
+            3, options => options.MaxLevel = ClusterLevel.Record,
+            inner => interruption.Wrap(new FilteredPeers(inner) { IsOlder = IsOlder, OlderVersion = 7 }));
         await LoseAsync(cluster, 3);
         ReplicaHost one = await cluster.StartNodeAsync(1, await interruption.CrashAsync(cluster, Request(3)));
 

@@ -81,7 +81,8 @@ internal static class KeyCommands
             string remedy = reason switch
             {
                 RejectReason.CopyRuleUnmet =>
-                    "The members cannot provide the required copies. Check --durability and 'replication members'.",
+                    "The required copies cannot be provided. Check --durability, and 'replication members' or, for "
+                    + "geo:NAME, 'replication link status'.",
                 RejectReason.MemoryFull =>
                     "Delete keys, or upgrade the full node or add memory to it. 'replication doctor' names the node.",
                 RejectReason.DiskFull => "Delete keys, or add disk space. 'replication doctor' names the full node.",

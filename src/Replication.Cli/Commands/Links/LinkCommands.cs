@@ -12,6 +12,10 @@ namespace Replication.Cli.Commands;
 /// <summary>The commands for links between clusters. Each acts on the cluster at <c>--endpoints</c>.</summary>
 internal static class LinkCommands
 {
+    private const string Unguarded =
+        "With --primary-is-stopped, an arbiter that cannot be reached no longer prevents two primaries. Keep the old "
+        + "primary stopped until it can reach this cluster.";
+
     private static readonly Option<string> Log = CommandLine.Option(
         "--log", "NAME", "a log, instead of a store",
         text => text.Length > 0 ? text : throw new FormatException("a name is expected"));
@@ -21,6 +25,12 @@ internal static class LinkCommands
         text => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int index)
             ? index
             : throw new FormatException("a number from 0 is expected"));
+
+    private static readonly Option<bool> Force =
+        CommandLine.Flag("--force", "take the arbiter's lease from a primary that still renews it");
+
+    private static readonly Option<bool> PrimaryIsStopped = CommandLine.Flag(
+        "--primary-is-stopped", "with --force, go ahead without the arbiter; allows two primaries if it is not");
 
     public static Argument<string> Name { get; } = new("NAME") { Description = "the link" };
 
@@ -44,9 +54,12 @@ internal static class LinkCommands
         Define(
             new("failover", "Make this standby the primary now. Can lose writes.")
             {
-                Name, Confirmation.Yes, EpochOption.Option,
+                Name, Confirmation.Yes, EpochOption.Option, Force, PrimaryIsStopped,
             },
-            FailoverAsync, Whole.FailoverAsync),
+            FailoverAsync,
+            (context, links) => context.Arguments.GetValue(Force) || context.Arguments.GetValue(PrimaryIsStopped)
+                ? throw new ArgumentException("--force needs --partition. Partitions have no arbiter, so omit it.")
+                : Whole.FailoverAsync(context, links)),
         Define(
             new("failback", "Make this former primary a standby, and report lost writes.") { Name, Confirmation.Yes },
             FailbackAsync, Whole.FailbackAsync),
@@ -187,14 +200,26 @@ internal static class LinkCommands
     private static async Task FailoverAsync(ClientContext context, GroupLinks links)
     {
         int? wanted = context.Arguments.GetValue(EpochOption.Option);
-        string onPrimary = wanted is null
-            ? "A failover changes nothing on a primary."
+        bool isForced = context.Arguments.GetValue(Force);
+        bool isStopped = context.Arguments.GetValue(PrimaryIsStopped);
+        if (isStopped && !isForced)
+        {
+            throw new ArgumentException("--primary-is-stopped needs --force.");
+        }
+
+        string onPrimary = isForced
+            ? "On a primary, this changes the epoch if the arbiter refuses it, or if its peer is a primary too."
+            : wanted is null ? "A failover changes nothing on a primary."
             : $"On a primary, this only raises a lower fencing epoch to {wanted}, which ends held locks.";
         await ConfirmAsync(context, links, (status, link) => status.Role == GeoRole.Primary
             ? $"{onPrimary} To replace the primary, give the standby's --endpoints."
             : $"A failover makes this cluster the primary. Writes that it has not received from {link.Peer} are lost; "
                 + "a later failback there lists them. "
                 + (link.Arbiter is null ? "That cluster accepts writes until it hears from this one. " : "")
+                + (isForced && link.Arbiter is { } third
+                    ? $"Writes stop in both clusters for up to {LinkText.Duration(third.LeaseDuration)}. "
+                    : "")
+                + (isStopped ? Unguarded + " " : "")
                 + EpochOption.WarningFor(context.Arguments)
                 + "If both clusters are reachable, use 'link switchover', which loses nothing.");
         FencingEpoch? fencing = null;
@@ -206,7 +231,11 @@ internal static class LinkCommands
             fencing = new(Math.Max(current, epoch), IsRaised: epoch > current);
         }
 
-        await PromoteAsync(context, links, () => links.FailoverAsync(NameOf(context)), fencing);
+        string name = NameOf(context);
+        await PromoteAsync(
+            context, links, () => isForced ? links.ForceFailoverAsync(name, isStopped) : links.FailoverAsync(name),
+            fencing);
+        Warn(isStopped ? Unguarded : null);
     }
 
     private static async Task FailbackAsync(ClientContext context, GroupLinks links)
@@ -237,7 +266,7 @@ internal static class LinkCommands
         await ConfirmAsync(context, links, (status, link) => "Deleting the link " + (status.Role == GeoRole.Primary
             ? $"stops copying to {link.Peer}, and GeoAcked writes that name it fail."
             : $"makes this copy independent and writable. It never receives the remaining writes of {link.Peer}.")
-            + " A new standby must start empty. To change addresses or the primary, use 'link update' instead.");
+            + " A new standby copies everything again. To change addresses or the primary, use 'link update'.");
         await ReportDeleteAsync(context, links);
     }
 

@@ -1,5 +1,7 @@
 using System.CommandLine;
 using System.Text;
+using System.Text.Json.Nodes;
+using Replication.Cli.Output;
 using Replication.Geo;
 using Replication.Parsing;
 
@@ -34,14 +36,16 @@ internal static class LinkCreateCommand
     private static readonly Option<TimeSpan?> ArbiterLease = CommandLine.Option<TimeSpan?>(
         "--arbiter-lease", "DURATION", "the primary's lease at the arbiter (10s)", text => Quantities.Duration(text));
 
+    private static readonly Option<bool> Discard =
+        CommandLine.Flag("--yes", "link a group that has data; what the primary lacks moves into a report");
+
     public static Command Create() => LinkCommands.Define(
         new("create", "Make this cluster's empty store or log a standby of another cluster, or merge with it.")
         {
             LinkCommands.Name, Source, SourceCluster, Target, Prefix, Arbiter, ArbiterStore, ArbiterLease, MaxLag,
-            MergeCommands.Merge, MergeCommands.MaxAbsence,
+            MergeCommands.Merge, MergeCommands.MaxAbsence, Discard,
         },
-        (context, links) => LinkCommands.ReportAsync(context, CreateAsync(context, links), "created"),
-        CreatePartitionedAsync);
+        CreateAsync, CreatePartitionedAsync);
 
     // Any partition refuses an active-active link, and says why.
     private static Task CreatePartitionedAsync(ClientContext context, PartitionedLinks links) =>
@@ -49,10 +53,25 @@ internal static class LinkCreateCommand
             ? links.Partitions[0].CreateActiveActiveAsync(merging)
             : PartitionedLinkCommands.ReportAsync(context, links.CreateAsync(link), "created");
 
-    private static Task CreateAsync(ClientContext context, GroupLinks links) =>
-        DefinitionOf(context) is var link && MergeCommands.LinkOf(context.Arguments, link) is { } merging
-            ? links.CreateActiveActiveAsync(merging)
-            : links.CreateAsync(link);
+    private static async Task CreateAsync(ClientContext context, GroupLinks links)
+    {
+        LinkDefinition link = DefinitionOf(context);
+        if (MergeCommands.LinkOf(context.Arguments, link) is { } merging)
+        {
+            await LinkCommands.ReportAsync(context, links.CreateActiveActiveAsync(merging), "created");
+            return;
+        }
+
+        DivergenceReport? report =
+            await LinkCommands.WaitAsync(context, $"Link '{link.Name}'", links.CreateWithReportAsync(link));
+        JsonObject json = new() { ["link"] = link.Name, ["outcome"] = "created" };
+        if (report is not null)
+        {
+            json["report"] = LinkText.ToJson(report);
+        }
+
+        context.Print($"Link '{link.Name}' created.{(report is null ? "" : " " + LinkText.Summary(report))}", json);
+    }
 
     public static ClusterAddress? ClusterOf(ClientContext context, Option<IReadOnlyList<string>> option) =>
         context.Arguments.GetValue(option) is [_, ..] names
@@ -77,6 +96,7 @@ internal static class LinkCreateCommand
         return new(LinkCommands.NameOf(context), source with { ClusterId = parsed.GetValue(SourceCluster) })
         {
             Target = ClusterOf(context, Target),
+            DiscardDivergentWrites = parsed.GetValue(Discard),
             Prefix = Encoding.UTF8.GetBytes(parsed.GetValue(Prefix) ?? ""),
             Arbiter = (ClusterOf(context, Arbiter), parsed.GetValue(ArbiterStore), parsed.GetValue(ArbiterLease)) switch
             {

@@ -73,7 +73,7 @@ internal static class PartitionedLinkCommands
         await ConfirmAsync(
             context, links,
             "Deleting the link stops copying. Standby partitions become independent and writable, and a new standby "
-            + "must start empty. To change addresses or the primary, use 'link update' instead.");
+            + "must copy everything again. To change addresses or the primary, use 'link update' instead.");
         await ReportAsync(context, links.DeleteAsync(LinkCommands.NameOf(context)), "deleted");
     }
 

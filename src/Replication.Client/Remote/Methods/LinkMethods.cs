@@ -74,6 +74,12 @@ internal static class LinkMethods
             Link = r => new(LinkCall.Failover, r.Link),
         };
 
+    public static readonly RemoteMethod<ForceFailoverRequest, PromotionResponse> ForceFailover =
+        new("LinkAdmin/ForceFailover", CallKind.Write, AccessRule.LinkOperator, r => r.Group)
+        {
+            Link = r => new(LinkCall.ForceFailover, r.Link),
+        };
+
     public static readonly RemoteMethod<NamedLinkRequest, LinkChangeResponse> Failback =
         new("LinkAdmin/Failback", CallKind.Write, AccessRule.LinkOperator, r => r.Group)
         {
@@ -116,6 +122,6 @@ internal static class LinkMethods
     public static RemoteMethod[] All =>
     [
         Locate, Exchange, Pull, GetStatus, Create, CreateActiveActive, Update, Pause, Resume, Delete, Switchover,
-        Failover, Failback, RemovePeer, RaiseEpoch, ReadDivergence, DeleteDivergence, ReadConflicts,
+        Failover, ForceFailover, Failback, RemovePeer, RaiseEpoch, ReadDivergence, DeleteDivergence, ReadConflicts,
     ];
 }

@@ -184,13 +184,13 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
         }
 
         // A leader proposes these itself.
-        if (command.Kind is StoreCommandKind.Begin or StoreCommandKind.Retain or StoreCommandKind.Expire
-            or StoreCommandKind.AdvanceLeaseClock or StoreCommandKind.Upgrade or StoreCommandKind.UpgradeToRecorded)
+        if (command.GateFormat > 0
+            || command.Kind is StoreCommandKind.Retain or StoreCommandKind.Expire or StoreCommandKind.AdvanceLeaseClock)
         {
             replica.Of.Oracle.Proposals.Proposed(StateHash.Of(payload.Span));
         }
 
-        if (command.Kind is StoreCommandKind.Begin or StoreCommandKind.Upgrade or StoreCommandKind.UpgradeToRecorded)
+        if (command.GateFormat > 0)
         {
             replica.Process.Node.Cluster.Upgrade.GateApplied(command.Kind);
         }

@@ -33,6 +33,7 @@ internal sealed class CopyContent(
         LinkPosition position = new(EpochsOf(head), revision, rows.Timestamp.Value)
         {
             Settings = head?.SettingsAt(revision),
+            Segments = HistorySegments.Between(head?.Segments, 0, revision),
         };
         return new(position, store.Position, from => rows.Rows(KeySpace.User, from, default).Select(Ship));
 
@@ -51,10 +52,12 @@ internal sealed class CopyContent(
         long end = LogKeys.Search(bounds.First, LogKeys.ReadBounds(tail.Rows).Next, at => TimeOf(at) > time);
         HybridTimestamp last = end > bounds.First ? TimeOf(end - 1) : default;
         LogHead? head = log.Head.IsEmpty ? null : LogHead.Decode(log.Head);
-        head?.Epochs = LogHead.Decode(tail.Head).Epochs;
+        LogHead? newest = head is null ? null : LogHead.Decode(tail.Head);
+        head?.Epochs = newest!.Epochs;
         LinkPosition position = new(EpochsOf(head), end - 1, Math.Max(last.Value, log.Rows.Timestamp.Value))
         {
             Settings = head?.SettingsAt(end - 1),
+            Segments = HistorySegments.Between(newest?.Segments, 0, end - 1),
         };
         return new(
             position, new(0, 0, end - 1, last),

@@ -39,6 +39,10 @@ internal sealed record CopyOrigin(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long RestoredAs { get; init; }
 
+    /// <summary>Gets the identity of the changes in a store's increment. Other copies have it in their data.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public HistorySegment[]? Segments { get; init; }
+
     /// <summary>Gets the branch time of a restored history. It follows every real timestamp, and marks the history of
     /// a new cluster. As part of the history, the mark survives recoveries and reaches all standbys.</summary>
     public static HybridTimestamp BranchTime(bool isNewCluster, bool isEdge) => (isNewCluster, isEdge) switch

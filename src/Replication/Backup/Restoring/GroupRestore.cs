@@ -72,7 +72,7 @@ internal sealed class GroupRestore(
             try
             {
                 using BlockingStream.Reader changes = new(location, increment.Files);
-                replay.Apply(changes, increment.State.Revision);
+                replay.Apply(changes, increment.State.Revision, increment.State.Origin?.Segments);
                 lastRead = increment.State;
             }
             catch (Exception error) when (error is InvalidDataException or EndOfStreamException)
@@ -92,7 +92,26 @@ internal sealed class GroupRestore(
         return position with { Timestamp = rewoundTo ?? position.Timestamp };
     }
 
-    private static bool IsStoreRow(KeyValueRecord record) => record.Space == KeySpace.System
+    /// <summary>Gets the head of a restored store before its new epoch begins.</summary>
+    public static StoreHead HeadOf(StoreHead saved, string store, int incarnation, LogId id, EpochFloors floors)
+    {
+        StoreHead head = saved with
+        {
+            Incarnation = incarnation,
+            Geo = saved.WithoutLinks(),
+            Progress = CopyProgress.None,
+            Holds = [],
+            TentativeOutcomes = 0,
+            TentativeFloor = id.Index.Value,
+        };
+
+        // A fenced store of release 0.2 knows its successor's epoch only from the link.
+        head.LearnEpoch(saved.Geo.Epoch);
+        RestoreEpochs.Prepare(head, store, floors);
+        return head;
+    }
+
+    public static bool IsStoreRow(KeyValueRecord record) => record.Space == KeySpace.System
         && (SystemTable)record.Key.Span[0] is SystemTable.History or SystemTable.Leases or SystemTable.LeasedKeys
             or SystemTable.LeaseOwners;
 
@@ -109,20 +128,8 @@ internal sealed class GroupRestore(
             new(data, copy.Files[0].Name, isStore ? KeyValueStateKind.Store : KeyValueStateKind.Log, id);
         StoreHead? saved = !isStore || reader.Metadata is null ? null : StoreHead.Decode(reader.Metadata);
         isEdge = saved is { Geo.Source.IsWhole: false };
-        StoreHead? head = saved is null ? null : saved with
-        {
-            Incarnation = reached,
-            Geo = saved.WithoutLinks(),
-            Progress = CopyProgress.None,
-            Holds = [],
-            TentativeOutcomes = 0,
-            TentativeFloor = id.Index.Value,
-        };
+        StoreHead? head = saved is null ? null : HeadOf(saved, copy.State.Store, reached, id, floors);
         IKeyValueInstallation installation = engine.CaptureInstall();
-
-        // A fenced store of release 0.2 knows its successor's epoch only from the link.
-        head?.LearnEpoch(saved!.Geo.Epoch);
-        RestoreEpochs.Prepare(head, copy.State.Store, floors);
         bool keepsNumbers = isStore;
         LogChain? chain = copy.IsIncremental ? new(location, plan, reader, id) : null;
         if (!isStore && engine is IRevisionEngine && installation is StateInstallation log)

@@ -41,11 +41,12 @@ internal static class RestoreEpochs
             floors[name] = Math.Clamp(floor, floors.GetValueOrDefault(name), HistoryIds.LastEpoch);
     }
 
-    /// <summary>Makes the next epoch of a restored head at least its floor, and takes it out of format 5.</summary>
+    /// <summary>Makes the next epoch of a restored head at least its floor, and takes it back to format 4.</summary>
     public static void Prepare(GroupHead? head, string name, EpochFloors floors)
     {
         // The new cluster may hold the upgrade. Otherwise its own gate moves the group again.
         head?.IsRecorded = false;
+        head?.IsSegmented = false;
         head?.LearnEpoch(floors.Of(name) - 1);
         if (head is { IsUpgraded: false, HighestEpoch: HistoryIds.LastEpoch })
         {

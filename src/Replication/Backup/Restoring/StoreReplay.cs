@@ -74,8 +74,10 @@ internal sealed class StoreReplay
     }
 
     /// <summary>Applies the changes of one backup, which ends at a revision, as far as the options ask.</summary>
-    public void Apply(BlockingStream.Reader frames, long through)
+    public void Apply(BlockingStream.Reader frames, long through, HistorySegment[]? segments)
     {
+        _head.Segments = _head.Segments is [] && segments is not null ? HistorySegments.Anonymous : _head.Segments;
+        _head.ContinueSegments(segments is [] ? null : segments, _head.Revision, through);
         bool isEtcd = frames.TrySkip(ChangeFrames.EtcdMark);
         _head.IsEtcd |= isEtcd;
         bool isFormat2 = isEtcd || frames.TrySkip(ChangeFrames.Format2Mark);

@@ -223,7 +223,13 @@ internal sealed class HostBackupSource(
             IsUpgraded = head is { IsUpgraded: true },
             IsInCatalog = group.Record.IsFromCatalog
                 || groups.CatalogMachine.State.Groups.GetValueOrDefault(group.Name) is { Source: GroupSource.Created },
-            Origin = head is null ? null : CopyOrigin.Of(head) with { IsCurrent = head.Geo.Role == confirmed },
+            Origin = head is null ? null : CopyOrigin.Of(head) with
+            {
+                IsCurrent = head.Geo.Role == confirmed,
+                Segments = request.HistoryId == 0
+                    ? null
+                    : HistorySegments.Between(head.Segments, request.AfterRevision, head.Revision),
+            },
         };
         KeyValueStateKind kind = group.Store is null ? KeyValueStateKind.Log : KeyValueStateKind.Store;
         await WriteAsync(output, request, snapshot, () =>

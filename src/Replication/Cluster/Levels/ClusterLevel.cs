@@ -18,4 +18,7 @@ internal enum ClusterLevel : byte
 
     /// <summary>Release 0.4: the catalog records the nodes, the level and every group.</summary>
     Record = 4,
+
+    /// <summary>Release 0.5: histories have an identity.</summary>
+    Standby = 5,
 }

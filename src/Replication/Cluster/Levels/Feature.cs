@@ -49,4 +49,10 @@ internal enum Feature
     LargeDeletes,
 
     RecoveryCancel,
+
+    /// <summary>A history has an identity that no rollback can fake.</summary>
+    HistorySegments,
+
+    /// <summary>Links remember predecessors, abandoned switchovers and why a standby stopped.</summary>
+    LinkRecords,
 }

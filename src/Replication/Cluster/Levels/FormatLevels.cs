@@ -30,7 +30,10 @@ internal static class FormatLevels
             Feature.ChainedBatches, Feature.ImportedBatches, Feature.ConsumerStarts, Feature.RestoredCopies,
             Feature.LargeDeletes,
         ]),
-        new(Protocol: 8, "0.5", Level: null, GroupFormat.Recorded, [Feature.RecoveryCancel]),
+        new(Protocol: 8, "0.5", ClusterLevel.Standby, GroupFormat.Segmented,
+        [
+            Feature.RecoveryCancel, Feature.HistorySegments, Feature.LinkRecords,
+        ]),
     ];
 
     private static readonly FormatLevel[] ByFeature =
@@ -62,6 +65,8 @@ internal static class FormatLevels
 
         return level;
     }
+
+    public static string ReleaseOf(ClusterLevel level) => Array.Find(Table, row => row.Level >= level)!.Release;
 
     /// <summary>Gets the format that stores and logs take at a level.</summary>
     public static int GroupFormatOf(ClusterLevel level)

@@ -12,4 +12,7 @@ internal static class GroupFormat
 
     /// <summary>The format of release 0.4. Only the cluster's record allows it; members do not negotiate it.</summary>
     public const byte Recorded = 5;
+
+    /// <summary>The format of release 0.5, whose history has segments.</summary>
+    public const byte Segmented = 6;
 }

@@ -25,7 +25,7 @@ internal static class PlacementCodec
     private const byte FinishMoveTag = 12;
 
     public static byte[] WriteState(PlacementState state) =>
-        Encode(state, WriteStateFields, needsRecord: state.HasRecord);
+        Encode(state, WriteStateFields, state.Level);
 
     /// <inheritdoc cref="Decode"/>
     public static PlacementState ReadState(ReadOnlyMemory<byte> bytes) => Decode(bytes, ReadStateFields);

@@ -1,5 +1,6 @@
 using System.Buffers;
 using MessagePack;
+using Replication.Cluster.Levels;
 using Replication.Cluster.Placement.Planning;
 using Replication.Codecs;
 using Replication.Errors;
@@ -13,6 +14,7 @@ internal static class PlacementFields
 {
     private const byte Version = 1;
     public const byte RecordVersion = 2;
+    private const byte StandbyVersion = 3;
 
     public delegate void Writer<in T>(ref MessagePackWriter writer, T value);
 
@@ -20,11 +22,16 @@ internal static class PlacementFields
 
     /// <summary>Writes the format version and a value. Release 0.3 refuses what <paramref name="needsRecord"/>.
     /// </summary>
-    public static byte[] Encode<T>(T value, Writer<T> write, bool needsRecord = false)
+    public static byte[] Encode<T>(T value, Writer<T> write, bool needsRecord = false) =>
+        Encode(value, write, needsRecord ? ClusterLevel.Record : ClusterLevel.None);
+
+    /// <summary>Writes a value in the version of a level, which older releases refuse.</summary>
+    public static byte[] Encode<T>(T value, Writer<T> write, ClusterLevel level)
     {
         ArrayBufferWriter<byte> buffer = new();
         MessagePackWriter writer = new(buffer);
-        writer.Write(needsRecord ? RecordVersion : Version);
+        writer.Write(
+            level < ClusterLevel.Record ? Version : level == ClusterLevel.Record ? RecordVersion : StandbyVersion);
         write(ref writer, value);
         writer.Flush();
         return buffer.WrittenSpan.ToArray();
@@ -35,10 +42,10 @@ internal static class PlacementFields
     public static T Decode<T>(ReadOnlyMemory<byte> bytes, Reader<T> read)
     {
         StrictReader reader = new(bytes);
-        if (reader.ReadByte() is not (Version or RecordVersion) and var version)
+        if (reader.ReadByte() is not (>= Version and <= StandbyVersion) and var version)
         {
             throw new NewerFormatException(
-                $"Placement data has format {version}; this release reads up to {RecordVersion}. Upgrade this node.");
+                $"Placement data has format {version}; this release reads up to {StandbyVersion}. Upgrade this node.");
         }
 
         T value = read(ref reader);

@@ -17,6 +17,7 @@ internal static class CatalogCodec
     private const byte Version = 1;
     private const byte UpgradedVersion = 3;
     private const byte RecordVersion = 4;
+    private const byte StandbyVersion = 5;
     private const int RecordFields = 13;
     private const int RestoredFields = 16;
     private const byte SyncTag = 1;
@@ -144,16 +145,17 @@ internal static class CatalogCodec
 
     // Release 0.2 can read everything but epochs and placement.
     private static byte VersionOf(IReadOnlyList<CatalogChange> changes) =>
-        changes.Any(change => change.NeedsRecord) ? RecordVersion
+        changes.Any(change => change.Level >= ClusterLevel.Standby) ? StandbyVersion
+        : changes.Any(change => change.NeedsRecord) ? RecordVersion
         : changes.Any(change => change.Group.Epoch > 0 || change.Replicas > 0) ? UpgradedVersion : Version;
 
     private static StrictReader Open(ReadOnlyMemory<byte> bytes)
     {
         StrictReader reader = new(bytes);
         byte version = reader.ReadByte();
-        return version is Version or UpgradedVersion or RecordVersion ? reader : throw new NewerFormatException(
-            $"Catalog data has format {version}; this release reads up to {RecordVersion}. "
-            + "Upgrade this node.");
+        return version is Version or (>= UpgradedVersion and <= StandbyVersion) ? reader
+            : throw new NewerFormatException(
+                $"Catalog data has format {version}; this release reads up to {StandbyVersion}. Upgrade this node.");
     }
 
     private static void Write(ref MessagePackWriter writer, IReadOnlyList<CatalogChange> changes)

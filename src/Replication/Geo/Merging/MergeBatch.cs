@@ -15,7 +15,12 @@ internal readonly record struct MergePull(
     [property: JsonPropertyName("Member")] long Member,
     [property: JsonPropertyName("Origin")] long Origin,
     [property: JsonPropertyName("After")] MergeCursor After,
-    [property: JsonPropertyName("MaxBytes")] int MaxBytes);
+    [property: JsonPropertyName("MaxBytes")] int MaxBytes)
+{
+    /// <inheritdoc cref="PeerProgress.Proof"/>
+    [JsonPropertyName("Proof")]
+    public MergeProof? Proof { get; init; }
+}
 
 /// <summary>The header of a batch of <see cref="ShippedState"/>s, all read from one state of the sender.</summary>
 /// <param name="Member">The sender.</param>
@@ -32,6 +37,14 @@ internal sealed record MergeBatch(
     [property: JsonPropertyName("Merged")] MergeCursor Merged,
     [property: JsonPropertyName("IsPaused")] bool IsPaused)
 {
+    /// <summary>Gets the identity of <see cref="End"/>; null if the sender has none.</summary>
+    [JsonPropertyName("EndProof")]
+    public MergeProof? EndProof { get; init; }
+
+    /// <summary>Gets the proof that the sender keeps with <see cref="Merged"/>.</summary>
+    [JsonPropertyName("MergedProof")]
+    public MergeProof? MergedProof { get; init; }
+
     /// <summary>Gets whether the sender left changes for the next batch.</summary>
     internal bool HasMore => !IsPaused && Pull.MaxBytes > 0 && Through < End.Sequence;
 
@@ -43,6 +56,7 @@ internal sealed record MergeBatch(
         return peer with
         {
             Cursor = End with { Sequence = through },
+            Proof = EndProof,
             Acknowledged = Math.Max(acknowledged, peer.Cursor.Origin == End.Origin ? peer.Acknowledged : 0),
         };
     }

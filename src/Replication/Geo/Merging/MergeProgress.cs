@@ -35,6 +35,10 @@ internal sealed record MergeProgress(
     [JsonPropertyName("IndexBytes")]
     public long IndexBytes { get; init; }
 
+    /// <summary>Gets the identity of the sequence numbers; null until a segment begins.</summary>
+    [JsonPropertyName("Segments")]
+    public HistorySegment[]? Segments { get; init; }
+
     /// <summary>Gets the progress of a store that has a mesh.</summary>
     public static MergeProgress Of(GroupHead head)
     {
@@ -61,6 +65,11 @@ internal sealed record MergeProgress(
     public bool HasLeftBehind(PeerProgress peer, MergeCursor cursor) =>
         peer.IsExpired || cursor.In(Origin) < peer.Collected;
 
+    /// <summary>Tells whether a peer has merged changes of this origin that this cluster no longer has.</summary>
+    public bool HasLost(MergeCursor cursor, MergeProof? proof) => cursor.Origin == Origin
+        && (Math.Max(cursor.Sequence, proof?.Sequence ?? 0) > Sequence
+            || (proof is { } seen && HistorySegments.IdAt(Segments, seen.Sequence) != seen.Segment));
+
     private static long Mix(long first, long second) => unchecked((first * (long)0x9E3779B97F4A7C15) + second);
 }
 
@@ -74,6 +83,10 @@ internal sealed record PeerProgress(
     /// <summary>Gets how far the peer's changes are merged here.</summary>
     [JsonPropertyName("Cursor")]
     public MergeCursor Cursor { get; init; }
+
+    /// <summary>Gets the peer's position when the cursor last moved. Needs format 6.</summary>
+    [JsonPropertyName("Proof")]
+    public MergeProof? Proof { get; init; }
 
     /// <summary>Gets the local sequence number through which the peer has merged, counted only once everything that
     /// it had at that moment is merged here.</summary>
@@ -100,3 +113,8 @@ internal readonly record struct MergeCursor(
     /// <summary>Gets the sequence number for an origin. Another origin starts over, which resynchronizes.</summary>
     public long In(long origin) => origin == Origin ? Sequence : 0;
 }
+
+/// <summary>A sequence number of an origin, and the segment in which it was given out.</summary>
+internal readonly record struct MergeProof(
+    [property: JsonPropertyName("Sequence")] long Sequence,
+    [property: JsonPropertyName("Segment")] long Segment);

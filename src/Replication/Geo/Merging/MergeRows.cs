@@ -1,4 +1,5 @@
 using System.Buffers;
+using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Storage.Engine;
@@ -42,9 +43,16 @@ internal sealed class MergeRows(IRevisionEngine engine)
         MergeProgress progress = MergeProgress.Of(head);
         PeerProgress peer = progress.Find(pull.Member) ?? throw MeshChecks.NotAMember();
         MeshChecks.RequireCurrent(head, pull.Member, pull.After);
+        MeshChecks.RequireIntact(head, pull.After, pull.Proof);
         MergeBatch batch = new(
             mesh.Self.Id, pull, Math.Max(0, pull.After.In(progress.Origin)), new(progress.Origin, progress.Sequence),
-            peer.Cursor, mesh.IsPaused);
+            peer.Cursor, mesh.IsPaused)
+        {
+            EndProof = head.Has(Feature.HistorySegments)
+                ? new(progress.Sequence, HistorySegments.IdAt(progress.Segments, progress.Sequence))
+                : null,
+            MergedProof = peer.Proof,
+        };
         if (mesh.IsPaused || pull.MaxBytes <= 0 || batch.Through >= progress.Sequence)
         {
             return (batch, default);

@@ -87,6 +87,21 @@ internal static class MeshChecks
         }
     }
 
+    /// <summary>Refuses to go on after this cluster has lost changes that a peer has merged. The peer would skip the
+    /// new changes that reuse their numbers, and never send the lost ones back.</summary>
+    public static void RequireIntact(GroupHead head, MergeCursor cursor, MergeProof? proof)
+    {
+        if (MergeProgress.Of(head).HasLost(cursor, proof))
+        {
+            throw new LinkException(
+                LinkError.Diverged,
+                $"{head.Geo.Mesh!.Self.Address} has lost writes that a peer has merged, as after a return to older "
+                + $"disks, so merging has stopped. Run 'store raise-epoch --epoch {head.HighestEpoch + 1}' there to "
+                + "merge both sides again. A counter that it has changed since then loses its lost increments, so "
+                + "export the peer's counters first.");
+        }
+    }
+
     public static string LeftBehind(Mesh mesh, long member) =>
         $"{mesh.Peers.First(peer => peer.Id == member).Address} has missed deletes that {mesh.Self.Address} no longer "
         + $"remembers: it was absent for more than {mesh.MaxAbsence}, or lost data. It must be seeded again: delete "

@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Raft.Primitives;
@@ -13,22 +14,103 @@ internal sealed class Confirmations(LinkedReplica replica, LinkContacts contacts
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
 
+    // A primary probes every second.
+    private static readonly TimeSpan ReplyLifetime = TimeSpan.FromSeconds(3);
+
     private readonly Lock _gate = new();
     private List<Waiter> _queued = [];
     private int _calls;
+    private List<TaskCompletionSource<bool>> _asking = [];
+
+    /// <summary>Tells whether the other cluster says now that it copies nothing, so that a write must not be proposed.
+    /// One that does not reply may only be slow.</summary>
+    public ValueTask<bool> RefusesToCopyAsync(Link link)
+    {
+        if (contacts.Peers.LastReplyOf(link) is not { Peer.RefusesToCopy: true } last
+            || replica.Group.Now - last.HeardAt > ReplyLifetime || replica.State.Role != GeoRole.Primary)
+        {
+            return new(false);
+        }
+
+        // A failback or a switchover may have ended since that reply.
+        TaskCompletionSource<bool> answer = new();
+        bool isFirst;
+        lock (_gate)
+        {
+            isFirst = _asking.Count == 0;
+            _asking.Add(answer);
+        }
+
+        if (isFirst)
+        {
+            _ = AskAsync(link);
+        }
+
+        return new(answer.Task);
+    }
 
     /// <summary>Waits until the other cluster has committed a position. Returns false if that remains unknown; never
     /// throws, because the write is already committed here.</summary>
     public async ValueTask<bool> WaitAsync(Link link, StorePosition position, CancellationToken cancellationToken)
     {
-        Waiter waiter = new(link, position, replica.Group.Now + replica.Environment.WriteTimeout, new());
+        Instant deadline = replica.Group.Now + replica.Environment.WriteTimeout;
+        if (await SegmentsOfAsync(position, cancellationToken).ConfigureAwait(false) is not { } segments)
+        {
+            return false;
+        }
+
+        Waiter waiter = new(link, position, segments, deadline, new());
         if (TryStartCall(waiter))
         {
             _ = RunAsync([waiter]);
         }
 
-        using CancellationTokenRegistration canceled = cancellationToken.Register(() => Complete(waiter, false));
+        using CancellationTokenRegistration canceled = cancellationToken.Register(() => Complete(waiter.Result, false));
         return await waiter.Result.Task.ConfigureAwait(false);
+    }
+
+    // After a rollback, the standby may have other writes at the same revisions. Returns null if this node cannot tell
+    // the write's identity, as when a failback has replaced it already.
+    private async ValueTask<HistorySegment[]?> SegmentsOfAsync(StorePosition position, CancellationToken token)
+    {
+        try
+        {
+            TimeSpan limit = replica.Environment.WriteTimeout;
+            return await replica.WaitAsync(() => replica.Head?.Revision >= position.Revision, limit, token)
+                .ConfigureAwait(false) && replica.Head is { } head
+                && (head.Segments is [] || (head.HistoryId == position.HistoryId
+                    && head.Geo.Role is GeoRole.Primary or GeoRole.Draining))
+                    ? head.Segments
+                    : null;
+        }
+        catch (Exception)
+        {
+            // The wait was canceled, or the node has stopped.
+            return null;
+        }
+    }
+
+    private async Task AskAsync(Link link)
+    {
+        bool refuses;
+        try
+        {
+            refuses = (await contacts.ProbeAsync(link, stop).ConfigureAwait(false)).RefusesToCopy
+                && replica.State.Role == GeoRole.Primary;
+        }
+        catch (Exception)
+        {
+            // The link is down or gone, or the node has stopped. The write finds out.
+            refuses = false;
+        }
+
+        List<TaskCompletionSource<bool>> asking;
+        lock (_gate)
+        {
+            (asking, _asking) = (_asking, []);
+        }
+
+        asking.ForEach(answer => Complete(answer, refuses));
     }
 
     private bool TryStartCall(Waiter waiter)
@@ -58,7 +140,7 @@ internal sealed class Confirmations(LinkedReplica replica, LinkContacts contacts
             catch (Exception)
             {
                 // The link is gone or the node has stopped.
-                batch.ForEach(waiter => Complete(waiter, false));
+                batch.ForEach(waiter => Complete(waiter.Result, false));
             }
 
             lock (_gate)
@@ -76,9 +158,7 @@ internal sealed class Confirmations(LinkedReplica replica, LinkContacts contacts
             StorePosition? reached = null;
             try
             {
-                LinkMessage request = new(LinkCall.AwaitPosition, last.Link.Name) { Awaited = last.Position };
-                LinkMessage reply = await contacts.CallAsync(last.Link, request, stop).ConfigureAwait(false);
-                reached = reply.IsDone ? last.Position : reply.Sender?.Position.Point;
+                reached = await PollAsync(last).ConfigureAwait(false);
             }
             catch (LinkException error) when (error.Error == LinkError.Unavailable)
             {
@@ -89,13 +169,29 @@ internal sealed class Confirmations(LinkedReplica replica, LinkContacts contacts
         }
     }
 
+    // Returns a position of this history that the standby has committed; null if none is known.
+    private async Task<StorePosition?> PollAsync(Waiter last)
+    {
+        (long revision, HistorySegment[] segments) = (last.Position.Revision, last.Segments);
+        LinkMessage request = new(LinkCall.AwaitPosition, last.Link.Name)
+        {
+            Awaited = last.Position,
+            AwaitedSegment = HistorySegments.IdAt(segments, revision),
+        };
+        LinkMessage reply = await contacts.CallAsync(last.Link, request, stop).ConfigureAwait(false);
+        return reply.IsDone ? last.Position
+            : reply.Sender?.Position is { } at
+                && HistorySegments.Agrees(segments, Math.Min(at.Revision, revision), at.SegmentId) ? at.Point
+            : null;
+    }
+
     private void Settle(List<Waiter> batch, StorePosition? reached) => batch.RemoveAll(waiter =>
     {
         bool isConfirmed = reached is { } at && at.HistoryId == waiter.Position.HistoryId
             && at.Revision >= waiter.Position.Revision && at.Timestamp >= waiter.Position.Timestamp;
         if (isConfirmed || replica.Group.Now >= waiter.Deadline || replica.State.Role == GeoRole.Fenced)
         {
-            Complete(waiter, isConfirmed);
+            Complete(waiter.Result, isConfirmed);
             return true;
         }
 
@@ -103,9 +199,10 @@ internal sealed class Confirmations(LinkedReplica replica, LinkContacts contacts
     });
 
     // The caller's code must not hold up the other writes of its batch.
-    private void Complete(Waiter waiter, bool isConfirmed) =>
-        _ = replica.Environment.Spawn(() => Task.FromResult(waiter.Result.TrySetResult(isConfirmed)));
+    private void Complete(TaskCompletionSource<bool> write, bool result) =>
+        _ = replica.Environment.Spawn(() => Task.FromResult(write.TrySetResult(result)));
 
     private sealed record Waiter(
-        Link Link, StorePosition Position, Instant Deadline, TaskCompletionSource<bool> Result);
+        Link Link, StorePosition Position, HistorySegment[] Segments, Instant Deadline,
+        TaskCompletionSource<bool> Result);
 }

@@ -10,22 +10,29 @@ using Replication.Storage.Engine;
 
 namespace Replication.Geo.Shell;
 
-/// <summary>Talks to the other ends of a group's links, and remembers what they said. Thread-safe.</summary>
+/// <summary>Talks to the other ends of a group's links. Thread-safe.</summary>
 internal sealed class LinkContacts(LinkedReplica replica)
 {
-    private readonly ConcurrentDictionary<long, Contact> _contacts = new(concurrencyLevel: 1, capacity: 0);
-    private readonly ConcurrentDictionary<long, PeerReply> _replies = new(concurrencyLevel: 1, capacity: 0);
     private LinkAddresses? _addresses;
+    private PeerWatch? _peers;
 
     public RecoveryPoint RecoveryPoint { get; } = new(replica);
+
+    public LinkErrors Errors { get; } = new(replica);
+
+    public PeerWatch Peers => _peers ?? LazyInitializer.EnsureInitialized(
+        ref _peers, () => new(replica, RecoveryPoint, Errors));
 
     public LinkAddresses Addresses => LazyInitializer.EnsureInitialized(ref _addresses, () => new(replica, this));
 
     private ILinkTransport Transport => replica.Environment.Transport ?? throw new LinkException(
         LinkError.Incompatible, "This node's transport cannot reach other clusters. Links need the gRPC transport.");
 
-    public PeerState OwnState(Link link) => replica.Read((state, head) =>
-        new PeerState(head.Geo.Role, head.Geo.Epoch, LinkedReplica.PositionOf(state, head))
+    /// <summary>Describes this cluster. Only a comparison of histories needs all segments.</summary>
+    public PeerState OwnState(Link link, bool withSegments = false) => replica.Read((state, head) =>
+        new PeerState(
+            head.Geo.Role, head.Geo.Epoch,
+            LinkedReplica.PositionOf(state, head).Since(withSegments ? 0 : head.Revision))
         {
             Ships = LinkRules.Ships(head.Geo, link),
             IsCurrent = LinkRules.Ships(head.Geo, link)
@@ -36,6 +43,11 @@ internal sealed class LinkContacts(LinkedReplica replica)
             Rpo = RecoveryPoint.Age,
             IsPaused = link.IsPaused,
             IsUpgraded = head.Has(Feature.ExtendedLinks),
+            IsFailingBack = head.Geo.Role == GeoRole.Fenced ? head.Geo.IsFailingBack : null,
+            Problem = Errors.Of(link, LinkJob.Copy),
+            Limits = replica.Environment.Limits,
+            Attempt = head.Geo.Attempt,
+            Abandoned = head.Geo.Abandoned,
         });
 
     /// <summary>Calls a cluster, with or without a link to it.</summary>
@@ -57,19 +69,29 @@ internal sealed class LinkContacts(LinkedReplica replica)
     public async ValueTask<LinkMessage> CallAsync(Link link, LinkMessage request, CancellationToken cancellationToken)
     {
         Instant sentAt = replica.Group.Now;
-        LinkMessage reply = await CallAsync(link.Peer, replica.Group.Name, Signed(request, link), cancellationToken)
-            .ConfigureAwait(false);
+        LinkMessage reply;
+        try
+        {
+            reply = await CallAsync(link.Peer, replica.Group.Name, Signed(request, link), cancellationToken)
+                .ConfigureAwait(false);
+        }
+        catch (LinkException error) when (error.Error is LinkError.NotFound or LinkError.WrongCluster)
+        {
+            Peers.Forget(link);
+            throw;
+        }
+
         if (reply.Sender is { } peer)
         {
-            _contacts[link.Id] = new Contact(sentAt, peer, peer.Rpo, sentAt);
-            _replies[link.Id] = new PeerReply(sentAt, replica.Group.Now, peer);
+            Peers.Replied(link, peer, sentAt);
             await replica.NoteEpochAsync(link, peer).ConfigureAwait(false);
             await ObserveAsync(link, peer, cancellationToken).ConfigureAwait(false);
 
             // A draining source may not know yet that this cluster has taken over and acknowledges writes.
-            if (peer is { IsCurrent: true, Role: GeoRole.Primary } && peer.Epoch >= replica.State.Epoch)
+            if (peer is { IsCurrent: true, Role: GeoRole.Primary } && peer.Epoch >= replica.State.Epoch
+                && replica.State.Role == GeoRole.Standby)
             {
-                RecoveryPoint.Add(sentAt, peer.Position.Point, link.Peer.ClusterId);
+                RecoveryPoint.Add(sentAt, peer.Position, link.Peer.ClusterId);
             }
         }
 
@@ -79,6 +101,18 @@ internal sealed class LinkContacts(LinkedReplica replica)
     public async ValueTask<PeerState> ProbeAsync(Link link, CancellationToken cancellationToken, long timestamp = 0) =>
         (await CallAsync(link, new(LinkCall.Probe, link.Name) { Timestamp = timestamp }, cancellationToken)
             .ConfigureAwait(false)).Sender!;
+
+    /// <summary>Probes, and tells how much of this cluster's history the other end is proved to have.</summary>
+    /// <param name="link">The link.</param>
+    /// <param name="own">A position of this cluster. Copying cannot have taken it past the later reply.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public async ValueTask<(PeerState Peer, long Cut)> CompareAsync(
+        Link link, LinkPosition own, CancellationToken cancellationToken)
+    {
+        LinkMessage request = new(LinkCall.Probe, link.Name) { WantsSegments = true };
+        PeerState peer = (await CallAsync(link, request, cancellationToken).ConfigureAwait(false)).Sender!;
+        return (peer, LinkRules.CutOf(own, peer.Position));
+    }
 
     public async Task<GroupProfile> DescribeAsync(
         ClusterAddress at, string group, CancellationToken cancellationToken) =>
@@ -115,17 +149,6 @@ internal sealed class LinkContacts(LinkedReplica replica)
         LinkMessage reply = await DownloadAsync(peer.Address, request, cancellationToken).ConfigureAwait(false);
         MeshChecks.RequireCurrent(
             head, peer.Id, reply.Batch?.Member == peer.Id ? reply.Batch.Merged : throw MeshChecks.NotAMember());
-    }
-
-    public PeerReply? LastReplyOf(Link link) => _replies.GetValueOrDefault(link.Id);
-
-    /// <summary>Notes that a stream has delivered a message. On a congested line, calls may fail meanwhile.</summary>
-    public void Heard(Link link)
-    {
-        if (LastReplyOf(link) is { } last)
-        {
-            _replies.TryUpdate(link.Id, last with { HeardAt = replica.Group.Now }, last);
-        }
     }
 
     /// <summary>Removes the other end of a link, if it is reachable. A link that has moved to a new primary gives that
@@ -170,32 +193,11 @@ internal sealed class LinkContacts(LinkedReplica replica)
         await StreamAsync(cluster, request, _ => true, cancellationToken)
             .LastOrDefaultAsync(cancellationToken).ConfigureAwait(false));
 
-    /// <summary>Acts on the state in a request. Its recovery point is ignored, because its age is unknown.</summary>
+    /// <summary>Acts on the state in a request.</summary>
     public ValueTask ReceivedAsync(Link link, PeerState peer, CancellationToken cancellationToken)
     {
-        Contact? last = _contacts.GetValueOrDefault(link.Id);
-        _contacts[link.Id] = new Contact(replica.Group.Now, peer, last?.Rpo, last?.RpoAt ?? default);
+        Peers.Requested(link, peer);
         return ObserveAsync(link, peer, cancellationToken);
-    }
-
-    public LinkStatus StatusOf(Link link, GroupHead head)
-    {
-        Contact? last = _contacts.GetValueOrDefault(link.Id);
-        bool isSource = link.Name == head.Geo.SourceName;
-        long? lag = head.Geo.Role == GeoRole.Standby
-            ? (isSource && head.HasData ? last?.Peer.Position.Revision - head.Revision : null)
-            : head.Revision - last?.Peer.Needs;
-        lag = head.WritesIn(lag);
-        return new LinkStatus(link.Name, link.Peer)
-        {
-            PeerRole = last?.Peer.Role,
-            Prefix = link.Prefix,
-            Arbiter = link.Arbiter,
-            IsPaused = isSource ? link.IsPaused : last?.Peer.IsPaused == true,
-            Lag = lag < 0 ? 0 : lag,
-            Rpo = isSource ? RecoveryPoint.Age : last?.Rpo + replica.Since(last?.RpoAt ?? default),
-            SinceContact = replica.Group.Now - last?.At,
-        };
     }
 
     private ValueTask ObserveAsync(Link link, PeerState peer, CancellationToken cancellationToken) =>
@@ -218,9 +220,4 @@ internal sealed class LinkContacts(LinkedReplica replica)
         From = replica.Environment.ClusterId,
         To = cluster.ClusterId == Guid.Empty ? null : cluster.ClusterId,
     }).Encode();
-
-    private sealed record Contact(Instant At, PeerState Peer, TimeSpan? Rpo, Instant RpoAt);
 }
-
-/// <summary>The last reply over a link, when it was requested, and when any reply or stream last arrived.</summary>
-internal sealed record PeerReply(Instant SentAt, Instant HeardAt, PeerState Peer);

@@ -8,7 +8,7 @@ using Replication.Raft.Primitives;
 namespace Replication.Geo.Shell;
 
 /// <summary>The background work of a linked group on one node: probing, copying, and the arbiter's lease.</summary>
-internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, ArbiterLease arbiter, RoleChanges roles)
+internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, ArbiterLease arbiter)
 {
     private const int RenewalsPerLease = 5;
 
@@ -17,31 +17,16 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
     private static readonly TimeSpan Slow = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
-    private readonly ConcurrentDictionary<(long Link, Job Job), string> _errors = new(1, 0);
-    private readonly AutomaticFailover _failover = new(replica, contacts, arbiter, roles);
+    private readonly AutomaticFailover _failover = new(replica, contacts, arbiter, new(replica, contacts, arbiter));
+    private readonly Switchover _switchover = new(replica, contacts, arbiter);
     private (GeoRole, long) _logged;
     private Instant _warnAt;
 
-    private enum Job
-    {
-        Probe,
-        Copy,
-        Arbiter,
-    }
-
     public MeshLoops Mesh { get; } = new(replica, contacts);
-
-    public string? ProbeErrorOf(Link link) => _errors.GetValueOrDefault((link.Id, Job.Probe));
-
-    public string? ErrorOf(Link link) => _errors.GetValueOrDefault((link.Id, Job.Arbiter))
-        ?? ProbeErrorOf(link)
-        ?? (link.Name == replica.State.SourceName && replica.IsLeader && !link.IsPaused
-            ? _errors.GetValueOrDefault((link.Id, Job.Copy))
-            : null);
 
     public Task RunAsync(CancellationToken stop) => Task.WhenAll(
         RepeatAsync(ProbeAsync, stop), RepeatAsync(CopyAsync, stop), RepeatAsync(ArbitrateAsync, stop),
-        RepeatAsync(Mesh.RunAsync, stop),
+        RepeatAsync(ConfirmQuorumAsync, stop), RepeatAsync(Mesh.RunAsync, stop),
         contacts.Addresses.Directory is null
             ? Task.CompletedTask
             : RepeatAsync(new AddressUpkeep(replica, contacts).RunAsync, stop));
@@ -93,22 +78,31 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
 
         // An edge can neither replace the primary nor always be dialed.
         IEnumerable<Link> links = state.Source is { } source ? [source] : state.Links.Where(link => link.IsWhole);
-        bool[] reached = await Task.WhenAll(links.Select(link => TryAsync(link, Job.Probe, async () =>
+        bool[] reached = await Task.WhenAll(links.Select(link => TryAsync(link, LinkJob.Probe, async () =>
         {
-            PeerState peer = await contacts.ProbeAsync(link, stop).ConfigureAwait(false);
+            // The other cluster may have lost the link, and still act as the primary that this one has replaced.
+            LinkMessage request = new(LinkCall.Probe, link.Name)
+            {
+                Predecessor = contacts.Errors.Of(link, LinkJob.Probe) is null
+                    ? null
+                    : state.Predecessors?.FirstOrDefault(record => record.Link.Peer.ClusterId == link.Peer.ClusterId),
+            };
+            PeerState peer = (await contacts.CallAsync(link, request, stop).ConfigureAwait(false)).Sender!;
             if (replica.IsLeader)
             {
-                await roles.FinishSwitchoverAsync(link, peer, stop).ConfigureAwait(false);
+                await _switchover.FinishAsync(link, peer, stop).ConfigureAwait(false);
             }
         }, stop))).ConfigureAwait(false);
-        return state.Role == GeoRole.Standby && reached is [true] && replica.IsLeader ? Retry : Slow;
+        return state.Role is GeoRole.Standby or GeoRole.Draining && reached is [true] && replica.IsLeader
+            ? Retry
+            : Slow;
     }
 
     private async Task<TimeSpan> CopyAsync(GeoState state, CancellationToken stop)
     {
-        LinkPuller puller = new(replica, contacts, () => _errors.TryRemove((state.Source?.Id ?? 0, Job.Copy), out _));
+        LinkPuller puller = new(replica, contacts, () => contacts.Errors.Clear(state.Source, LinkJob.Copy));
         return !puller.HasWork ? (state.Role == GeoRole.Primary ? Slow : Fast)
-            : await TryAsync(state.Source, Job.Copy, () => puller.RunRoundAsync(stop), stop).ConfigureAwait(false)
+            : await TryAsync(state.Source, LinkJob.Copy, () => puller.RunRoundAsync(stop), stop).ConfigureAwait(false)
                 ? TimeSpan.Zero
                 : Retry;
     }
@@ -120,11 +114,15 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
             return WarningInterval;
         }
 
-        bool isReached = await TryAsync(link, Job.Arbiter, async () =>
+        bool isReached = await TryAsync(link, LinkJob.Arbiter, async () =>
         {
             if (state.Role == GeoRole.Primary)
             {
                 await arbiter.RenewAsync(state, link, stop).ConfigureAwait(false);
+            }
+            else if (state.Role == GeoRole.Draining && replica.IsLeader)
+            {
+                await _switchover.ResumeIfDueAsync(state, link, stop).ConfigureAwait(false);
             }
             else if (state.Role == GeoRole.Standby && !link.IsPaused && replica.Head!.HasData && replica.IsLeader
                 && (await replica.CatchUpAsync(stop).ConfigureAwait(false)).Version == state.Version)
@@ -132,22 +130,36 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
                 await _failover.RunRoundAsync(state, link, stop).ConfigureAwait(false);
             }
         }, stop).ConfigureAwait(false);
-        return isReached ? duration / RenewalsPerLease : state.Role == GeoRole.Primary ? Fast : Retry;
+        return state.Role == GeoRole.Draining ? Fast
+            : isReached ? duration / RenewalsPerLease
+            : state.Role == GeoRole.Primary ? Fast : Retry;
     }
 
-    private async Task<bool> TryAsync(Link? link, Job job, Func<Task> work, CancellationToken stop)
+    // It has its own loop, so that an election does not delay a renewal.
+    private async Task<TimeSpan> ConfirmQuorumAsync(GeoState state, CancellationToken stop)
+    {
+        if (state is not { Role: GeoRole.Primary, ArbitratedLink.Arbiter.LeaseDuration: var duration })
+        {
+            return WarningInterval;
+        }
+
+        await arbiter.ConfirmQuorumAsync(stop).ConfigureAwait(false);
+        return duration / RenewalsPerLease;
+    }
+
+    private async Task<bool> TryAsync(Link? link, LinkJob job, Func<Task> work, CancellationToken stop)
     {
         try
         {
             await work().ConfigureAwait(false);
-            _errors.TryRemove((link?.Id ?? 0, job), out _);
+            contacts.Errors.Clear(link, job);
             return true;
         }
         catch (Exception error) when (!stop.IsCancellationRequested)
         {
             // A link resumes after any failure, and its status shows the last one.
             Warn(error);
-            _errors[(link?.Id ?? 0, job)] = error.Message;
+            contacts.Errors.Set(link, job, error.Message);
             return false;
         }
     }

@@ -45,12 +45,14 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
             return;
         }
 
-        PeerState source = await contacts.ProbeAsync(link, cancellationToken).ConfigureAwait(false);
+        LinkPosition cursor = CursorOf(head);
+        (PeerState source, long cut) =
+            await contacts.CompareAsync(link, cursor, cancellationToken).ConfigureAwait(false);
         try
         {
             if (IsCurrent(head))
             {
-                await CopyAsync(head, link, source, pipeline, turn, cancellationToken).ConfigureAwait(false);
+                await CopyAsync(head, link, source, cut, pipeline, turn, cancellationToken).ConfigureAwait(false);
             }
 
             if (turn.WasRefused)
@@ -67,14 +69,19 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
     private static bool Copies(GeoState state) =>
         state is { Source.IsPaused: false } and ({ Role: GeoRole.Standby } or { IsFailingBack: true });
 
+    private static LinkPosition CursorOf(GroupHead head) => new(head.Epochs, head.Revision, head.Progress.Closed)
+    {
+        FirstKept = head.FirstKept,
+        Segments = head.Segments is [] ? null : head.Segments,
+    };
+
     private bool IsCurrent(GroupHead head) => replica.State.Version == head.Geo.Version && replica.IsLeader;
 
     private async Task CopyAsync(
-        GroupHead head, Link link, PeerState source, CopyPipeline pipeline, CopyTurn turn,
+        GroupHead head, Link link, PeerState source, long cut, CopyPipeline pipeline, CopyTurn turn,
         CancellationToken cancellationToken)
     {
-        LinkPosition cursor = new(head.Epochs, head.Revision, head.Progress.Closed) { FirstKept = head.FirstKept };
-        bool hasDiverged = head.HasData && LinkRules.HasDiverged(cursor, source);
+        bool hasDiverged = head.HasData && cut < head.Revision;
         if (!source.Ships)
         {
             await FollowPrimaryAsync(head.Geo, link, source, cancellationToken).ConfigureAwait(false);
@@ -87,31 +94,43 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
                 $"{link.Peer} is in epoch {source.Epoch}, and this cluster knows epoch {head.Geo.Epoch}. Give the "
                 + "newer primary with 'link update'.");
         }
-        else if (head.Geo.IsFailingBack && !hasDiverged)
+        else if (head.Geo.IsFailingBack && !hasDiverged
+            && Array.Exists(source.Position.Epochs, epoch => epoch.HistoryId == head.HistoryId))
         {
             await replica.TrySetAsync(LinkRules.Rejoin(head.Geo, null), cancellationToken).ConfigureAwait(false);
         }
         else if (hasDiverged && link.IsWhole && !head.Geo.IsFailingBack)
         {
-            // This may be the only copy of those writes, so an operator decides.
-            await replica.TrySetAsync(LinkRules.Fence(head.Geo, link, head.Geo.Epoch), cancellationToken)
-                .ConfigureAwait(false);
+            await StopAsync(head, link, cut, pipeline).ConfigureAwait(false);
         }
-        else if (hasDiverged || head.Progress is not { IsSeeded: true, Seed: null }
-            || !await TryFollowAsync(head, link, cursor, pipeline, turn, cancellationToken).ConfigureAwait(false))
+        else if (hasDiverged || head.Geo.IsFailingBack || head.Progress is not { IsSeeded: true, Seed: null }
+            || !await TryFollowAsync(head, link, pipeline, turn, cancellationToken).ConfigureAwait(false))
         {
             await StageAsync(link, pipeline, turn, cancellationToken).ConfigureAwait(false);
             await SwitchAsync(head, link, pipeline, cancellationToken).ConfigureAwait(false);
         }
     }
 
+    // This may be the only copy of the writes after the cut, so an operator decides.
+    private async Task StopAsync(GroupHead head, Link link, long cut, CopyPipeline pipeline)
+    {
+        GeoState stopped = LinkRules.Fence(head.Geo, link, head.Geo.Epoch) with
+        {
+            StoppedAfter = replica.KeepsRecords ? cut : null,
+        };
+        await pipeline.SendAsync(
+            pipeline.Command(LinkStep.SetState) with { State = stopped }, pipeline.Progress with { Seed = null })
+            .ConfigureAwait(false);
+        await pipeline.DrainAsync().ConfigureAwait(false);
+    }
+
     // Returns false if the source no longer has the cursor.
     private async Task<bool> TryFollowAsync(
-        GroupHead head, Link link, LinkPosition cursor, CopyPipeline pipeline, CopyTurn turn,
-        CancellationToken cancellationToken)
+        GroupHead head, Link link, CopyPipeline pipeline, CopyTurn turn, CancellationToken cancellationToken)
     {
         try
         {
+            LinkPosition cursor = CursorOf(head).Since(head.Revision);
             LinkMessage request = new(LinkCall.StreamChanges, link.Name) { Position = cursor };
             var batches =
                 contacts.StreamAsync(link, request, size => turn.TryAdmit(size, pipeline.Bytes), cancellationToken);
@@ -123,7 +142,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
                 }
 
                 LinkMessage batch = LinkMessage.DecodeReply(bytes);
-                contacts.Heard(link);
+                contacts.Peers.Heard(link);
                 if (batch.Position is { } through)
                 {
                     await pipeline.SendAsync(
@@ -172,7 +191,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
                 LinkMessage page = LinkMessage.DecodeReply(bytes);
                 bool hasAdvanced =
                     page.Seed?.Next is { } next && !next.AsSpan().SequenceEqual(pipeline.Progress.Seed?.Next);
-                contacts.Heard(link);
+                contacts.Peers.Heard(link);
                 await pipeline.SendAsync(
                     pipeline.Command(LinkStep.Stage) with { Payload = page.Payload },
                     pipeline.Progress with { Seed = page.Seed }).ConfigureAwait(false);
@@ -208,20 +227,41 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
         }
 
         await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+
+        // The source may have changed since the round began.
         LinkPosition own = replica.Position;
-        long cut = LinkRules.CommonRevision(own, at.Epochs);
-        GeoState? state = null;
-        if (head.HasData && (link.IsWhole || head.Geo.IsFailingBack) && cut < own.Revision)
+        long cut = head.HasData ? LinkRules.CutOf(own, at) : own.Revision;
+        if (cut < own.Revision && link.IsWhole && !head.Geo.IsFailingBack)
         {
-            // The report's rows precede the switch in the chain, so they are durable before anything is discarded.
-            state = LinkRules.Rejoin(head.Geo, await new DivergenceWriter(replica, pipeline, head.Geo.LastReportId + 1)
-                .WriteAsync(link, cut).ConfigureAwait(false));
+            await StopAsync(head, link, cut, pipeline).ConfigureAwait(false);
+            return;
         }
 
+        // The report's rows precede the switch in the chain, so they are durable before anything is discarded.
+        DivergenceReport? report = cut == own.Revision ? null
+            : await new DivergenceWriter(replica, pipeline, head.Geo.LastReportId + 1).WriteAsync(link, cut)
+                .ConfigureAwait(false);
+        GeoState? state = head.Geo.IsFailingBack ? LinkRules.Rejoin(head.Geo, report)
+            : report is { Changes: > 0 } ? await KeepEdgeReportAsync(head.Geo, report, pipeline).ConfigureAwait(false)
+            : null;
         await pipeline.SendAsync(
             pipeline.Command(LinkStep.Switch) with { Position = at, State = state },
             new CopyProgress(0, at.Closed, IsSeeded: true)).ConfigureAwait(false);
         await pipeline.DrainAsync().ConfigureAwait(false);
+    }
+
+    // An edge never waits for an operator, so its oldest report makes room.
+    private static async Task<GeoState> KeepEdgeReportAsync(
+        GeoState state, DivergenceReport report, CopyPipeline pipeline)
+    {
+        if (state.Reports is [var oldest, .. var rest] && state.Reports.Length >= LinkChecks.MaxReports)
+        {
+            await pipeline.SendAsync(pipeline.Command(LinkStep.DeleteReport) with { Number = oldest.Id })
+                .ConfigureAwait(false);
+            state = state with { Reports = rest };
+        }
+
+        return LinkRules.WithReport(state, report);
     }
 
     private async Task ClearStagedAsync(CopyPipeline pipeline, CancellationToken cancellationToken)

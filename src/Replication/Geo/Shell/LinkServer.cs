@@ -10,13 +10,15 @@ namespace Replication.Geo.Shell;
 /// <remarks>A <see cref="LinkException"/> becomes a reply. Other exceptions concern this node, and the transport may
 /// try another.</remarks>
 internal sealed class LinkServer(
-    LinkedReplica replica, LinkContacts contacts, LinkSetup setup, RoleChanges roles, Func<GeoStatus> status,
-    MeshServer mesh)
+    LinkedReplica replica, LinkContacts contacts, ArbiterLease arbiter, Func<GeoStatus> status, MeshServer mesh)
 {
     private static readonly TimeSpan AwaitTime = TimeSpan.FromSeconds(1);
 
     private readonly LinkShipper _shipper = new(replica);
     private readonly LinkUpdater _updater = new(replica, contacts);
+    private readonly LinkSetup _setup = new(replica, contacts, arbiter);
+    private readonly RoleChanges _roles = new(replica, contacts, arbiter);
+    private readonly Switchover _switchover = new(replica, contacts, arbiter);
 
     public async ValueTask<ReadOnlyMemory<byte>> CallAsync(
         ReadOnlyMemory<byte> bytes, LinkCaller caller, CancellationToken cancellationToken)
@@ -96,7 +98,17 @@ internal sealed class LinkServer(
                     .ConfigureAwait(false);
                 return reply with { Profile = replica.Profile, IsDone = true };
             case { Call: LinkCall.Describe }:
+                if (replica.Head is null)
+                {
+                    // A group that has just been created or restored must not pass for one of an older release.
+                    await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+                }
+
                 return reply with { Profile = replica.Profile };
+            case { Call: LinkCall.Arbitrate, Claim.Step: ArbiterStep.Abandon } when !replica.KeepsRecords:
+                // A member that runs release 0.4 would let the standby inherit all the same.
+                throw new LinkException(
+                    LinkError.Incompatible, "The arbiter must finish its upgrade to release 0.5 to call it off.");
             case { Call: LinkCall.Arbitrate, Claim: { Epoch: >= 0 } claim } when claim.Cluster == request.From:
                 ArbiterClaim? owner =
                     await replica.Data.ArbitrateAsync(request.LinkId, claim, cancellationToken).ConfigureAwait(false);
@@ -117,7 +129,7 @@ internal sealed class LinkServer(
                     _ when mesh.Handles(request) => mesh.ServeAsync(request, cancellationToken),
                     { From: null } => OperateAsync(request, cancellationToken),
                     { Call: LinkCall.Register, End: { } end } when end.Peer.ClusterId == request.From =>
-                        setup.RegisterAsync(end, cancellationToken),
+                        _setup.RegisterAsync(end, request.Epoch, cancellationToken),
                     _ => ServePeerAsync(request, cancellationToken),
                 }).ConfigureAwait(false);
         }
@@ -126,7 +138,8 @@ internal sealed class LinkServer(
     private async Task<bool> IncludesAsync(
         LinkMessage request, StorePosition at, CancellationToken cancellationToken) =>
         replica.State.Find(request.Link)?.Id == request.LinkId
-        && await replica.WaitAsync(() => replica.Includes(at), AwaitTime, cancellationToken).ConfigureAwait(false);
+        && await replica.WaitAsync(() => replica.Includes(at, request.AwaitedSegment), AwaitTime, cancellationToken)
+            .ConfigureAwait(false);
 
     private async Task<LinkMessage> OperateAsync(LinkMessage request, CancellationToken cancellationToken) =>
         request.Call switch
@@ -134,22 +147,28 @@ internal sealed class LinkServer(
             LinkCall.Switchover or LinkCall.Failover => LinkMessage.Reply with
             {
                 Promotion = await (request.Call == LinkCall.Failover
-                    ? roles.FailoverAsync(request.Link, cancellationToken)
-                    : roles.SwitchoverAsync(request.Link, cancellationToken)).ConfigureAwait(false),
+                    ? _roles.FailoverAsync(request.Link, cancellationToken)
+                    : _switchover.RunAsync(request.Link, cancellationToken)).ConfigureAwait(false),
             },
-            LinkCall.Failback => await roles.FailbackAsync(request.Link, cancellationToken).ConfigureAwait(false),
+            LinkCall.ForceFailover => LinkMessage.Reply with
+            {
+                Promotion = await _roles.ForceAsync(request.Link, request.IsPrimaryStopped, cancellationToken)
+                    .ConfigureAwait(false),
+            },
+            LinkCall.Failback => await new Failback(replica, contacts, _updater)
+                .RunAsync(request.Link, cancellationToken).ConfigureAwait(false),
             LinkCall.RaiseEpoch =>
                 await replica.RaiseEpochAsync(request.Epoch, cancellationToken).ConfigureAwait(false),
             LinkCall.ReadReport => replica.Head is null ? throw NoReport(request.ReportId) : ReadReport(request),
             LinkCall.Delete => LinkMessage.Reply with
             {
-                Warning = await setup.DeleteAsync(request.Link, cancellationToken).ConfigureAwait(false),
+                Warning = await _setup.DeleteAsync(request.Link, cancellationToken).ConfigureAwait(false),
             },
             _ => await DoneAsync(request switch
             {
-                { Call: LinkCall.Create, Definition: { } link } => setup.CreateAsync(link, cancellationToken),
-                { Call: LinkCall.CheckCreate, Definition: { } link } => setup.CheckAsync(link, cancellationToken),
-                { Call: LinkCall.Pause or LinkCall.Resume } => setup.PauseAsync(request, cancellationToken),
+                { Call: LinkCall.Create, Definition: { } link } => _setup.CreateAsync(link, cancellationToken),
+                { Call: LinkCall.CheckCreate, Definition: { } link } => _setup.CheckAsync(link, cancellationToken),
+                { Call: LinkCall.Pause or LinkCall.Resume } => _setup.PauseAsync(request, cancellationToken),
                 { Call: LinkCall.DeleteReport } => DeleteReportAsync(request.ReportId, cancellationToken),
                 _ => throw Unknown(request),
             }).ConfigureAwait(false),
@@ -157,6 +176,13 @@ internal sealed class LinkServer(
 
     private async Task<LinkMessage> ServePeerAsync(LinkMessage request, CancellationToken cancellationToken)
     {
+        if (request.Call == LinkCall.Probe
+            && await Succession.MeetAsync(replica, contacts, request, cancellationToken).ConfigureAwait(false)
+                is { } fence)
+        {
+            return fence;
+        }
+
         Link link = await GreetAsync(request, cancellationToken).ConfigureAwait(false);
         switch (request.Call)
         {
@@ -173,12 +199,7 @@ internal sealed class LinkServer(
 
                 break;
             case LinkCall.Drain when link.IsWhole:
-                // The epoch keeps a delayed request from stopping a later primary.
-                await replica.ChangeAsync(
-                    state => state.Role == GeoRole.Primary && state.Epoch == request.Sender?.Epoch
-                        ? state with { Role = GeoRole.Draining, SourceName = replica.Find(state, link.Name).Name }
-                        : null,
-                    cancellationToken).ConfigureAwait(false);
+                await _switchover.DrainAsync(link, request, cancellationToken).ConfigureAwait(false);
                 break;
             case LinkCall.ReadLeases:
                 return LeaseHandover.Serve(replica, link, request) with { Sender = contacts.OwnState(link) };
@@ -186,10 +207,10 @@ internal sealed class LinkServer(
                 // The request is late, and the link may have moved back here.
                 break;
             case LinkCall.Unregister:
-                await setup.RemoveAsync(link, cancellationToken).ConfigureAwait(false);
+                await _setup.RemoveAsync(link, cancellationToken).ConfigureAwait(false);
                 break;
             case LinkCall.Pause or LinkCall.Resume:
-                await setup.PauseAsync(request, cancellationToken).ConfigureAwait(false);
+                await _setup.PauseAsync(request, cancellationToken).ConfigureAwait(false);
                 break;
             case LinkCall.Probe or LinkCall.AwaitPosition:
                 break;
@@ -197,7 +218,7 @@ internal sealed class LinkServer(
                 throw Unknown(request);
         }
 
-        return LinkMessage.Reply with { Sender = contacts.OwnState(link) };
+        return LinkMessage.Reply with { Sender = contacts.OwnState(link, request.WantsSegments) };
     }
 
     private async IAsyncEnumerable<LinkMessage> OpenAsync(

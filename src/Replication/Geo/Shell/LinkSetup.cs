@@ -1,4 +1,5 @@
 using Replication.Geo.State;
+using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.Storage.Engine.Snapshots;
 
@@ -24,7 +25,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
             return null;
         }
 
-        RequireUnused(replica.State);
+        RequireUnused(replica.State, definition.DiscardDivergentWrites);
         return link;
     }
 
@@ -46,14 +47,17 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         link = link with { Id = reply.LinkId };
         try
         {
+            // A group with data fails back, which saves what the source lacks.
+            bool hasData = definition.DiscardDivergentWrites && !IsEmpty();
             await replica.ChangeAsync(
-                state => state.Source?.Id == link.Id ? null : RequireUnused(state).With(link) with
+                state => state.Source?.Id == link.Id ? null : RequireUnused(state, hasData).With(link) with
                 {
-                    Role = GeoRole.Standby,
+                    Role = hasData ? GeoRole.Fenced : GeoRole.Standby,
+                    IsFailingBack = hasData,
                     Epoch = reply.Sender!.Epoch,
                     SourceName = link.Name,
                 },
-                cancellationToken, LinkStep.Attach).ConfigureAwait(false);
+                cancellationToken, hasData ? LinkStep.SetState : LinkStep.Attach).ConfigureAwait(false);
         }
         catch (LinkException error) when (error.Error != LinkError.Unavailable)
         {
@@ -63,7 +67,10 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
     }
 
     /// <summary>On the source: adds its end of a link. A repeated registration keeps the first one's id.</summary>
-    public async Task<LinkMessage> RegisterAsync(Link link, CancellationToken cancellationToken)
+    /// <param name="link">That end.</param>
+    /// <param name="epoch">The epoch of a standby that comes from a source's earlier life; otherwise 0.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public async Task<LinkMessage> RegisterAsync(Link link, long epoch, CancellationToken cancellationToken)
     {
         LinkChecks.Validate(
             new(link.Name, link.Self) { Target = link.Peer, Prefix = link.Prefix, Arbiter = link.Arbiter });
@@ -96,6 +103,12 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
                 + $", which {link.Peer} cannot copy until it has "
                 + "finished its upgrade to release 0.3. Start and upgrade every member there, remove HoldUpgrade, and "
                 + "try again.");
+        }
+
+        // Clients prefer the higher epoch. It must not rise past a promotion over another link, which could not fence.
+        if (epoch > state.Epoch && link.IsWhole && !state.Links.Any(other => other.IsWhole))
+        {
+            state = state with { Epoch = Math.Min(epoch, HistoryIds.LastEpoch) };
         }
 
         link = link with { Id = state.Find(link.Name)?.Id ?? link.Id };
@@ -228,7 +241,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
             : TermsOf(current.Arbiter) != TermsOf(wanted.Arbiter)
                 ? "its arbiter's cluster, store or lease duration differs, and these cannot change"
             : current.Arbiter?.MaxLag != wanted.Arbiter?.MaxLag ? "has another lag limit. Use 'link update'"
-            : replica.State.Role is not GeoRole.Standby and var role
+            : replica.State is { IsFailingBack: false, Role: not GeoRole.Standby and var role }
                 ? $"this cluster is {role}, not a standby. Check 'link status'"
             : null;
         if (problem is not null)
@@ -252,16 +265,36 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
             LinkError.WrongState, $"{link.Self} is {state.Role} and does not copy over link '{name}'. {problem}.");
     }
 
-    private GeoState RequireUnused(GeoState state)
+    private GeoState RequireUnused(GeoState state, bool mayHaveData)
     {
-        using EngineSnapshot data = replica.Capture();
-        return (state.Links.FirstOrDefault()?.Name ?? state.Mesh?.Name) is { } other
-            ? throw new LinkException(
+        if ((state.Links.FirstOrDefault()?.Name ?? state.Mesh?.Name) is { } other)
+        {
+            throw new LinkException(
                 LinkError.WrongState,
-                $"'{Group}' already has link '{other}' here. Create a link on its standby, or delete that one.")
-            : replica.Data.IsEmpty(data) ? state : throw new LinkException(
+                $"'{Group}' already has link '{other}' here. Create a link on its standby, or delete that one.");
+        }
+
+        if (IsEmpty())
+        {
+            return state;
+        }
+
+        if (!mayHaveData)
+        {
+            throw new LinkException(
                 LinkError.NotEmpty,
                 $"'{Group}' is not empty in this cluster, and a link would replace its data. Create the link on the "
-                + "cluster that is to be the standby, with an empty group.");
+                + "cluster that is to be the standby. If this is it, as after a restore, add --yes or "
+                + "DiscardDivergentWrites. What the source lacks then moves into a divergence report.");
+        }
+
+        replica.RequireUpgrade("linking a group with data");
+        return state.Reports.Length < LinkChecks.MaxReports ? state : throw LinkChecks.TooManyReports();
+    }
+
+    private bool IsEmpty()
+    {
+        using EngineSnapshot data = replica.Capture();
+        return replica.Data.IsEmpty(data);
     }
 }

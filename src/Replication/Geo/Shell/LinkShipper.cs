@@ -139,7 +139,9 @@ internal sealed class LinkShipper(LinkedReplica replica)
     {
         Require(head, link, cursor);
         LinkPosition end = LinkedReplica.PositionOf(state, head);
-        if (end.Point == cursor.Point)
+
+        // A standby that had no identity at its revision takes the source's, even if nothing is written.
+        if (end.Point == cursor.Point && (cursor.Segments is null || end.SegmentId == cursor.SegmentId))
         {
             return LinkMessage.Reply with { IsDone = true };
         }
@@ -149,7 +151,11 @@ internal sealed class LinkShipper(LinkedReplica replica)
 
         // The next revision may share this one's timestamp.
         bool isAll = revision == end.Revision;
-        end = end with { Settings = head.SettingsAt(revision) };
+        end = end with
+        {
+            Settings = head.SettingsAt(revision),
+            Segments = HistorySegments.Between(end.Segments, cursor.Revision, revision),
+        };
         return LinkMessage.Reply with
         {
             Position = isAll ? end : end with { Revision = revision, Closed = timestamp.Value - 1 },
@@ -166,7 +172,8 @@ internal sealed class LinkShipper(LinkedReplica replica)
         }
 
         // A former primary may have trimmed records that its successor keeps.
-        if (head.Check(position.Point) != StoreError.None || position.FirstKept > head.FirstKept)
+        if (head.Check(position.Point) != StoreError.None || position.FirstKept > head.FirstKept
+            || !HistorySegments.Agrees(head.Segments, position.Revision, position.SegmentId))
         {
             throw Gone(position);
         }

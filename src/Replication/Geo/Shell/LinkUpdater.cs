@@ -43,7 +43,12 @@ internal sealed class LinkUpdater(LinkedReplica replica, LinkContacts contacts)
                 Ships = end is null ? head.IsPrimary : LinkRules.Ships(head.Geo, end),
                 Primary = head.Geo.Source?.Peer,
             };
-            return LinkMessage.Reply with { End = end, Sender = own };
+            return LinkMessage.Reply with
+            {
+                End = end,
+                Sender = own,
+                IsNameTaken = head.Geo.Find(request.Link) is { } named && named.Peer.ClusterId != request.From,
+            };
         });
     }
 
@@ -71,9 +76,13 @@ internal sealed class LinkUpdater(LinkedReplica replica, LinkContacts contacts)
             .CallAsync(at, Group, new(LinkCall.Inspect, old.Name) { NeedsUpgrade = true }, cancellationToken)
             .ConfigureAwait(false);
         PeerState source = found.Sender!;
-        Link? end = found.End?.Name == old.Name ? found.End : null;
+
+        // A former primary must be able to fail back after another standby has taken its link's name.
+        string name = found.IsNameTaken && state.Role == GeoRole.Fenced ? LinkRules.SpareName(old) : old.Name;
+        Link? end = found.End?.Name == name ? found.End : null;
         Link link = old with
         {
+            Name = name,
             Id = end?.Id ?? replica.NextRandom(),
             Self = Pin(update.Target ?? end?.Peer ?? old.Self, replica.Environment.ClusterId, "target"),
             Peer = at,
@@ -87,35 +96,42 @@ internal sealed class LinkUpdater(LinkedReplica replica, LinkContacts contacts)
         // A draining source accepts no registration, but its standby must reach it to finish the switchover.
         if (source.Role == GeoRole.Primary || update is not { Target: null, Arbiter: null, MaxLag: null })
         {
-            LinkMessage request = new(LinkCall.Register, link.Name) { End = link.Reversed(), NeedsUpgrade = true };
+            LinkMessage request = new(LinkCall.Register, link.Name)
+            {
+                End = link.Reversed(),
+                Epoch = source.Epoch < state.Epoch ? state.Epoch : 0,
+                NeedsUpgrade = true,
+            };
             LinkMessage reply = await contacts.CallAsync(at, Group, request, cancellationToken).ConfigureAwait(false);
             link = link with { Id = reply.LinkId };
+            source = source with { Epoch = reply.Sender!.Epoch == request.Epoch ? request.Epoch : source.Epoch };
         }
 
-        await CommitAsync(state, link, source.Epoch, failsBack, cancellationToken).ConfigureAwait(false);
+        await CommitAsync(state, old, link, source.Epoch, failsBack, cancellationToken).ConfigureAwait(false);
         string? warning = old.Peer.ClusterId == at.ClusterId ? null
             : await contacts.UnregisterAsync(old, cancellationToken, source.Epoch).ConfigureAwait(false);
-        source = await contacts.ProbeAsync(link, cancellationToken).ConfigureAwait(false);
+        (GroupHead head, own) = (replica.Head, replica.Position);
+        (_, long cut) = await contacts.CompareAsync(link, own, cancellationToken).ConfigureAwait(false);
 
         // The former source may have shipped more after the check.
-        return !failsBack && replica.Head is { HasData: true, IsPrimary: false }
-            && LinkRules.HasDiverged(replica.Position, source)
+        return !failsBack && head is { HasData: true, IsPrimary: false } && cut < own.Revision
             ? throw Changed()
-            : LinkMessage.Reply with { IsDone = !failsBack, Warning = warning };
+            : new(LinkCall.Reply, name) { IsDone = !failsBack, Warning = warning };
     }
 
     private async Task CommitAsync(
-        GeoState state, Link link, long epoch, bool failsBack, CancellationToken cancellationToken)
+        GeoState state, Link before, Link link, long epoch, bool failsBack, CancellationToken cancellationToken)
     {
         bool isSameSource = state.Source is { } old && old.Id == link.Id && old.Peer.ClusterId == link.Peer.ClusterId;
         LinkCommand command = new(LinkStep.SetState, state.Version)
         {
-            State = state.With(link with { IsPaused = link.IsPaused && !failsBack }) with
+            State = state.Without(before).With(link with { IsPaused = link.IsPaused && !failsBack }) with
             {
                 Role = failsBack ? GeoRole.Fenced : GeoRole.Standby,
                 Epoch = epoch,
                 SourceName = link.Name,
                 IsFailingBack = failsBack,
+                StoppedAfter = null,
             },
 
             // The clock and the half-copied snapshot of one source say nothing about another.

@@ -25,10 +25,9 @@ internal sealed class LinkedGroup
         replica.Group.AwaitCommitsWhile(() => replica.Published.HasWaiters);
         _contacts = new LinkContacts(replica);
         ArbiterLease arbiter = new(replica, _contacts);
-        RoleChanges roles = new(replica, _contacts, arbiter);
-        _loops = new LinkLoops(replica, _contacts, arbiter, roles);
+        _loops = new LinkLoops(replica, _contacts, arbiter);
         Server = new LinkServer(
-            replica, _contacts, new LinkSetup(replica, _contacts, arbiter), roles, () => Status,
+            replica, _contacts, arbiter, () => Status,
             new MeshServer(replica, new MeshSetup(replica, _contacts, _loops.Mesh)));
     }
 
@@ -49,7 +48,7 @@ internal sealed class LinkedGroup
         : _loops.Mesh.AddTo(new(
             _replica.Environment.ClusterId, state.Role, state.Epoch, head.HasData ? head.Revision : 0,
             !head.HasData || head.Progress.Seed is not null || state.IsFailingBack,
-            [.. state.Links.Select(link => _contacts.StatusOf(link, head) with { Error = _loops.ErrorOf(link) })],
+            [.. state.Links.Select(link => _contacts.Peers.StatusOf(link, head))],
             state.Reports));
 
     /// <summary>Called once when the node has started, and after each publication. Never blocks.</summary>
@@ -89,7 +88,7 @@ internal sealed class LinkedGroup
     public async Task<bool> ConfirmPrimaryAsync(CancellationToken cancellationToken)
     {
         GeoState state = _replica.State;
-        if (_replica.IsPlaced && state.Links.Any(link => _loops.ProbeErrorOf(link) is not null))
+        if (_replica.IsPlaced && state.Links.Any(link => _contacts.Errors.Of(link, LinkJob.Probe) is not null))
         {
             // Otherwise a backup would wait for the lost cluster once for each partition.
             return false;
@@ -111,11 +110,11 @@ internal sealed class LinkedGroup
         {
             // A disconnected edge fails at once; the background probes notice when the primary is back.
             if (_replica.State is { Role: GeoRole.Standby, Source: { } link }
-                && (problem = _loops.ProbeErrorOf(link)) is null
+                && (problem = _contacts.Errors.Of(link, LinkJob.Probe)) is null
                 && await _contacts.ProbeAsync(link, cancellationToken, timestamp.Value).ConfigureAwait(false)
                     is { IsCurrent: true } source
                 && await _replica.WaitAsync(
-                    () => _replica.Includes(source.Position.Point),
+                    () => _replica.Includes(source.Position),
                     link.IsPaused ? TimeSpan.Zero : _replica.Environment.ReadTimeout, cancellationToken)
                     .ConfigureAwait(false))
             {
@@ -144,8 +143,13 @@ internal sealed class LinkedGroup
         _replica.State.Find(name) ?? (await _replica.CatchUpAsync(cancellationToken).ConfigureAwait(false)).Find(name)
         ?? throw new ArgumentException($"'{_replica.Group.Name}' has no link '{name}' to acknowledge the write.");
 
+    /// <inheritdoc cref="Confirmations.RefusesToCopyAsync"/>
+    public ValueTask<bool> RefusesToCopyAsync(Link link) => ConfirmationsOf(link).RefusesToCopyAsync(link);
+
     /// <inheritdoc cref="Confirmations.WaitAsync"/>
     public ValueTask<bool> ConfirmAsync(Link link, StorePosition position, CancellationToken cancellationToken) =>
-        _confirmations.GetOrAdd(link.Id, _ => new(_replica, _contacts, _stop))
-            .WaitAsync(link, position, cancellationToken);
+        ConfirmationsOf(link).WaitAsync(link, position, cancellationToken);
+
+    private Confirmations ConfirmationsOf(Link link) => _confirmations.GetOrAdd(
+        link.Id, static (_, group) => new(group._replica, group._contacts, group._stop), this);
 }

@@ -47,6 +47,9 @@ internal sealed class LinkedReplica(
 
     public bool IsUpgraded => Head.Has(Feature.ExtendedLinks);
 
+    /// <inheritdoc cref="Feature.LinkRecords"/>
+    public bool KeepsRecords => Head.Has(Feature.LinkRecords);
+
     public GroupProfile Profile =>
         new(environment.ClusterId, data.Kind, environment.Limits) { IsUpgraded = IsUpgraded };
 
@@ -61,7 +64,11 @@ internal sealed class LinkedReplica(
     public int BatchBytes => engine.MaxRecordBytes / 8;
 
     public static LinkPosition PositionOf(EngineSnapshot state, GroupHead head) =>
-        new(head.Epochs, head.Revision, head.ClockAt(state.Timestamp).Value) { FirstKept = head.FirstKept };
+        new(head.Epochs, head.Revision, head.ClockAt(state.Timestamp).Value)
+        {
+            FirstKept = head.FirstKept,
+            Segments = head.Segments is [] ? null : head.Segments,
+        };
 
     public long NextRandom() => Interlocked.Add(ref _random, unchecked((long)0x9E3779B97F4A7C15)) & long.MaxValue;
 
@@ -78,8 +85,12 @@ internal sealed class LinkedReplica(
     }
 
     /// <summary>Tells whether this node has applied a position of a primary, which is then durable here.</summary>
-    public bool Includes(StorePosition position) => Head is { HasData: true } head
-        && head.Check(position) == StoreError.None && head.ClockAt(LogTime) >= position.Timestamp;
+    public bool Includes(StorePosition position, long segment) => Head is { HasData: true } head
+        && head.Check(position) == StoreError.None && head.ClockAt(LogTime) >= position.Timestamp
+        && HistorySegments.Agrees(head.Segments, position.Revision, segment);
+
+    /// <inheritdoc cref="Includes(StorePosition, long)"/>
+    public bool Includes(LinkPosition position) => Includes(position.Point, position.SegmentId);
 
     /// <summary>Gets the time since a moment, allowing for a slow clock.</summary>
     public TimeSpan Since(Instant moment) => (group.Now - moment) / (1 - environment.ClockDrift);
@@ -186,7 +197,7 @@ internal sealed class LinkedReplica(
         bool becomesStandby = next.Role == GeoRole.Standby && State.Role != GeoRole.Standby;
         LinkCommand command = new(step, next.Version)
         {
-            State = next,
+            State = KeepsRecords ? next : next.WithoutRecords(),
             Number = number,
             KeepsLeases = keepsLeases,
             IsSwitchover = isSwitchover && Head is { IsEtcd: true },

@@ -1,4 +1,4 @@
-using Replication.Kv;
+using Replication.Geo.State;
 using Replication.Raft.Primitives;
 
 namespace Replication.Geo.Shell;
@@ -11,7 +11,7 @@ internal sealed class RecoveryPoint(LinkedReplica replica)
     private const int MaxPending = 256;
 
     private readonly Lock _gate = new();
-    private List<(Instant SentAt, StorePosition Position)> _pending = [];
+    private List<(Instant SentAt, LinkPosition Position)> _pending = [];
     private Instant? _provenAt;
     private Guid? _source;
 
@@ -31,7 +31,7 @@ internal sealed class RecoveryPoint(LinkedReplica replica)
         }
     }
 
-    public void Add(Instant sentAt, StorePosition position, Guid source)
+    public void Add(Instant sentAt, LinkPosition position, Guid source)
     {
         lock (_gate)
         {
@@ -42,11 +42,16 @@ internal sealed class RecoveryPoint(LinkedReplica replica)
             }
 
             // Dropping a probe only makes the bound coarser. Those of another history may never be reached.
-            _pending.RemoveAll(probe => probe.Position.HistoryId != position.HistoryId);
+            _pending.RemoveAll(probe => !MayPrecede(probe.Position, position));
             _pending = _pending.Count < MaxPending ? _pending : [.. _pending.Where((_, at) => at % 2 == 0)];
             _pending.Add((sentAt, position));
         }
     }
+
+    private bool MayPrecede(LinkPosition earlier, LinkPosition later) =>
+        earlier.Point.HistoryId == later.Point.HistoryId && earlier.Revision <= later.Revision
+        && (replica.Head is not { HasData: true } head || head.Revision < earlier.Revision
+            || HistorySegments.Agrees(head.Segments, earlier.Revision, earlier.SegmentId));
 
     private void Settle()
     {

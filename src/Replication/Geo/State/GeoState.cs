@@ -45,6 +45,31 @@ internal sealed record GeoState(
     [JsonPropertyName("FailbackReportId")]
     public long FailbackReportId { get; init; }
 
+    /// <summary>Gets the revision after which a fenced standby has writes that its source lacks; null if it was
+    /// fenced as a primary.</summary>
+    /// <remarks>This and the next properties need <see cref="Cluster.Levels.Feature.LinkRecords"/>.</remarks>
+    [JsonPropertyName("StoppedAfter")]
+    public long? StoppedAfter { get; init; }
+
+    /// <summary>Gets the clusters that this one has replaced, newest last.</summary>
+    [JsonPropertyName("Predecessors")]
+    public Predecessor[]? Predecessors { get; init; }
+
+    /// <summary>Gets the switchover for which it is draining; 0 if that cannot be called off.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("Attempt")]
+    public long Attempt { get; init; }
+
+    /// <summary>Gets the last switchover that was called off. No attempt up to it has any effect here.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("Abandoned")]
+    public long Abandoned { get; init; }
+
+    /// <summary>Gets whether an operator promoted it without the arbiter, which has not been told yet.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("IsLeaseWaived")]
+    public bool IsLeaseWaived { get; init; }
+
     [JsonIgnore]
     public Link? Source => SourceName is null ? null : Find(SourceName);
 
@@ -56,6 +81,26 @@ internal sealed record GeoState(
     public GeoState With(Link link) => this with { Links = [.. Without(link).Links, link] };
 
     public GeoState Without(Link link) => this with { Links = Array.FindAll(Links, each => each.Name != link.Name) };
+
+    /// <summary>Leaves out what members that run release 0.4 would drop.</summary>
+    public GeoState WithoutRecords() =>
+        this with { StoppedAfter = null, Predecessors = null, Attempt = 0, Abandoned = 0, IsLeaseWaived = false };
+}
+
+/// <summary>The record of a switchover or failover. It outlives the link.</summary>
+/// <param name="Link">The successor's end of the link.</param>
+/// <param name="HistoryId">The history that was replaced.</param>
+/// <param name="Epoch">The successor's first epoch.</param>
+internal sealed record Predecessor(
+    [property: JsonPropertyName("Link")] Link Link,
+    [property: JsonPropertyName("HistoryId")] long HistoryId,
+    [property: JsonPropertyName("Epoch")] long Epoch)
+{
+    /// <summary>Tells whether a cluster still acts as the primary that was replaced. A restored or recreated group
+    /// has neither the link nor the history.</summary>
+    public bool Replaces(Guid? cluster, GeoRole role, long epoch, long? linkId, long historyId) =>
+        cluster == Link.Peer.ClusterId && role is GeoRole.Primary or GeoRole.Draining && epoch < Epoch
+        && (linkId == Link.Id || historyId == HistoryId);
 }
 
 /// <summary>One end of a link.</summary>
@@ -127,6 +172,21 @@ internal sealed record LinkPosition(
     [JsonPropertyName("Settings")]
     public byte[]? Settings { get; init; }
 
+    /// <summary>Gets the identity of its history; null without one. Most messages carry only the last part.</summary>
+    [JsonPropertyName("Segments")]
+    public HistorySegment[]? Segments { get; init; }
+
     [JsonIgnore]
     public StorePosition Point => new(0, Epochs[^1].HistoryId, Revision, new HybridTimestamp(Closed));
+
+    [JsonIgnore]
+    public long SegmentId => HistorySegments.IdAt(Segments, Revision);
+
+    [JsonIgnore]
+    public bool IsWellFormed =>
+        this is { Epochs.Length: > 0, Segments: null or { Length: > 0 and <= HistorySegments.Max } };
+
+    /// <summary>Keeps only the segments from a revision on.</summary>
+    public LinkPosition Since(long revision) =>
+        this with { Segments = HistorySegments.Between(Segments, revision, Revision) };
 }

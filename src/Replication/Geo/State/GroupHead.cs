@@ -7,6 +7,8 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.StateMachines;
 using Replication.Storage.Engine;
 
 namespace Replication.Geo.State;
@@ -19,11 +21,19 @@ internal abstract record GroupHead : IEngineMetadata
 
     // Release 0.3 refuses an unknown field, but would take an unknown format number for an older format.
     private const long FormatTag = 2;
+    private const long SegmentsTag = 3;
+
+    // The terms in which the last segment began, and in which a leader last gave its random bits.
+    private long _segmentTerm;
+    private long _randomTerm;
 
     /// <summary>Gets or sets the store's revision, or the log's last position.</summary>
     public long Revision { get; set; }
 
     public HistoryEpoch[] Epochs { get; set; } = [];
+
+    /// <summary>Gets or sets the identity of the history. It is empty until format 6, and survives a restore.</summary>
+    public HistorySegment[] Segments { get; set; } = [];
 
     /// <summary>Gets or sets the cluster incarnation in which the current epoch began.</summary>
     public long Incarnation { get; set; }
@@ -40,6 +50,9 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Gets or sets whether an upgraded group has format 5.</summary>
     /// <remarks>A restore clears it, so the fields of format 5 must be written only while it is set.</remarks>
     public bool IsRecorded { get; set; }
+
+    /// <summary>Gets or sets whether a recorded group has format 6. A restore clears it too.</summary>
+    public bool IsSegmented { get; set; }
 
     /// <summary>Gets or sets whether this is a store in etcd mode, which is permanent and needs format 4.</summary>
     public bool IsEtcd { get; set; }
@@ -81,7 +94,7 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Gets whether an import from etcd has the staging key space, which excludes links.</summary>
     public virtual bool IsImporting => false;
 
-    public int Format => IsRecorded ? GroupFormat.Recorded
+    public int Format => IsRecorded ? (IsSegmented ? GroupFormat.Segmented : GroupFormat.Recorded)
         : IsUpgraded ? GroupFormat.Upgraded : Geo.Version == 0 ? GroupFormat.Revisions : GroupFormat.Links;
 
     public abstract byte[] Encode();
@@ -104,12 +117,64 @@ internal abstract record GroupHead : IEngineMetadata
     public GeoState WithoutLinks() => IsUpgraded ? GeoState.None with { Epoch = Geo.Epoch } : GeoState.None;
 
     /// <summary>Branches the history at the current revision.</summary>
-    public void BeginEpoch(long random, HybridTimestamp after) => Epochs =
-    [
+    public void BeginEpoch(long random, HybridTimestamp after)
+    {
         // A standby learns the source's epochs before it has reached them.
-        .. Epochs.Select(epoch => epoch with { AfterRevision = Math.Min(epoch.AfterRevision, Revision) }),
-        new(HistoryIds.Next(HistoryId, random, NextEpoch), Revision, after),
-    ];
+        Epochs =
+        [
+            .. Epochs.Select(epoch => epoch with { AfterRevision = Math.Min(epoch.AfterRevision, Revision) }),
+            new(HistoryIds.Next(HistoryId, random, NextEpoch), Revision, after),
+        ];
+        if (Segments is not [])
+        {
+            BeginSegment(HistorySegments.IdOf(random, HistoryId));
+        }
+    }
+
+    /// <summary>Applies an entry of the format gate. From format 6 on, it starts a segment with its random bits.
+    /// </summary>
+    public void MoveTo(int format, in ApplyContext context, long random)
+    {
+        IsUpgraded |= format >= GroupFormat.Upgraded;
+        IsRecorded |= format >= GroupFormat.Recorded;
+        if (format < GroupFormat.Segmented)
+        {
+            return;
+        }
+
+        (IsSegmented, Segments) = (true, Segments is [] ? HistorySegments.Anonymous : Segments);
+        if (IsPrimary)
+        {
+            _segmentTerm = _randomTerm = context.Id.Term.Value;
+            BeginSegment(HistorySegments.IdOf(random, context.Id.Index.Value));
+        }
+    }
+
+    /// <summary>Starts a segment before the first entry of a term is executed.</summary>
+    /// <remarks>Writes need not wait for the leader's random bits. Until those follow, the entry's time is the id.
+    /// </remarks>
+    public void EnterTerm(in ApplyContext context)
+    {
+        if (context.Id.Term.Value != _segmentTerm && Segments is not [] && IsPrimary)
+        {
+            _segmentTerm = context.Id.Term.Value;
+            BeginSegment(HistorySegments.IdOf(context.Timestamp.Value, context.Id.Index.Value));
+        }
+    }
+
+    /// <summary>Tells whether another cluster copies this history, and the leader of a term has not named its segment.
+    /// </summary>
+    public bool NeedsSegment(Term term) =>
+        term.Value != _randomTerm && IsSegmented && IsPrimary && (Geo.Links.Length > 0 || Geo.Mesh is not null);
+
+    /// <summary>Takes the segments of copied changes, which are null if the source has no identity.</summary>
+    public void ContinueSegments(HistorySegment[]? received, long from, long through)
+    {
+        if (Segments is not [] && (received is not null || (through > from && Segments[^1].Id != 0)))
+        {
+            Segments = HistorySegments.Continue(Segments, received ?? [new(0, from)]);
+        }
+    }
 
     /// <summary>Tells whether this state includes a position. A history id of 0 means the current one.</summary>
     /// <returns>None if it does, FutureRevision if a later state may, otherwise why no state will.</returns>
@@ -151,7 +216,13 @@ internal abstract record GroupHead : IEngineMetadata
             writer.Write(GroupFormat.Upgraded);
             if (IsRecorded)
             {
-                NumberList.Write(ref writer, FormatTag, GroupFormat.Recorded);
+                NumberList.Write(ref writer, FormatTag, Format);
+            }
+
+            if (Segments is not [])
+            {
+                IEnumerable<long> pairs = Segments.SelectMany(segment => new[] { segment.Id, segment.After });
+                NumberList.Write(ref writer, [SegmentsTag, _segmentTerm, _randomTerm, .. pairs]);
             }
 
             WriteUpgradedFields(ref writer);
@@ -178,9 +249,14 @@ internal abstract record GroupHead : IEngineMetadata
             {
                 LearnEpoch(epoch);
             }
-            else if (numbers is [FormatTag, GroupFormat.Recorded] && IsUpgraded)
+            else if (numbers is [FormatTag, GroupFormat.Recorded or GroupFormat.Segmented] && IsUpgraded)
             {
-                IsRecorded = true;
+                (IsRecorded, IsSegmented) = (true, numbers[1] == GroupFormat.Segmented);
+            }
+            else if (numbers is [SegmentsTag, long segmentTerm, long randomTerm, .. var pairs] && pairs.Length % 2 == 0)
+            {
+                (_segmentTerm, _randomTerm) = (segmentTerm, randomTerm);
+                Segments = [.. pairs.Chunk(2).Select(pair => new HistorySegment(pair[0], pair[1]))];
             }
             else
             {
@@ -198,6 +274,18 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Reads one such field. A field that was not stored keeps its default.</summary>
     protected virtual void ReadUpgradedField(long[] field) => throw new NewerFormatException(
         $"The state has field {field.FirstOrDefault()}, which this release does not know. Upgrade this node.");
+
+    private void BeginSegment(long id)
+    {
+        Segments = HistorySegments.Begin(Segments, id, Revision);
+        if (IsSegmented && Geo.Mesh is not null && Progress.Merge is { } merge)
+        {
+            Progress = Progress with
+            {
+                Merge = merge with { Segments = HistorySegments.Begin(merge.Segments, id, merge.Sequence) },
+            };
+        }
+    }
 }
 
 /// <summary>A history, and the point at which it branched from the one before.</summary>

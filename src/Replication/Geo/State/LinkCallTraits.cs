@@ -42,7 +42,7 @@ internal readonly record struct LinkCallTraits(LinkSender Sender, bool IsMesh = 
         LinkCall.Pause or LinkCall.Resume => new(LinkSender.OperatorOrPeer),
         LinkCall.Create or LinkCall.Switchover or LinkCall.Failover or LinkCall.Failback or LinkCall.Delete
             or LinkCall.ReadReport or LinkCall.DeleteReport or LinkCall.Update or LinkCall.RaiseEpoch
-            or LinkCall.CheckCreate => new(LinkSender.Operator),
+            or LinkCall.CheckCreate or LinkCall.ForceFailover => new(LinkSender.Operator),
         LinkCall.CreateMesh or LinkCall.RemovePeer or LinkCall.ReadConflicts => new(LinkSender.Operator, IsMesh: true),
     };
 #pragma warning restore CS8524

@@ -52,17 +52,24 @@ internal static class LinkChecks
 
         string? problem = source.Kind != target.Kind
             ? $"'{group}' is a {source.Kind} in the source and a {target.Kind} here. Link groups of the same kind."
-            : Smaller(nameof(KeyValueLimits.KeyBytesMax), limits => limits.KeyBytesMax)
-                ?? Smaller(nameof(KeyValueLimits.ValueBytesMax), limits => limits.ValueBytesMax)
-                ?? Smaller(nameof(KeyValueLimits.BatchBytesMax), limits => limits.BatchBytesMax)
-                ?? Smaller(nameof(KeyValueLimits.BatchOperationsMax), limits => limits.BatchOperationsMax);
+            : CompareLimits(source.Limits, target.Limits);
         if (problem is not null)
         {
             throw new LinkException(LinkError.Incompatible, problem);
         }
+    }
 
-        string? Smaller(string name, Func<KeyValueLimits, int> limit) => limit(target.Limits) < limit(source.Limits)
-            ? $"{name} is {limit(target.Limits)} here and {limit(source.Limits)} in the source. Raise it here."
+    /// <summary>Names a limit that is smaller on the standby; null if there is none.</summary>
+    public static string? CompareLimits(KeyValueLimits source, KeyValueLimits standby)
+    {
+        return Smaller(nameof(KeyValueLimits.KeyBytesMax), source.KeyBytesMax, standby.KeyBytesMax)
+            ?? Smaller(nameof(KeyValueLimits.ValueBytesMax), source.ValueBytesMax, standby.ValueBytesMax)
+            ?? Smaller(nameof(KeyValueLimits.BatchBytesMax), source.BatchBytesMax, standby.BatchBytesMax)
+            ?? Smaller(
+                nameof(KeyValueLimits.BatchOperationsMax), source.BatchOperationsMax, standby.BatchOperationsMax);
+
+        static string? Smaller(string name, int source, int standby) => standby < source
+            ? $"{name} is {standby} on the standby and {source} in the source. Raise it on the standby."
             : null;
     }
 
@@ -112,7 +119,6 @@ internal static class LinkChecks
         string? feature = request switch
         {
             _ when LinkCallTraits.Of(request.Call).IsMesh => "have an active-active link",
-            { Call: LinkCall.Arbitrate } => "be an arbiter's store",
             { Definition.Arbiter: not null } or { End.Arbiter: not null }
                 or { Update: { Arbiter: not null } or { MaxLag: not null } } => "have an arbiter",
             _ => null,

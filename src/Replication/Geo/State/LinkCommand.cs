@@ -123,7 +123,7 @@ internal sealed record LinkCommand(
     {
         LinkCommand? command = LinkJson.Unframe(bytes[PrefixBytes..], LinkJson.Default.LinkCommand, out var payload);
         command?.Payload = payload;
-        return command is { Position: null or { Epochs.Length: > 0 }, State: null or { Links: { }, Reports: { } } }
+        return command is { Position: null or { IsWellFormed: true }, State: null or { Links: { }, Reports: { } } }
             && command.State?.Mesh?.IsWellFormed != false
             ? command
             : null;

@@ -129,18 +129,21 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
 
     private bool Copy(in ApplyContext context, LinkCommand command)
     {
+        long before = head.Revision;
         switch (command)
         {
             case { Step: LinkStep.Apply, Position: { } through } when through.Revision >= head.Revision
                 && ShippedChange.DecodeLazily(TakePayload(command)) is { } changes
                 && Apply(context, changes, through):
                 (head.Revision, head.Epochs) = (through.Revision, through.Epochs);
+                head.ContinueSegments(through.Segments, before, through.Revision);
                 return true;
             case { Step: LinkStep.Stage }:
                 return ShippedChange.Decode(TakePayload(command)) is { } page && Stage(context, page);
             case { Step: LinkStep.Switch, Position: { } position } when CanSwitchTo(position):
                 engine.SwapStaging();
                 (head.Revision, head.Epochs) = (position.Revision, position.Epochs);
+                head.Segments = head.Segments is [] ? [] : position.Segments ?? HistorySegments.Anonymous;
                 Switched(context, position);
                 return true;
             case { Step: LinkStep.Part or LinkStep.AddReportRow }:

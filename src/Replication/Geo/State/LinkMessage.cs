@@ -47,6 +47,7 @@ internal enum LinkCall
     DeleteReport = 46,
     Update = 47,
     CheckCreate = 48,
+    ForceFailover = 49,
     CreateMesh = 50,
     RemovePeer = 51,
     ReadConflicts = 52,
@@ -99,6 +100,35 @@ internal sealed record LinkMessage(
 
     [JsonPropertyName("Awaited")]
     public StorePosition? Awaited { get; init; }
+
+    /// <summary>Gets the segment of the awaited position; 0 if it has no identity.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("AwaitedSegment")]
+    public long AwaitedSegment { get; init; }
+
+    /// <summary>Gets whether the reply must have all segments of the history.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("WantsSegments")]
+    public bool WantsSegments { get; init; }
+
+    /// <summary>Gets the sender's record of having replaced the receiver, which may no longer have the link.</summary>
+    [JsonPropertyName("Predecessor")]
+    public Predecessor? Predecessor { get; init; }
+
+    /// <summary>Gets the switchover that a drain belongs to; 0 if the standby cannot call it off.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("Attempt")]
+    public long Attempt { get; init; }
+
+    /// <summary>Gets whether an operator states that the primary is stopped.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("IsPrimaryStopped")]
+    public bool IsPrimaryStopped { get; init; }
+
+    /// <summary>Gets whether an inspected source has a link of the requested name to another cluster.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("IsNameTaken")]
+    public bool IsNameTaken { get; init; }
 
     [JsonPropertyName("Seed")]
     public SeedProgress? Seed { get; init; }
@@ -177,7 +207,7 @@ internal sealed record LinkMessage(
     /// <summary>Gets the divergence report to read or delete.</summary>
     internal long ReportId { get => Number; init => Number = value; }
 
-    /// <summary>Gets the epoch to raise to, the resulting one, or the one in which a link moved away.</summary>
+    /// <summary>Gets the epoch to raise to, the resulting one, or that of a link that moves or registers.</summary>
     internal long Epoch { get => Number; init => Number = value; }
 
     /// <summary>Gets the log time that a probe asks the source to reach.</summary>
@@ -196,8 +226,9 @@ internal sealed record LinkMessage(
         if (bytes.Span is not [Version or UpgradedVersion, ..]
             || LinkJson.Unframe(bytes[1..], LinkJson.Default.LinkMessage, out var payload) is not
             {
-                Link: { }, Sender: null or { Position.Epochs.Length: > 0 }, Position: null or { Epochs.Length: > 0 },
-                Seed: null or { At.Epochs.Length: > 0 }, End: null or { Name: { }, Self: { }, Peer: { }, Prefix: { } },
+                Link: { }, Sender: null or { Position.IsWellFormed: true }, Position: null or { IsWellFormed: true },
+                Seed: null or { At.IsWellFormed: true }, End: null or { Name: { }, Self: { }, Peer: { }, Prefix: { } },
+                Predecessor: null or { Link: { Name: { }, Self: { }, Peer: { }, Prefix: { } } },
                 Mesh: null or { IsWellFormed: true },
                 Nodes: null or { IsWellFormed: true },
             } message)
@@ -221,42 +252,6 @@ internal sealed record LinkMessage(
         LinkJson.Frame([NeedsUpgrade ? UpgradedVersion : Version], this, LinkJson.Default.LinkMessage, Payload.Span);
 }
 
-/// <summary>What a cluster tells the other end of a link. In a reply, it comes from a linearizable read.</summary>
-/// <param name="Role">Its role.</param>
-/// <param name="Epoch">Its epoch.</param>
-/// <param name="Position">Its position.</param>
-internal sealed record PeerState(
-    [property: JsonPropertyName("Role")] GeoRole Role,
-    [property: JsonPropertyName("Epoch")] long Epoch,
-    [property: JsonPropertyName("Position")] LinkPosition Position)
-{
-    /// <summary>Gets whether it ships changes over this link.</summary>
-    [JsonPropertyName("Ships")]
-    public bool Ships { get; init; }
-
-    /// <summary>Gets whether its position includes every acknowledged write.</summary>
-    [JsonPropertyName("IsCurrent")]
-    public bool IsCurrent { get; init; }
-
-    /// <summary>Gets the revision after which it needs the source's history; null if none yet.</summary>
-    [JsonPropertyName("Needs")]
-    public long? Needs { get; init; }
-
-    [JsonPropertyName("Primary")]
-    public ClusterAddress? Primary { get; init; }
-
-    [JsonPropertyName("Rpo")]
-    public TimeSpan? Rpo { get; init; }
-
-    [JsonPropertyName("IsPaused")]
-    public bool IsPaused { get; init; }
-
-    /// <inheritdoc cref="GroupHead.IsUpgraded"/>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
-    [JsonPropertyName("IsUpgraded")]
-    public bool IsUpgraded { get; init; }
-}
-
 internal sealed record GroupProfile(
     [property: JsonPropertyName("ClusterId")] Guid ClusterId,
     [property: JsonPropertyName("Kind")] GroupKind Kind,
@@ -273,33 +268,3 @@ internal sealed record LeasePage(
     [property: JsonPropertyName("From")] long From,
     [property: JsonPropertyName("Before")] long Before = long.MaxValue,
     [property: JsonPropertyName("Balances")] long[]? Balances = null);
-
-/// <summary>A request about the primary's lease at the arbiter, or in a reply the current owner.</summary>
-internal sealed record ArbiterClaim(
-    [property: JsonPropertyName("Step")] ArbiterStep Step,
-    [property: JsonPropertyName("Cluster")] Guid Cluster,
-    [property: JsonPropertyName("Epoch")] long Epoch,
-    [property: JsonPropertyName("Duration")] TimeSpan Duration)
-{
-    /// <summary>Gets whether the owner's lease has ended; null if the arbiter does not say.</summary>
-    [JsonPropertyName("IsExpired")]
-    public bool? IsExpired { get; init; }
-}
-
-internal enum ArbiterStep
-{
-    /// <summary>Names the first owner.</summary>
-    Create = 0,
-
-    /// <summary>Extends the owner's lease.</summary>
-    Renew = 1,
-
-    /// <summary>Replaces an owner of a lower epoch whose lease has ended.</summary>
-    TakeOver = 2,
-
-    /// <summary>Replaces an owner of a lower epoch that has durably stopped.</summary>
-    Inherit = 3,
-
-    /// <summary>Removes the owner, so that nobody can take over.</summary>
-    Remove = 4,
-}

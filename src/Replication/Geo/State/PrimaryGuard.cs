@@ -47,7 +47,8 @@ internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<b
     public void Leased(long link, Instant until) => _grant = new Grant(link, until);
 
     public bool HasLease(GeoState state, Instant now) =>
-        state.ArbitratedLink is not { } link || (_grant is { } grant && grant.Link == link.Id && now < grant.Until);
+        state.ArbitratedLink is not { } link || state.IsLeaseWaived
+        || (_grant is { } grant && grant.Link == link.Id && now < grant.Until);
 
     public bool IsActive(GeoState state, Instant now) => state.Role == GeoRole.Primary && HasLease(state, now);
 

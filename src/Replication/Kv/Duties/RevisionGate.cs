@@ -26,12 +26,15 @@ internal sealed class RevisionGate(
     protected override bool IsRecovered(Term term) =>
         (machine.PublishedHead?.Incarnation ?? 1) < environment.IncarnationIn(term);
 
+    protected override bool NeedsSegment(Term term) => machine.PublishedHead?.NeedsSegment(term) == true;
+
     protected override byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format)
     {
         long chunkBytes = Math.Min(options.ChunkBytes, machine.RevisionEngine!.MaxRecordBytes / 4);
         long[] limits = retention.LimitsFor(group, turn, historyBytes: 0).ToNumbers();
         StoreCommandKind kind = format switch
         {
+            GroupFormat.Segmented => StoreCommandKind.BeginSegment,
             GroupFormat.Recorded => StoreCommandKind.UpgradeToRecorded,
             GroupFormat.Upgraded => StoreCommandKind.Upgrade,
             GroupFormat.Revisions or GroupFormat.Links => StoreCommandKind.Begin,

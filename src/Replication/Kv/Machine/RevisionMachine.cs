@@ -54,8 +54,7 @@ internal sealed class RevisionMachine
     public static RevisionMachine? TryEnable(
         IRevisionEngine engine, in ApplyContext context, in StoreCommand command, LeaseTimers timers)
     {
-        if (command.Kind
-                is not (StoreCommandKind.Begin or StoreCommandKind.Upgrade or StoreCommandKind.UpgradeToRecorded)
+        if (command.GateFormat == 0
             || command.ReadNumbers() is not [long random, long incarnation, long chunkBytes, .. var rest]
             || chunkBytes is < 16 or > StoreHead.MaxChunkBytes || LimitsOf(rest) is not { } limits)
         {
@@ -72,11 +71,10 @@ internal sealed class RevisionMachine
             ChunkBytes = (int)chunkBytes,
             Epochs = [new HistoryEpoch(HistoryIds.First(random), 0, default)],
             Incarnation = incarnation,
-            IsUpgraded = command.Kind != StoreCommandKind.Begin,
-            IsRecorded = command.Kind == StoreCommandKind.UpgradeToRecorded,
             Limits = limits,
             TentativeFloor = context.Id.Index.Value,
         };
+        head.MoveTo(command.GateFormat, context, random);
         RevisionMachine machine = new(engine, head, timers);
         machine.BeginEntry(context);
         machine._history.Append(context, [], 0);
@@ -102,6 +100,7 @@ internal sealed class RevisionMachine
         _previousTimestamp = _engine.AppliedTimestamp;
         _engine.Apply(context, []);
         _history.BeginEntry();
+        Head.EnterTerm(context);
     }
 
     /// <summary>Ends an entry whose result has been written, and so names the revision of its own changes.</summary>
@@ -158,6 +157,12 @@ internal sealed class RevisionMachine
         {
             ImportMachine import = new(_engine, Head, _history, _leases);
             StoreResult.Write(result, StoreError.None, import.Execute(context, command.Body));
+        }
+        else if (command.GateFormat > 0 && command.ReadNumbers() is [long random, long incarnation, ..])
+        {
+            Head.MoveTo(command.GateFormat, context, random);
+            BeginEpoch(context, random, incarnation);
+            StoreResult.Write(result, StoreError.None);
         }
         else if (Execute(context, command.Kind, command.ReadNumbers()) is var (error, number))
         {
@@ -245,12 +250,6 @@ internal sealed class RevisionMachine
                 // A fenced store keeps its history for the divergence report.
                 _history.Trim(
                     context.Timestamp, Head.Geo.Role == GeoRole.Fenced || Head.IsEtcd ? long.MaxValue : maxAge);
-                break;
-            case (StoreCommandKind.Begin or StoreCommandKind.Upgrade or StoreCommandKind.UpgradeToRecorded,
-                [long random, long incarnation, ..]):
-                Head.IsUpgraded |= kind != StoreCommandKind.Begin;
-                Head.IsRecorded |= kind == StoreCommandKind.UpgradeToRecorded;
-                BeginEpoch(context, random, incarnation);
                 break;
             default:
                 return null;

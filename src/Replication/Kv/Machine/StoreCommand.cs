@@ -72,13 +72,16 @@ internal enum StoreCommandKind : byte
     /// <summary>Like <see cref="Begin"/>, and moves the store to format 5.</summary>
     UpgradeToRecorded = 29,
 
+    /// <summary>Like <see cref="Begin"/>, moves the store to format 6, and starts a segment of its history.</summary>
+    BeginSegment = 30,
+
     /// <summary>See <see cref="Importing.ImportRequest"/>.</summary>
     Import = 35,
 }
 
 /// <summary>A command of format 2, in MessagePack: format, kind, flags, the position that it follows (timestamp,
 /// history id, revision), then the body. Durations are milliseconds. The kinds that release 0.2 lacks have format 4,
-/// and those that 0.3 lacks have format 5.</summary>
+/// and later ones the format of their release.</summary>
 internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemory<byte> Body)
 {
     public const byte Format = 2;
@@ -94,6 +97,16 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
     public StorePosition After { get; init; }
 
     public bool IsKnown => !NeedsUpgrade || Enum.IsDefined(Kind);
+
+    /// <summary>Gets the format to which an entry of the format gate moves the store; 0 for another command.</summary>
+    public int GateFormat => Kind switch
+    {
+        StoreCommandKind.Begin => GroupFormat.Revisions,
+        StoreCommandKind.Upgrade => GroupFormat.Upgraded,
+        StoreCommandKind.UpgradeToRecorded => GroupFormat.Recorded,
+        StoreCommandKind.BeginSegment => GroupFormat.Segmented,
+        _ => 0,
+    };
 
     public bool NeedsUpgrade => StoreCommandTraits.Of(Kind).NeedsUpgrade;
 
@@ -116,7 +129,7 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
     public static bool TryRead(ReadOnlyMemory<byte> bytes, out StoreCommand command)
     {
         command = default;
-        return bytes.Span is [Format or GroupFormat.Upgraded or GroupFormat.Recorded, ..]
+        return bytes.Span is [Format or (>= GroupFormat.Upgraded and <= GroupFormat.Segmented), ..]
             && TryReadFields(bytes[1..], ref command);
     }
 
@@ -140,8 +153,8 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
         ArrayBufferWriter<byte> header = new(64);
         MessagePackWriter writer = new(header);
         envelope.Write(ref writer);
-        writer.Write(StoreCommandTraits.Of(Kind).NeedsRecord ? GroupFormat.Recorded
-            : NeedsUpgrade || SetsExpiry ? GroupFormat.Upgraded : Format);
+        writer.Write(StoreCommandTraits.Of(Kind).LaterFormat
+            ?? (NeedsUpgrade || SetsExpiry ? GroupFormat.Upgraded : Format));
         writer.Write((byte)Kind);
         writer.Write((IsTentative ? 1 : 0) | (HasRanges ? 2 : 0));
         writer.Write(After.Timestamp.Value);

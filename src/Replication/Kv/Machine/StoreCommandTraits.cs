@@ -1,3 +1,5 @@
+using Replication.Cluster.Levels;
+
 namespace Replication.Kv.Machine;
 
 /// <summary>How a store treats one kind of command.</summary>
@@ -12,8 +14,8 @@ internal readonly record struct StoreCommandTraits(bool IsWrite, bool MayTakeLon
             .Select(kind => Enum.IsDefined(kind) ? OfDefined(kind) : OfUndefined(kind)),
     ];
 
-    /// <summary>Gets whether release 0.3 lacks it too, so it is written in format 5.</summary>
-    public bool NeedsRecord { get; init; }
+    /// <summary>Gets the format in which it is written if release 0.3 lacks it too.</summary>
+    public byte? LaterFormat { get; init; }
 
     public static StoreCommandTraits Of(StoreCommandKind kind) => ByKind[(byte)kind];
 
@@ -38,7 +40,9 @@ internal readonly record struct StoreCommandTraits(bool IsWrite, bool MayTakeLon
         StoreCommandKind.AdoptLeases => new(IsWrite: false, MayTakeLong: true, NeedsUpgrade: true),
         StoreCommandKind.Upgrade => new(IsWrite: false, MayTakeLong: false, NeedsUpgrade: true),
         StoreCommandKind.UpgradeToRecorded =>
-            new(IsWrite: false, MayTakeLong: false, NeedsUpgrade: true) { NeedsRecord = true },
+            new(IsWrite: false, MayTakeLong: false, NeedsUpgrade: true) { LaterFormat = GroupFormat.Recorded },
+        StoreCommandKind.BeginSegment =>
+            new(IsWrite: false, MayTakeLong: false, NeedsUpgrade: true) { LaterFormat = GroupFormat.Segmented },
         StoreCommandKind.Import => new(IsWrite: true, MayTakeLong: true, NeedsUpgrade: true),
     };
 #pragma warning restore CS8524

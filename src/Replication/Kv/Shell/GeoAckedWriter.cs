@@ -18,6 +18,11 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
                 ? KeyRange.Key(operation.Key.ToArray())
                 : operation.Copy().Query!.Range);
         Link link = await FindAsync(options, [.. written], cancellationToken).ConfigureAwait(false);
+        if (await replica.Links!.RefusesToCopyAsync(link).ConfigureAwait(false))
+        {
+            return new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.CopyRuleUnmet, Results = [] };
+        }
+
         TransactionResult result = await writer.CommitAsync(command, options, cancellationToken).ConfigureAwait(false);
         return await ConfirmAsync(link, result.Position, cancellationToken).ConfigureAwait(false)
             ? result
@@ -31,6 +36,11 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
             .Where(operation => operation.Kind is >= KeyValueOperationKind.Put and <= KeyValueOperationKind.Append)
             .Select(operation => KeyRange.Key(operation.Key.ToArray()));
         Link link = await FindAsync(options, [.. written], cancellationToken).ConfigureAwait(false);
+        if (await replica.Links!.RefusesToCopyAsync(link).ConfigureAwait(false))
+        {
+            return new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.CopyRuleUnmet, Operations = [] };
+        }
+
         var result = await writer.CommitBatchAsync(command, options, cancellationToken).ConfigureAwait(false);
         return await ConfirmAsync(link, result.Position, cancellationToken).ConfigureAwait(false)
             ? result

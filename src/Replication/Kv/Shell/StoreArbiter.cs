@@ -7,7 +7,8 @@ using Replication.Sessions;
 
 namespace Replication.Kv.Shell;
 
-/// <summary>Arbitrates a link with two ordinary keys: the owner, and a key with a time to live as its lease.</summary>
+/// <summary>Arbitrates a link with ordinary keys: the owner, a key with a time to live as its lease, and the last
+/// abandoned switchover.</summary>
 internal static class StoreArbiter
 {
     // A node without a leader must refuse early, so that the claimant reaches another before its lease ends.
@@ -18,21 +19,41 @@ internal static class StoreArbiter
     public static async ValueTask<ArbiterClaim?> DecideAsync(
         KeyValueStore store, long link, ArbiterClaim claim, CancellationToken cancellationToken)
     {
-        (string owner, string lease) =
-            ($"replication/arbiter/{link:x16}/owner", $"replication/arbiter/{link:x16}/lease");
+        string folder = $"replication/arbiter/{link:x16}/";
+        (string owner, string lease, string abandoned) = (folder + "owner", folder + "lease", folder + "abandoned");
 
         // Owners sort by epoch, and no comparison holds for an absent key.
-        string epoch = claim.Epoch.ToString("D19", CultureInfo.InvariantCulture);
+        string epoch = Sortable(claim.Epoch);
         string claimant = $"{epoch} {claim.Cluster}";
         var isOlder = TxnCondition.Value(owner, TxnComparison.Less, epoch);
+        var isOwn = TxnCondition.Value(owner, TxnComparison.Equal, claimant);
         TransactionResult result = await CommitAsync(claim.Step switch
         {
-            ArbiterStep.Remove => new KeyValueTransaction().Then(TxnOperation.Delete(owner)),
+            ArbiterStep.Remove =>
+                new KeyValueTransaction().Then(TxnOperation.Delete(owner), TxnOperation.Delete(abandoned)),
             ArbiterStep.Create => Take(TxnCondition.Absent(owner)),
             ArbiterStep.TakeOver => Take(isOlder, TxnCondition.Absent(lease)),
-            ArbiterStep.Inherit => Take(isOlder),
-            _ => Take(TxnCondition.Value(owner, TxnComparison.Equal, claimant)),
+            ArbiterStep.Inherit when claim.Attempt == 0 => Take(isOlder),
+            ArbiterStep.Inherit => Take(isOlder, TxnCondition.Absent(abandoned)),
+            ArbiterStep.Revoke => Read(new KeyValueTransaction().If(isOlder)
+                .Then(TxnOperation.Put(owner, $"{Sortable(claim.Epoch - 1)} {Guid.Empty}"))),
+            ArbiterStep.Abandon => Abandon(TxnCondition.Absent(abandoned)),
+            _ => Take(isOwn),
         }).ConfigureAwait(false);
+        if (!result.Succeeded && claim is { Step: ArbiterStep.Inherit or ArbiterStep.Abandon, Attempt: > 0 })
+        {
+            // An earlier switchover may have been abandoned. A late request must not take back a later one.
+            result = await CommitAsync(claim.Step == ArbiterStep.Inherit
+                ? Take(isOlder, TxnCondition.Value(abandoned, TxnComparison.Less, AttemptIn(claim.Epoch - 1)))
+                : Abandon(TxnCondition.Value(abandoned, TxnComparison.Less, AttemptIn(claim.Epoch))))
+                .ConfigureAwait(false);
+        }
+
+        if (result.Succeeded && claim.Step == ArbiterStep.Revoke)
+        {
+            return claim with { Cluster = Guid.Empty, Epoch = claim.Epoch - 1 };
+        }
+
         if (result.Succeeded || result.Results[0].Items is not [var item])
         {
             return result.Succeeded && claim.Step != ArbiterStep.Remove ? claim : null;
@@ -47,13 +68,22 @@ internal static class StoreArbiter
                 ? claim with { Cluster = cluster, Epoch = held, IsExpired = result.Results[1].Items is [] }
                 : null;
 
-        KeyValueTransaction Take(params TxnCondition[] conditions) => new KeyValueTransaction().If(conditions)
-            .Then(TxnOperation.Put(owner, claimant), TxnOperation.Put(lease, "", claim.Duration))
-            .Else(TxnOperation.Get(owner), TxnOperation.Get(lease));
+        KeyValueTransaction Take(params TxnCondition[] conditions) => Read(new KeyValueTransaction().If(conditions)
+            .Then(TxnOperation.Put(owner, claimant), TxnOperation.Put(lease, "", claim.Duration)));
+
+        KeyValueTransaction Abandon(TxnCondition isNew) =>
+            Take(isOwn, isNew).Then(TxnOperation.Put(abandoned, AttemptIn(claim.Epoch)));
+
+        KeyValueTransaction Read(KeyValueTransaction change) =>
+            change.Else(TxnOperation.Get(owner), TxnOperation.Get(lease));
+
+        string AttemptIn(long primaryEpoch) => $"{Sortable(primaryEpoch)} {Sortable(claim.Attempt)}";
 
         async Task<TransactionResult> CommitAsync(KeyValueTransaction transaction) =>
             await store.CommitAsync(transaction, Options, cancellationToken).ConfigureAwait(false) is var done
             && done.Outcome == WriteOutcome.Committed ? done : throw new QuorumUnavailableException(
                 $"The arbiter could not commit ({done.Outcome}).", RejectReason.NoQuorum, done.Leader);
     }
+
+    private static string Sortable(long number) => number.ToString("D19", CultureInfo.InvariantCulture);
 }

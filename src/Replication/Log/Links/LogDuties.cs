@@ -47,14 +47,12 @@ internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> 
 
     public (HybridTimestamp After, bool IsTentative) Inspect(ReadOnlyMemory<byte> payload) => default;
 
+    protected override bool NeedsSegment(Term term) => machine.PublishedHead?.NeedsSegment(term) == true;
+
     protected override byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format)
     {
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(format, GroupFormat.Recorded);
-        return new LogUpkeep(IncarnationIn(group.Raft.CurrentTerm), entropy)
-        {
-            Upgrades = format >= GroupFormat.Upgraded,
-            IsRecorded = format == GroupFormat.Recorded,
-        }.ToPayload();
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(format, GroupFormat.Segmented);
+        return new LogUpkeep(IncarnationIn(group.Raft.CurrentTerm), entropy) { Format = format }.ToPayload();
     }
 
     private long IncarnationIn(Term term) => incarnation() + RecoveryTerms.NumberOf(term);

@@ -150,6 +150,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result)
     {
         _changes.Clear();
+        _head?.EnterTerm(context);
         if (IsForLinks(command))
         {
             ApplyForLinks(context, command.ToArray(), result);
@@ -309,7 +310,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
 
             if (_head is { IsUpgraded: true })
             {
-                _head.IsRecorded |= upkeep.IsRecorded;
+                _head.MoveTo(upkeep.Format, context, upkeep.Random);
                 _head.Size = _head.Size.CountMore(LinkEngine, _state);
             }
 

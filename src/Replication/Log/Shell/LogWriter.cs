@@ -127,6 +127,11 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
         Link? link = durability.Link is { } name
             ? await links!.FindAsync(name, cancellationToken).ConfigureAwait(false)
             : null;
+        if (link is not null && await links!.RefusesToCopyAsync(link).ConfigureAwait(false))
+        {
+            return new() { Result = new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.CopyRuleUnmet } };
+        }
+
         LogReply reply = await group.WriteAsync<LogReply>(payload, stamp, durability.Rule, ReplyOf, cancellationToken)
             .ConfigureAwait(false);
         return link is null || reply.Result.Outcome != WriteOutcome.Committed

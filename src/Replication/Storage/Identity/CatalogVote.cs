@@ -9,12 +9,14 @@ namespace Replication.Storage.Identity;
 /// <param name="AcceptedBallot">The ballot of <paramref name="Accepted"/>; 0 for none.</param>
 /// <param name="Accepted">The proposed catalog group.</param>
 /// <remarks>The file holds, little-endian: incarnation (4), both ballots (8 each), and if a proposal was accepted its
-/// group id (8) and founders. Version 2 starts with the level and <see cref="IsFounding"/> (1 each).</remarks>
+/// group id (8) and founders. Versions 2 and 3 start with the level and <see cref="IsFounding"/> (1 each).
+/// </remarks>
 internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupRecord? Accepted)
 {
     public const string FileName = "catalog-vote";
     private const int FormatVersion = 1;
     private const int LevelVersion = 2;
+    private const int StandbyVersion = 3;
 
     public static CatalogVote None { get; } = new(0, 0, null);
 
@@ -33,7 +35,7 @@ internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupReco
             return None;
         }
 
-        byte[] content = AtomicFile.Read(files, FileName, out int version, FormatVersion, LevelVersion);
+        byte[] content = AtomicFile.Read(files, FileName, out int version, FormatVersion, LevelVersion, StandbyVersion);
         using BinaryReader reader = new(new MemoryStream(content));
         CatalogVote vote = version == FormatVersion
             ? None
@@ -68,6 +70,8 @@ internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupReco
             writer.Write(MembershipCodec.Write(Accepted.Founders!));
         }
 
-        AtomicFile.Write(files, FileName, Level == ClusterLevel.None ? FormatVersion : LevelVersion, stream.ToArray());
+        int version = Level == ClusterLevel.None ? FormatVersion
+            : Level < ClusterLevel.Standby ? LevelVersion : StandbyVersion;
+        AtomicFile.Write(files, FileName, version, stream.ToArray());
     }
 }

@@ -1,3 +1,4 @@
+using KvProcesses.Processes;
 using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Upgrades;
@@ -6,6 +7,8 @@ namespace Replication.SystemTests.Upgrades;
 [Collection(nameof(UpgradeTestBase))]
 public sealed class NewestUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output, "10761f4c")
 {
+    private static readonly string[] Hold = ["--hold-upgrade", "true"];
+
     [Fact]
     public async Task Nothing_is_lost_in_a_rolling_upgrade_and_the_rollback_of_a_node()
     {
@@ -13,15 +16,26 @@ public sealed class NewestUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
         await PassGateAsync();
         Task<List<string>> inserts = StartLoad();
 
-        await RestartAsync(1, Current);
+        await StopAsync(1);
+        await StartAsync(1, Current, Hold);
         await Cluster.KillAsync(2);
-        await StartAsync(2, Current);
+        await StartAsync(2, Current, Hold);
         await RestartAsync(3, Current);
 
         // The release opens this build's directory and takes its snapshot. Then every commit needs both.
         await RestartAsync(1, Released, needsSnapshot: true);
         await StopAsync(3);
         await Cluster.MoreWritesAsync(200);
+        await StartAsync(3, Current);
+
+        // Without a hold, the last upgraded node opens the gate.
+        await RestartAsync(2, Current);
+        await RestartAsync(1, Current);
+        await Wait.UntilAsync("node 3 has passed the gate", () =>
+            Cluster.Nodes[3].Log.Recent(500).Any(line => line.Contains("formats of release 0.5")));
+        await StopAsync(3);
+        NodeStartException error = await Assert.ThrowsAsync<NodeStartException>(() => StartAsync(3, Released));
+        Assert.Matches("format version 3", error.Message);
         await StartAsync(3, Current);
 
         await AssertNothingLostAsync(inserts, 1);

@@ -18,7 +18,7 @@ namespace Replication.SystemTests.Upgrades;
 /// <remarks>A leadership transfer must end within one election timeout, also on a busy machine.</remarks>
 [Collection(nameof(UpgradeTestBase))]
 [Trait("Size", "Full")]
-public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit, bool passesGate)
+public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit)
     : UpgradeTestBase(output, commit, "--election-timeout-min", "2s", "--election-timeout-max", "4s")
 {
     private const string Link = "dr";
@@ -68,10 +68,7 @@ public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit
         await standby.KillAsync([1]);
         await standby.StartAsync(1, launch => launch with { Assembly = Current });
         await AssertCopiesAsync(client, copy, "both upgraded");
-        if (passesGate)
-        {
-            await AssertReleaseIsRefusedAsync(client);
-        }
+        await AssertReleaseIsRefusedAsync(client);
     }
 
     // Node 2 stays plain, so files also pass between encrypted and plain nodes.
@@ -223,7 +220,7 @@ public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit
         Output.WriteLine($"After {_elapsed.Elapsed.TotalSeconds:F0} s, {stage}: {load}.");
     }
 
-    public sealed class From03(ITestOutputHelper output) : PlacedUpgradeTests(output, "4b21e51e", passesGate: true);
+    public sealed class From03(ITestOutputHelper output) : PlacedUpgradeTests(output, "4b21e51e");
 
-    public sealed class From04(ITestOutputHelper output) : PlacedUpgradeTests(output, "10761f4c", passesGate: false);
+    public sealed class From04(ITestOutputHelper output) : PlacedUpgradeTests(output, "10761f4c");
 }

@@ -96,7 +96,8 @@ internal abstract class FormatGate(NodeId self)
         }
 
         Instant deadline = Instant.Never;
-        if (leads && (target > current || (current > GroupFormat.First && IsRecovered(group.Raft.CurrentTerm))))
+        Term term = group.Raft.CurrentTerm;
+        if (leads && (target > current || (current > GroupFormat.First && IsRecovered(term)) || NeedsSegment(term)))
         {
             Propose(group, turn, target);
             deadline = _proposer.ReadyAt;
@@ -126,6 +127,9 @@ internal abstract class FormatGate(NodeId self)
         _negotiation.Received(group, turn, from, report, OwnFormat(turn));
         return true;
     }
+
+    /// <summary>Tells whether the history still needs this leader's random bits, which the entry carries.</summary>
+    protected abstract bool NeedsSegment(Term term);
 
     /// <summary>Encodes the entry that moves the group to a format, and starts an epoch if one is due.</summary>
     protected abstract byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format);

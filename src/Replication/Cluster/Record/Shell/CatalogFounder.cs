@@ -70,7 +70,7 @@ internal sealed class CatalogFounder(
             CatalogVote vote = _vote with { Level = level, IsFounding = isFounding };
             await host.Changes.WriteVoteAsync(vote).WaitAsync(stopping).ConfigureAwait(false);
             (_vote, host.Groups.Level.Promised) = (vote, vote.Level);
-            host.Logger.RecordPromised(host.Self.Value);
+            host.Logger.RecordPromised(host.Self.Value, FormatLevels.ReleaseOf(level));
         }
         finally
         {

@@ -7,8 +7,9 @@ namespace Replication.Cluster.Record.Shell;
 internal static partial class RecordEvents
 {
     [LoggerMessage(5600, LogLevel.Information,
-        "Node {Node} agreed to the formats of release 0.4. Earlier releases cannot open its directory any more.")]
-    public static partial void RecordPromised(this ILogger logger, int node);
+        "Node {Node} agreed to the formats of release {Release}. Earlier releases cannot open its directory any "
+        + "more.")]
+    public static partial void RecordPromised(this ILogger logger, int node, string release);
 
     [LoggerMessage(5601, LogLevel.Error,
         "'{GroupName}' starts on the cluster's founders {Founders}, but the members are now {Members}. Give it those "

@@ -1,8 +1,10 @@
+using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
 
 namespace Replication.Geo.Merging.Shell;
 
@@ -66,10 +68,13 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
 
         (_reached, _loggedSkew) = (Reached(peer), peer.AlarmSkew);
         bool merges = replica.IsLeader && !mesh.IsPaused && peer is { AlarmSkew: 0, IsExpired: false };
-        MergePull pull = new(mesh.Self.Id, MergeProgress.Of(head).Origin, peer.Cursor, merges ? maxBytes : 0);
+        MergePull pull = new(mesh.Self.Id, MergeProgress.Of(head).Origin, peer.Cursor, merges ? maxBytes : 0)
+        {
+            Proof = peer.Proof,
+        };
         LinkMessage request = new(LinkCall.Pull, mesh.Name) { Pull = pull, PullBytes = pullBytes };
         var replies = contacts.StreamAsync(AddressIn(mesh), request, Admits, cancellationToken);
-        bool isMerging = await ReceiveAsync(replies, head, peer, _size).ConfigureAwait(false);
+        bool isMerging = await ReceiveAsync(replies, head, peer, _size, cancellationToken).ConfigureAwait(false);
         return isMerging || _refusedBytes > 0 ? BatchDelay : ProbeInterval;
 
         // A reply has at least one key, however little was asked for.
@@ -98,7 +103,8 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
 
     // Merges each batch while the next ones arrive. Returns whether any was merged.
     private async Task<bool> ReceiveAsync(
-        IAsyncEnumerable<ReadOnlyMemory<byte>> replies, GroupHead head, PeerProgress peer, BatchSize size)
+        IAsyncEnumerable<ReadOnlyMemory<byte>> replies, GroupHead head, PeerProgress peer, BatchSize size,
+        CancellationToken cancellationToken)
     {
         (Instant sentAt, int receivedBytes, bool hasMerged) = (replica.Group.Now, 0, false);
         await foreach (ReadOnlyMemory<byte> bytes in replies.ConfigureAwait(false))
@@ -113,7 +119,9 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
                 throw MeshChecks.NotAMember();
             }
 
+            await RequireIntactAsync(batch, cancellationToken).ConfigureAwait(false);
             MeshChecks.RequireCurrent(head, member, batch.Merged);
+            batch = head.Has(Feature.HistorySegments) ? batch : batch with { EndProof = null };
             if (!hasMerged)
             {
                 size.Grow();
@@ -137,6 +145,17 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
         }
 
         return hasMerged;
+    }
+
+    // The peer may have merged what this node has not applied yet.
+    private async ValueTask RequireIntactAsync(MergeBatch batch, CancellationToken cancellationToken)
+    {
+        if (replica.Head is { Geo.Mesh: not null } head
+            && MergeProgress.Of(head).HasLost(batch.Merged, batch.MergedProof)
+            && (await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false)).Mesh is not null)
+        {
+            MeshChecks.RequireIntact(replica.Head, batch.Merged, batch.MergedProof);
+        }
     }
 
     private async Task<bool> TryMergeAsync(

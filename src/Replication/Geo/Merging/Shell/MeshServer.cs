@@ -76,7 +76,8 @@ internal sealed class MeshServer(LinkedReplica replica, MeshSetup setup)
                 yield break;
             }
 
-            request = request with { Pull = batch.Pull with { After = batch.End with { Sequence = batch.Through } } };
+            MergeCursor next = batch.End with { Sequence = batch.Through };
+            request = request with { Pull = batch.Pull with { After = next, Proof = batch.EndProof } };
         }
     }
 

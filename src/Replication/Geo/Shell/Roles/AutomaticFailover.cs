@@ -23,15 +23,21 @@ internal sealed class AutomaticFailover(
     {
         ArbiterClaim owner = await arbiter.ReadAsync(link, cancellationToken).ConfigureAwait(false);
         NoteReply(owner, link.Arbiter!.LeaseDuration);
-        if (owner.Epoch > state.Epoch && owner.Cluster == link.Peer.ClusterId)
+        if (owner.Epoch > state.Epoch && owner.Cluster != replica.Environment.ClusterId)
         {
             // The other cluster may never announce that epoch, and a claim must exceed it.
             await replica.TrySetAsync(state with { Epoch = owner.Epoch }, cancellationToken).ConfigureAwait(false);
             return;
         }
 
+        if (owner.Epoch < state.Epoch)
+        {
+            // The lease that has ended is not the current primary's.
+            throw Waiting($"the arbiter knows only epoch {owner.Epoch}, and the link is in epoch {state.Epoch}.");
+        }
+
         // A claim of this cluster that has succeeded cannot be undone.
-        if ((owner.Epoch > state.Epoch && owner.Cluster == replica.Environment.ClusterId) || IsDue(link, owner))
+        if (owner.Epoch > state.Epoch || IsDue(link, owner))
         {
             await roles.TryPromoteAsync(state, link, ArbiterStep.TakeOver, cancellationToken).ConfigureAwait(false);
         }
@@ -57,7 +63,7 @@ internal sealed class AutomaticFailover(
     private bool IsDue(Link link, ArbiterClaim owner)
     {
         Instant now = replica.Group.Now;
-        PeerReply? primary = contacts.LastReplyOf(link) is { Peer.Ships: true } last
+        PeerReply? primary = contacts.Peers.LastReplyOf(link) is { Peer.Ships: true } last
             && now - last.HeardAt < link.Arbiter!.LeaseDuration ? last : null;
 
         // An arbiter of release 0.2 does not say whether the lease has ended.
@@ -74,7 +80,7 @@ internal sealed class AutomaticFailover(
         if (primary is not null)
         {
             // Only a position from after the lease's end includes every acknowledged write.
-            return replica.Includes(primary.Peer.Position.Point)
+            return replica.Includes(primary.Peer.Position)
                 ? primary.SentAt >= (_expiredAt ?? primary.SentAt)
                 : throw Waiting($"this cluster first copies through revision {primary.Peer.Position.Revision}.");
         }

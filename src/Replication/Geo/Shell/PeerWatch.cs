@@ -1,0 +1,111 @@
+using System.Collections.Concurrent;
+using Replication.Geo.State;
+using Replication.Kv;
+using Replication.Raft.Primitives;
+
+namespace Replication.Geo.Shell;
+
+/// <summary>Remembers what the other ends of a group's links said, and derives their status. Thread-safe.</summary>
+internal sealed class PeerWatch(LinkedReplica replica, RecoveryPoint recoveryPoint, LinkErrors errors)
+{
+    // A switchover that works is over sooner.
+    private static readonly TimeSpan DrainTime = TimeSpan.FromSeconds(5);
+
+    private readonly ConcurrentDictionary<long, Contact> _contacts = new(concurrencyLevel: 1, capacity: 0);
+    private readonly ConcurrentDictionary<long, PeerReply> _replies = new(concurrencyLevel: 1, capacity: 0);
+    private volatile Drain? _drain;
+
+    /// <summary>Gets how long this node has seen its cluster draining for the current switchover.</summary>
+    public TimeSpan DrainingFor
+    {
+        get
+        {
+            GeoState state = replica.State;
+            Drain? drain = _drain = state.Role != GeoRole.Draining ? null
+                : _drain is { } same && (same.Epoch, same.Attempt) == (state.Epoch, state.Attempt) ? same
+                : new(state.Epoch, state.Attempt, replica.Group.Now);
+            return replica.Group.Now - drain?.Since ?? TimeSpan.Zero;
+        }
+    }
+
+    public PeerReply? LastReplyOf(Link link) => _replies.GetValueOrDefault(link.Id);
+
+    public void Replied(Link link, PeerState peer, Instant sentAt)
+    {
+        // A standby that has stopped, or does not know its recovery point yet, may still have what it had.
+        Proof? proof = peer.Rpo is { } rpo ? new(rpo, sentAt, replica.State.Epoch, peer.Position.Revision)
+            : ProofAfter(link, peer.Position);
+        _contacts[link.Id] = new(sentAt, peer, proof);
+        _replies[link.Id] = new(sentAt, replica.Group.Now, peer);
+    }
+
+    /// <summary>Notes that the other end has lost the link, and so perhaps its data.</summary>
+    public void Forget(Link link)
+    {
+        _contacts.TryRemove(link.Id, out _);
+        _replies.TryRemove(link.Id, out _);
+    }
+
+    /// <summary>Notes a request. Its recovery point is ignored, because its age is unknown.</summary>
+    public void Requested(Link link, PeerState peer) => _contacts[link.Id] = new(
+        replica.Group.Now,
+
+        // Only the standby's leader knows a problem, and replies come from it.
+        peer with { Problem = LastReplyOf(link)?.Peer.Problem },
+        _contacts.GetValueOrDefault(link.Id)?.Proof);
+
+    /// <summary>Notes that a stream has delivered a message. On a congested line, calls may fail meanwhile.</summary>
+    public void Heard(Link link)
+    {
+        if (LastReplyOf(link) is { } last)
+        {
+            _replies.TryUpdate(link.Id, last with { HeardAt = replica.Group.Now }, last);
+        }
+    }
+
+    public LinkStatus StatusOf(Link link, GroupHead head)
+    {
+        Contact? last = _contacts.GetValueOrDefault(link.Id);
+        bool isSource = link.Name == head.Geo.SourceName;
+        long? lag = head.Geo.Role == GeoRole.Standby
+            ? (isSource && head.HasData ? last?.Peer.Position.Revision - head.Revision : null)
+            : head.Revision - last?.Peer.Needs;
+        lag = head.WritesIn(lag);
+        return new LinkStatus(link.Name, link.Peer)
+        {
+            PeerRole = last?.Peer.Role,
+            Prefix = link.Prefix,
+            Arbiter = link.Arbiter,
+            IsPaused = isSource ? link.IsPaused : last?.Peer.IsPaused == true,
+            Lag = lag < 0 ? 0 : lag,
+            Rpo = isSource ? OwnRpo(head.Geo)
+                : last?.Proof is { } proof && proof.Epoch == head.Geo.Epoch ? proof.Rpo + replica.Since(proof.At)
+                : null,
+            SinceContact = replica.Group.Now - last?.At,
+            Error = LinkHealth.OwnProblem(head, link)
+                ?? (isSource && DrainingFor > DrainTime ? LinkHealth.StuckDraining(link) : null)
+                ?? errors.Of(link, LinkJob.Arbiter) ?? errors.Of(link, LinkJob.Probe) ?? errors.Of(link, LinkJob.Copy)
+                ?? LinkHealth.PeerProblem(head.Geo, link, last?.Peer, replica.Environment.Limits),
+        };
+    }
+
+    private TimeSpan? OwnRpo(GeoState state) =>
+        state.StoppedAfter is not null && recoveryPoint.ProvenAt is { } at ? replica.Since(at) : recoveryPoint.Age;
+
+    private Proof? ProofAfter(Link link, LinkPosition at) =>
+        _contacts.GetValueOrDefault(link.Id)?.Proof is { } proof && at.Revision >= proof.Revision
+        && replica.Head is { } head && head.Check(at.Point) == StoreError.None
+        && HistorySegments.Agrees(head.Segments, at.Revision, at.SegmentId)
+            ? proof
+            : null;
+
+    private sealed record Contact(Instant At, PeerState Peer, Proof? Proof);
+
+    /// <summary>A standby's recovery point, and the epoch here and the revision there when it was asked.</summary>
+    private sealed record Proof(TimeSpan Rpo, Instant At, long Epoch, long Revision);
+
+    private sealed record Drain(long Epoch, long Attempt, Instant Since);
+}
+
+/// <summary>The last reply over a link, when it was requested, and when any reply or stream last arrived.</summary>
+internal sealed record PeerReply(Instant SentAt, Instant HeardAt, PeerState Peer);

@@ -1,0 +1,52 @@
+using Replication.Kv;
+
+namespace Replication.Geo.State;
+
+/// <summary>Says why a link whose ends can talk to each other protects nothing. Pure.</summary>
+internal static class LinkHealth
+{
+    /// <summary>Describes the role that keeps this cluster from copying; null if there is none.</summary>
+    public static string? OwnProblem(GroupHead head, Link link) => head.Geo switch
+    {
+        _ when head.Geo.SourceName != link.Name => null,
+        { Role: GeoRole.Fenced, IsFailingBack: false, StoppedAfter: long cut } =>
+            $"This cluster has stopped copying, because {link.Peer} lacks its revisions {cut + 1} to {head.Revision}, "
+            + "or cannot prove that it has them. It may have the only copy. To keep them, run 'link failover"
+            + $"{(link.Arbiter is null ? "" : " --force")}' here. To move them into a report, run 'link failback'.",
+        { Role: GeoRole.Fenced, IsFailingBack: false } =>
+            $"This cluster is fenced, and may have writes that {link.Peer} lacks. Run 'link failback' here, which "
+            + "moves them into a report.",
+        _ => null,
+    };
+
+    /// <summary>Describes what the other end last said, if that is a problem.</summary>
+    public static string? PeerProblem(GeoState state, Link link, PeerState? peer, KeyValueLimits limits)
+    {
+        if (peer is null)
+        {
+            return null;
+        }
+
+        if (!LinkRules.Ships(state, link))
+        {
+            return state.SourceName != link.Name ? $"This cluster is {state.Role}, so {link.Peer} cannot copy it."
+                : !peer.Ships ? $"{link.Peer} is {peer.Role}, not the primary. Check 'link status' there."
+                : LinkChecks.CompareLimits(peer.Limits ?? limits, limits);
+        }
+
+        return peer switch
+        {
+            // Two primaries in different epochs fence each other.
+            { Role: GeoRole.Primary } =>
+                $"{link.Peer} is a primary too. Run 'link failover --force' on the one to keep.",
+            { Role: GeoRole.Fenced } and ({ IsFailingBack: false } or { IsFailingBack: null, Needs: null }) =>
+                $"{link.Peer} is fenced and copies nothing. Check 'link status' there.",
+            { Problem: { } problem } => $"{link.Peer} cannot copy: {problem}",
+            _ => LinkChecks.CompareLimits(limits, peer.Limits ?? limits),
+        };
+    }
+
+    public static string StuckDraining(Link link) =>
+        $"Writes have stopped for a switchover that {link.Peer} has neither finished nor called off. If it stays "
+        + "away, run 'link failover' here.";
+}

@@ -1,0 +1,65 @@
+using System.Text.Json.Serialization;
+using Replication.Kv;
+
+namespace Replication.Geo.State;
+
+/// <summary>What a cluster tells the other end of a link. In a reply, it comes from a linearizable read.</summary>
+/// <param name="Role">Its role.</param>
+/// <param name="Epoch">Its epoch.</param>
+/// <param name="Position">Its position.</param>
+internal sealed record PeerState(
+    [property: JsonPropertyName("Role")] GeoRole Role,
+    [property: JsonPropertyName("Epoch")] long Epoch,
+    [property: JsonPropertyName("Position")] LinkPosition Position)
+{
+    /// <summary>Gets whether it ships changes over this link.</summary>
+    [JsonPropertyName("Ships")]
+    public bool Ships { get; init; }
+
+    /// <summary>Gets whether its position includes every acknowledged write.</summary>
+    [JsonPropertyName("IsCurrent")]
+    public bool IsCurrent { get; init; }
+
+    /// <summary>Gets the revision after which it needs the source's history; null if none yet.</summary>
+    [JsonPropertyName("Needs")]
+    public long? Needs { get; init; }
+
+    [JsonPropertyName("Primary")]
+    public ClusterAddress? Primary { get; init; }
+
+    [JsonPropertyName("Rpo")]
+    public TimeSpan? Rpo { get; init; }
+
+    [JsonPropertyName("IsPaused")]
+    public bool IsPaused { get; init; }
+
+    /// <inheritdoc cref="GroupHead.IsUpgraded"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("IsUpgraded")]
+    public bool IsUpgraded { get; init; }
+
+    /// <summary>Gets whether a fenced cluster is failing back; null if it is not fenced or does not say.</summary>
+    [JsonPropertyName("IsFailingBack")]
+    public bool? IsFailingBack { get; init; }
+
+    /// <summary>Gets why a standby's leader cannot copy.</summary>
+    [JsonPropertyName("Problem")]
+    public string? Problem { get; init; }
+
+    [JsonPropertyName("Limits")]
+    public KeyValueLimits? Limits { get; init; }
+
+    /// <inheritdoc cref="GeoState.Attempt"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("Attempt")]
+    public long Attempt { get; init; }
+
+    /// <inheritdoc cref="GeoState.Abandoned"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("Abandoned")]
+    public long Abandoned { get; init; }
+
+    /// <summary>Gets whether it copies nothing until an operator acts.</summary>
+    [JsonIgnore]
+    public bool RefusesToCopy => this is { Role: GeoRole.Primary } or { Role: GeoRole.Fenced, IsFailingBack: false };
+}
