@@ -209,6 +209,7 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         >= Probe.QuotaOfFollowerEnforced and <= Probe.SpaceReclaimed => config.HasResourceDrill,
         >= Probe.AcknowledgedByAll and <= Probe.TentativeLost => config.Subject == SubjectKind.History,
         Probe.SnapshotInstalledWhileSeeding => config is { Subject: SubjectKind.Geo, PaddingBytes: > 0 },
+        Probe.StandbyKeptOnlyCopy or Probe.SwitchoverCalledOff => config.HasLinkMishaps,
         >= Probe.RegionCut and <= Probe.DivergenceCompacted => config.Subject == SubjectKind.Geo,
         Probe.VoterReplaced => config is { SelfHealing: SelfHealingMode.On, Spares: > 0 }
             && faults.Contains(FaultKind.Wipe),

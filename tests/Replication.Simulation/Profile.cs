@@ -98,6 +98,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("nodes", PlacementProfile.DrawNodes), 1),
         (new("declarations", PlacementProfile.DrawDeclarations), 1),
         (new("etcd", GeoProfile.DrawEtcd), 1),
+        (new("mishaps", GeoProfile.DrawMishaps), 1),
     ];
 
     /// <summary>Gets the default mix.</summary>

@@ -22,6 +22,7 @@ internal sealed class SimulationRun : ClusterRun
     public static SimulationResult Execute(
         SimulationCase run, Action<string>? trace = null, RunRecording? recording = null) => run.Config.Subject switch
         {
+            SubjectKind.Geo when run.Config.HasLinkMishaps => Isolate(() => MishapRun.Execute(run, trace, recording)),
             SubjectKind.Geo => Isolate(() => GeoRun.Execute(run, trace, recording)),
             SubjectKind.Mesh => Isolate(() => MeshRun.Execute(run, trace, recording)),
             SubjectKind.Recovery => Isolate(() => LostNodesRun.Execute(run, trace)),

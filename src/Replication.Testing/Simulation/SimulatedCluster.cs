@@ -73,6 +73,10 @@ internal sealed class SimulatedCluster
     /// <summary>Gets whether the plan changes members; the settings of a shrunk run need not tell.</summary>
     public bool ChangesMembers { get; }
 
+    /// <summary>Gets whether the disks come from another cluster. The Raft oracles have not seen those logs being
+    /// written, and check nothing.</summary>
+    public bool StartsWithData { get; init; }
+
     /// <summary>Gets what the nodes run and the clients ask.</summary>
     public SimulationSubject Subject { get; }
 

@@ -69,6 +69,9 @@ internal sealed record SimulationConfig
     /// <summary>Gets whether linked stores run in etcd mode, with clients that use it.</summary>
     public bool HasEtcdClients { get; init; }
 
+    /// <summary>Gets whether linked clusters are rolled back, restored, unlinked and wrongly promoted.</summary>
+    public bool HasLinkMishaps { get; init; }
+
     /// <summary>Gets what the nodes replicate.</summary>
     public SubjectKind Subject { get; init; }
 

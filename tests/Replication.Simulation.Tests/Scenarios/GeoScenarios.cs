@@ -13,6 +13,8 @@ public sealed class GeoScenarios
     [InlineData("geo", 1)]
     [InlineData("geo", 2)]
     [InlineData("geo", 7)]
+    [InlineData("mishaps", 11)]
+    [InlineData("mishaps", 40)]
     [InlineData("etcd", 1)]
     [InlineData("etcd", 7)]
     [InlineData("mesh", 1)]
@@ -76,8 +78,9 @@ public sealed class GeoScenarios
 
     private static void StallSwitchover(GeoWorld world)
     {
+        GeoOperator.Call(world, world.West, "switchover", links => links.SwitchoverAsync(GeoWorld.Link));
+        Assert.True(world.RunFor(5_000, () => world.East.State.Role == GeoRole.Draining));
         world.Network.Cuts.Add(new(world.West, world.Sites[2]));
-        Assert.Null(Promote(world, world.West, isForced: false));
         world.RunFor(10_000);
         Assert.Equal((GeoRole.Draining, GeoRole.Standby), (world.East.State.Role, world.West.State.Role));
     }

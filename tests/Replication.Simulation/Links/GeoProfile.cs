@@ -63,6 +63,14 @@ internal static class GeoProfile
 
     public static SimulationConfig DrawEtcd(ulong seed) => Draw(seed) with { HasEtcdClients = true };
 
+    /// <summary>Draws a <see cref="MishapRun"/>. A short history makes standbys copy snapshots.</summary>
+    public static SimulationConfig DrawMishaps(ulong seed) => Draw(seed) with
+    {
+        HasLinkMishaps = true,
+        SafetyMilliseconds = 45_000,
+        OperationsPerSecond = 12,
+    };
+
     public static FailoverMode ModeOf(ulong seed) =>
         seed % 7 == 0 ? FailoverMode.None : seed % 2 == 0 ? FailoverMode.Arbiter : FailoverMode.Forced;
 }

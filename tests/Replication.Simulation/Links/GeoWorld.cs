@@ -18,11 +18,14 @@ internal sealed class GeoWorld
     public const string Link = "dr";
     public const long Millisecond = 1_000_000;
 
+    /// <summary>How often sites may get other disks in one run.</summary>
+    public const int MaxReplacements = 6;
+
     /// <summary>Starts the sites. The case is the first primary's; the others derive theirs from its seed.</summary>
     public GeoWorld(SimulationCase run, FailoverMode mode, Action<string>? trace = null, RunRecording? recording = null)
     {
         Mode = mode;
-        Timeline = new Timeline(3 * run.Config.Nodes);
+        Timeline = new Timeline((3 + (run.Config.HasLinkMishaps ? MaxReplacements : 0)) * run.Config.Nodes);
         Random = new RandomStream(run.Config.Seed, RandomPurpose.Sites);
         Network = new WideAreaNetwork(Random, isNarrow: run.Config.PaddingBytes > 0);
         East = new Site(this, "east", run, trace, recording);
@@ -65,6 +68,9 @@ internal sealed class GeoWorld
     public WideAreaNetwork Network { get; }
 
     public PrefixOracle Prefixes { get; } = new();
+
+    /// <summary>Gets when each process sent the last probe that was answered.</summary>
+    public Dictionary<NodeProcess, long> AnsweredProbes { get; } = [];
 
     public Site East { get; }
 

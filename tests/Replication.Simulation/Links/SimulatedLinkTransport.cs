@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
+using Replication.Geo.State;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
@@ -26,7 +27,14 @@ internal sealed class SimulatedLinkTransport(GeoWorld world, Site home, NodeProc
             Open(cluster, lateness, ServeAsync).IsClosed = true;
         }
 
-        return await ReceiveAsync(call).ConfigureAwait(false);
+        long sentAt = world.Timeline.Now;
+        ReadOnlyMemory<byte> reply = await ReceiveAsync(call).ConfigureAwait(false);
+        if (LinkMessage.Decode(request).Call == LinkCall.Probe)
+        {
+            world.AnsweredProbes[process] = sentAt;
+        }
+
+        return reply;
 
         async Task ServeAsync(SiteNode server, Exchange exchange) => Send(exchange, new Reply(
             await server.Links.Server.CallAsync(request, Caller, cancellationToken).ConfigureAwait(false)));

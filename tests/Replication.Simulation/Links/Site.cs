@@ -7,7 +7,9 @@ using Replication.Kv.Machine;
 using Replication.Log;
 using Replication.Log.Machine;
 using Replication.Simulation.Subjects;
+using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
+using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
 using Replication.Testing.Simulation.Probes;
@@ -20,27 +22,28 @@ internal sealed class Site
 {
     private readonly GeoWorld _world;
     private readonly SiteNode?[] _nodes;
+    private readonly Action<string>? _trace;
 
     public Site(GeoWorld world, string name, SimulationCase run, Action<string>? trace, RunRecording? recording)
     {
         (_world, Name) = (world, name);
         _nodes = new SiteNode?[run.Config.Nodes];
         Address = new([new Uri($"http://{name}")], new Guid(name[0], 0, 0, 0, 0, 0, 0, 0, 0, 0, 1));
-        Cluster = new SimulatedCluster(
-            run,
-            run.Config.Subject == SubjectKind.Streams
-                ? new LogSubject { Links = EnvironmentOf, Opened = Attach }
-                : new KeyValueSubject { Opened = Attach },
-            trace is null ? null : line => trace($"{name,-7}{line}"),
-            recording,
-            world.Timeline);
+        _trace = trace is null ? null : line => trace($"{name,-7}{line}");
+        Cluster = NewCluster(run, recording, startsWithData: false);
     }
+
+    /// <summary>Occurs when a node has published a state.</summary>
+    public event Action<GroupReplica, SiteNode, GroupHead>? Published;
 
     public string Name { get; }
 
     public ClusterAddress Address { get; }
 
-    public SimulatedCluster Cluster { get; }
+    public SimulatedCluster Cluster { get; private set; }
+
+    /// <summary>Gets when the disks were last replaced; 0 if never.</summary>
+    public long ReplacedAt { get; private set; }
 
     /// <summary>Gets the newest link state that any node has applied.</summary>
     public GeoState State { get; private set; } = GeoState.None;
@@ -56,10 +59,52 @@ internal sealed class Site
         : _nodes[_world.Random.Below(_nodes.Length)] is { Process.IsGone: false } node ? node
         : null;
 
+    /// <summary>Gets what a snapshot of all volumes would hold.</summary>
+    public SimulatedDisk[] TakeImages() => [.. Cluster.Nodes.Select(node => node.Disk.DurableImage())];
+
+    /// <summary>Ends all nodes for good, and starts the same cluster on other disks; on empty ones for null.</summary>
+    public void Replace(IReadOnlyList<SimulatedDisk>? disks)
+    {
+        SimulatedCluster old = Cluster;
+        old.Injector.HealAll();
+        foreach (SimulatedNode node in old.Nodes)
+        {
+            node.Kill();
+            node.GiveUp();
+        }
+
+        Array.Clear(_nodes);
+        (State, ReplacedAt) = (GeoState.None, old.Now);
+        SimulationCase run = new(old.Config, FaultPlan.None);
+        Cluster = NewCluster(run, recording: null, startsWithData: disks is not null);
+        Cluster.Probes.Add(old.Probes);
+        foreach (SimulatedNode node in Cluster.Nodes)
+        {
+            // The number of a start seeds its random bits.
+            node.Boots = old.Nodes[node.Number - 1].Boots + 1;
+            if (disks is not null)
+            {
+                node.Disk.StartFrom(disks[node.Number - 1]);
+            }
+
+            node.StartAt(old.Now + (_world.Random.Between(1, 1_500) * GeoWorld.Millisecond));
+        }
+    }
+
     public override string ToString() => $"{Name}: " + string.Join(
         "; ", Running.Select(node => node.Links.Status).Select(status =>
             $"{status.Role} in epoch {status.Epoch} at revision {status.Revision} "
             + string.Concat(status.Links.Select(link => link.Error))));
+
+    private SimulatedCluster NewCluster(SimulationCase run, RunRecording? recording, bool startsWithData) => new(
+        run,
+        run.Config.Subject == SubjectKind.Streams
+            ? new LogSubject { Links = EnvironmentOf, Opened = Attach }
+            : new KeyValueSubject { Opened = Attach },
+        _trace, recording, _world.Timeline)
+    {
+        StartsWithData = startsWithData,
+    };
 
     private LinkEnvironment EnvironmentOf(NodeProcess process) => new(
         Address.ClusterId,
@@ -97,6 +142,7 @@ internal sealed class Site
             if (node.Head is { } head)
             {
                 Observe(replica, node, last, head);
+                Published?.Invoke(replica, node, head);
                 last = head;
             }
         };
@@ -122,6 +168,8 @@ internal sealed class Site
         Probe? change = (State.Role, head.Geo.Role) switch
         {
             (GeoRole.Draining, GeoRole.Standby) => Probe.SwitchedOver,
+            (GeoRole.Draining, GeoRole.Primary) when head.Geo.Epoch == State.Epoch => Probe.SwitchoverCalledOff,
+            (GeoRole.Standby, GeoRole.Fenced) when head.Geo.StoppedAfter is not null => Probe.StandbyKeptOnlyCopy,
             (GeoRole.Primary, GeoRole.Fenced) => Probe.PrimaryFenced,
             (GeoRole.Fenced, GeoRole.Standby) => Probe.FailedBack,
             (GeoRole.Standby, GeoRole.Primary) when _world.Mode == FailoverMode.Forced

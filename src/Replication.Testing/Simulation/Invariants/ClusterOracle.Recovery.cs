@@ -11,6 +11,11 @@ internal sealed partial class ClusterOracle
     /// <summary>A process started from its disk.</summary>
     public void Recovered(SimulatedNode node, GroupReplica replica)
     {
+        if (_cluster.StartsWithData)
+        {
+            return;
+        }
+
         NodeView view = _nodes[node.Number];
         ShadowLog log = view.Log;
         bool hadMoreVotes = log.HardState != log.DurableHardState;

@@ -80,7 +80,13 @@ internal sealed partial class ClusterOracle
     public ShadowLog LogOf(int node) => _nodes[node].Log;
 
     /// <summary>Notes that the group has broken a rule.</summary>
-    public void Violate(string rule, string detail) => _cluster.Violate(rule, detail + _cluster.Suffix(_group));
+    public void Violate(string rule, string detail)
+    {
+        if (!_cluster.StartsWithData)
+        {
+            _cluster.Violate(rule, detail + _cluster.Suffix(_group));
+        }
+    }
 
     /// <summary>Gets the term of an entry in a node's log, durable or not; 0 if there is none.</summary>
     public long TermAt(int node, long index) => _nodes[node].Log[index].Term;
@@ -91,6 +97,11 @@ internal sealed partial class ClusterOracle
     /// <summary>A node handed changes to its log's writer, some of them of this group.</summary>
     public void Submitted(int node, IReadOnlyList<WalOperation> operations)
     {
+        if (_cluster.StartsWithData)
+        {
+            return;
+        }
+
         NodeView view = _nodes[node];
         for (int i = 0; i < operations.Count; i++)
         {
@@ -149,6 +160,11 @@ internal sealed partial class ClusterOracle
     /// <summary>A node is about to send a message: what it speaks of must be durable here.</summary>
     public void Sending(int node, PeerMessage message)
     {
+        if (_cluster.StartsWithData)
+        {
+            return;
+        }
+
         if (message is not RaftPeerMessage { Message: var raft })
         {
             if (message is ForwardedProposal)
@@ -211,6 +227,11 @@ internal sealed partial class ClusterOracle
     /// <summary>A turn of a node ended.</summary>
     public void TurnEnded(SimulatedNode node, GroupReplica replica)
     {
+        if (_cluster.StartsWithData)
+        {
+            return;
+        }
+
         RaftStatus status = replica.Group.Raft;
         LogId applied = replica.Group.AppliedId;
         NodeView view = _nodes[node.Number];
@@ -274,6 +295,11 @@ internal sealed partial class ClusterOracle
     /// it must be committed.</summary>
     public void TurnFailed(int node, GroupReplica replica)
     {
+        if (_cluster.StartsWithData)
+        {
+            return;
+        }
+
         NodeView view = _nodes[node];
 
         // Nothing is applied before the turn's writes are handed over: the log is known up to the commit index.
@@ -287,6 +313,11 @@ internal sealed partial class ClusterOracle
     public void Applied(int node, LogId id, HybridTimestamp timestamp, ReadOnlySpan<byte> command,
         ReadOnlySpan<byte> result)
     {
+        if (_cluster.StartsWithData)
+        {
+            return;
+        }
+
         _applied.Applied(node, id, timestamp, command, result);
         if (_nodes[node].Log[id.Index.Value].Term != id.Term.Value)
         {

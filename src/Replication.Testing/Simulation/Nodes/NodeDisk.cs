@@ -190,6 +190,9 @@ internal sealed class NodeDisk
         _disk.RestoreFrom(new SimulatedDisk(0));
     }
 
+    /// <summary>Gives a disk that no process has used the content of another.</summary>
+    public void StartFrom(SimulatedDisk image) => _disk.RestoreFrom(image);
+
     /// <summary>Keeps what a power loss at this moment would leave.</summary>
     public void TakeBackup() => _backup = _disk.DurableImage();
 
@@ -236,7 +239,7 @@ internal sealed class NodeDisk
     }
 
     /// <summary>Gets the disk as a power loss at this moment leaves it in the worst case.</summary>
-    public IFileSystem DurableImage()
+    public SimulatedDisk DurableImage()
     {
         SimulatedDisk image = _disk.DurableImage();
         image.MakeReadable();

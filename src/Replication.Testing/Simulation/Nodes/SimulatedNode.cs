@@ -72,8 +72,8 @@ internal sealed partial class SimulatedNode : SimulationActor
 
     public bool IsAlive => Process is not null;
 
-    /// <summary>Gets how many processes have ended here.</summary>
-    public int Boots { get; private set; }
+    /// <summary>Gets or sets how many processes have ended here.</summary>
+    public int Boots { get; set; }
 
     /// <summary>Gets a value indicating whether the node can never start again: its disk is lost or damaged.</summary>
     public bool IsLost { get; private set; }

@@ -309,6 +309,12 @@ internal enum Probe
     /// <summary>A fenced cluster became the standby.</summary>
     FailedBack,
 
+    /// <summary>A standby stopped, because its source had lost writes.</summary>
+    StandbyKeptOnlyCopy,
+
+    /// <summary>A primary took writes again after a switchover was called off.</summary>
+    SwitchoverCalledOff,
+
     /// <summary>A complete divergence report was read.</summary>
     DivergenceListed,
 

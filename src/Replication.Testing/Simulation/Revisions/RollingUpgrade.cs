@@ -27,13 +27,16 @@ internal sealed class RollingUpgrade : SimulationActor
     /// it.</summary>
     public bool Holds(SimulatedNode node) =>
         _cluster.Config.Seed % 4 == 3 && node.Boots == 0
-        && _cluster.Config is { HasEtcdClients: false, IsPlaced: false, HasTightDisks: false, HasStampingClients: false };
+        && _cluster.Config is { HasEtcdClients: false, IsPlaced: false, HasTightDisks: false }
+        && _cluster.Config is { HasStampingClients: false, HasLinkMishaps: false };
 
     /// <summary>Gets what a starting replica knows of the cluster's level. A third of the seeds never has the record,
     /// a third has it as soon as all nodes agree, and in the rest a node learns of it when it restarts.</summary>
     public NodeLevel LevelOf(SimulatedNode node)
     {
-        ulong mode = _cluster.Config.HasTightDisks || _cluster.Config.HasStampingClients ? 1 : _cluster.Config.Seed / 4 % 3;
+        SimulationConfig config = _cluster.Config;
+        ulong mode =
+            config.HasTightDisks || config.HasStampingClients || config.HasLinkMishaps ? 1 : config.Seed / 4 % 3;
         if (mode == 0 || (mode == 2 && node.Boots == 0)
             || _cluster.Nodes.Any(each => !HasEnabled(each.Number) || Holds(each)))
         {
@@ -41,7 +44,11 @@ internal sealed class RollingUpgrade : SimulationActor
         }
 
         _hasRecord = true;
-        return new() { Promised = ClusterLevel.Record, Recorded = ClusterLevel.Record };
+
+        // Some clusters stay at release 0.4, so that links join different levels.
+        ClusterLevel level =
+            config.Seed / 12 % 4 == 3 && !config.HasLinkMishaps ? ClusterLevel.Record : FormatLevels.Newest;
+        return new() { Promised = level, Recorded = level };
     }
 
     public void Begin()
@@ -59,9 +66,9 @@ internal sealed class RollingUpgrade : SimulationActor
     /// <summary>Checks an applied entry that turns revisions on or upgrades the format.</summary>
     public void GateApplied(StoreCommandKind kind)
     {
-        if (kind == StoreCommandKind.UpgradeToRecorded && !_hasRecord)
+        if (kind is StoreCommandKind.UpgradeToRecorded or StoreCommandKind.BeginSegment && !_hasRecord)
         {
-            _cluster.Violate(Rule, "the store has format 5, but the cluster has no record");
+            _cluster.Violate(Rule, "the store has format 5 or 6, but the cluster has no record");
         }
 
         // A node that was removed for a while need not have agreed.
