@@ -139,6 +139,12 @@ internal sealed class StoreRebuild(LsmEngine engine, GroupRecord record, GroupRe
         history.Restart(context);
         if (head.IsPrimary)
         {
+            // A standby may have the real next revision.
+            if (head.Segments is not [])
+            {
+                head.BeginSegment(HistorySegments.IdOf(Random.Shared.NextInt64(), head.Revision));
+            }
+
             // Clients watch from the revision that they have just read, so it needs a record.
             head.Revision++;
             history.Append(context, [], 0);

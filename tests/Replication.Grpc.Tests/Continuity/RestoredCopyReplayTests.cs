@@ -22,7 +22,8 @@ public sealed class RestoredCopyReplayTests
         Term recovered = new(10_000_000_001);
         GroupReport report = new("c");
 
-        LogHead head = Replay(new(recovered, new(1)), new LogUpkeep(2, 7) { Format = GroupFormat.Upgraded }.ToPayload(), report);
+        LogHead head =
+            Replay(new(recovered, new(1)), new LogUpkeep(2, 7) { Format = GroupFormat.Upgraded }.ToPayload(), report);
 
         Assert.True(head.Geo.IsRestoring);
         Assert.Contains("serves nothing", Assert.Single(report.Warnings), StringComparison.Ordinal);

@@ -14,7 +14,7 @@ public sealed class GeoScenarios
     [InlineData("geo", 2)]
     [InlineData("geo", 7)]
     [InlineData("mishaps", 11)]
-    [InlineData("mishaps", 40)]
+    [InlineData("mishaps", 27051180)]
     [InlineData("etcd", 1)]
     [InlineData("etcd", 7)]
     [InlineData("mesh", 1)]

@@ -79,6 +79,22 @@ public sealed class OnePrimaryScenarios
     });
 
     [Fact]
+    public Task A_link_that_fencing_adds_again_keeps_its_arbiter() => Play(scene =>
+    {
+        scene.Cut(scene.East, scene.West);
+        scene.Cut(scene.East, scene.Arbiter);
+        Assert.True(scene.World.RunFor(20_000, () => scene.West.State.Role == GeoRole.Primary));
+        scene.Operate(scene.East, links => links.DeleteAsync(Name));
+        scene.Reconnect();
+        scene.Wait(6);
+        scene.Operate(scene.East, links => links.FailbackAsync(Name));
+
+        Assert.Matches(
+            "arbiter refused",
+            Assert.Throws<LinkException>(() => scene.Operate(scene.East, at => at.FailoverAsync(Name))).Message);
+    }, FailoverMode.Arbiter);
+
+    [Fact]
     public Task A_fenced_cluster_saves_its_report_although_it_cannot_be_linked_again() => Play(scene =>
     {
         scene.Cut(scene.East, scene.West);
@@ -160,7 +176,7 @@ public sealed class OnePrimaryScenarios
 
         // A late copy of the request has no effect, but the next attempt works.
         Assert.Equal(GeoRole.Primary, Drain(scene));
-        scene.World.Network.TimePerByte = 0;
+        scene.World.Network.Stalls = 0;
         scene.Wait(3);
         Assert.Equal(TimeSpan.Zero, scene.Ask(scene.West, links => links.SwitchoverAsync(Name)).Rpo);
     }, mode);
@@ -180,10 +196,10 @@ public sealed class OnePrimaryScenarios
         },
         mode);
 
-    // The primary stops with a write that takes minutes to arrive.
+    // The primary stops with a write that does not arrive.
     private static void StartSwitchover(LinkScene scene)
     {
-        scene.World.Network.TimePerByte = 1_000_000_000;
+        scene.World.Network.Stalls = 1;
         scene.Write(scene.East, "a");
         Assert.Equal(GeoRole.Draining, Drain(scene));
     }

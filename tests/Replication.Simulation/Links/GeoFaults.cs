@@ -29,6 +29,7 @@ internal sealed class GeoFaults(GeoWorld world, GeoOperator commands)
         if (world.Random.Chance(0.025))
         {
             commands.Promote(world.Find(GeoRole.Standby), isForced: false);
+            MaybeStallStreams(world);
         }
 
         if (world.Random.Chance(0.003))
@@ -105,6 +106,17 @@ internal sealed class GeoFaults(GeoWorld world, GeoOperator commands)
                 world.Network.Cuts.Add(cut);
                 world.After(milliseconds, () => world.Network.Cuts.Remove(cut));
             }
+        }
+    }
+
+    /// <summary>May stop the streams, but not the calls, in the middle of a switchover that has just begun.</summary>
+    public static void MaybeStallStreams(GeoWorld world)
+    {
+        if (world.Random.Chance(0.3))
+        {
+            long from = world.Random.LogBetween(10, 800);
+            world.After(from, () => world.Network.Stalls++);
+            world.After(from + world.Random.Between(4_500, 7_000), () => world.Network.Stalls--);
         }
     }
 

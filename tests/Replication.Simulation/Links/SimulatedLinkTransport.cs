@@ -69,6 +69,7 @@ internal sealed class SimulatedLinkTransport(GeoWorld world, Site home, NodeProc
         {
             await SimulatedCallback.DelayAsync(server.Process, message.Length * world.Network.TimePerByte)
                 .ConfigureAwait(false);
+            exchange.IsClosed |= world.Network.Stalls > 0;
             Send(exchange, new Reply(message));
             if (exchange.IsClosed)
             {

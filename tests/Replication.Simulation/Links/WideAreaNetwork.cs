@@ -22,6 +22,9 @@ internal sealed class WideAreaNetwork(RandomStream random, bool isNarrow)
     /// <summary>Gets or sets the time that a stream needs per byte. Slow links prolong a snapshot.</summary>
     public long TimePerByte { get; set; } = random.LogBetween(isNarrow ? 30_000 : 1_000, 60_000);
 
+    /// <summary>Gets or sets how many faults keep streams from delivering anything.</summary>
+    public int Stalls { get; set; }
+
     /// <summary>Draws how long a message takes; null if it is lost.</summary>
     public long? DelayOf(Site from, Site to, bool isReply)
     {

@@ -2,6 +2,7 @@ using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Kv;
+using Replication.Kv.History;
 using Replication.Primitives;
 
 namespace Replication.Tests.Geo;
@@ -112,6 +113,38 @@ public sealed class LinkTruthTests : IAsyncLifetime
         Assert.Equal(3, (await east.DumpAsync()).Length);
         Assert.True(west.Host.FindGroup(TestCluster.Store)!.Duties!.Machine.PublishedHead is
             { Segments: [], Geo.Predecessors: null });
+    }
+
+    [Fact]
+    public async Task An_arbiter_that_cannot_record_an_abandonment_is_not_asked_to()
+    {
+        (Site east, Site west) = (await _sites.AddAsync("east"), await _sites.AddAsync("west"));
+        Site third = await _sites.AddAsync("third", configure: at => at.MaxLevel = Cluster.Levels.ClusterLevel.Record);
+        LinkArbiter arbiter = new(third.Address, TestCluster.Store, TimeSpan.FromMinutes(1));
+        await west.FollowAsync(east, west.From(east) with { Arbiter = arbiter });
+        long? attempt = null;
+        west.OnCall = call => Task.FromResult(attempt = call.Call == LinkCall.Drain ? call.Attempt : attempt);
+
+        await west.Links.SwitchoverAsync(Site.Link);
+
+        Assert.Equal(0, attempt);
+    }
+
+    [Fact]
+    public void A_primary_that_was_recovered_while_draining_resumes_only_by_a_promotion()
+    {
+        Link link = new(Site.Link, 1, new([]), new([]), []);
+        StoreHead head = new()
+        {
+            Incarnation = 1,
+            Geo = new(2, GeoRole.Draining, 1, [link], []) { SourceName = link.Name, Attempt = 1 },
+        };
+        PeerState standby = new(GeoRole.Standby, 1, new([], 0, 0)) { Abandoned = 1 };
+        Assert.True(LinkRules.IsCalledOff(head.Geo, link, standby));
+
+        head.Recovered(incarnation: 2);
+
+        Assert.False(LinkRules.IsCalledOff(head.Geo, link, standby));
     }
 
     [Fact]

@@ -104,7 +104,7 @@ public sealed class RecordedFormatTests : BackupTestBase
         await Store.PutAsync("full", "1");
         await BackUpAsync();
 
-        // This is what the leader of a linked store proposes in a new term.
+        // This is what a new leader proposes.
         var gate = StoreCommand.Of(StoreCommandKind.BeginSegment, 7, 1, 64, 1000, 0, 1000, 6);
         await Source.FindGroup("kv")!.Client.ProposeAsync(gate.ToPayload(), default);
         long revision = (await Store.PutAsync("increment", "1")).Revision;

@@ -16,10 +16,12 @@ internal sealed class LinkErrors(LinkedReplica replica)
 {
     private readonly ConcurrentDictionary<(long Link, LinkJob Job), string> _errors = new(1, 0);
 
-    public string? Of(Link link, LinkJob job) =>
-        job != LinkJob.Copy || (link.Name == replica.State.SourceName && replica.IsLeader && !link.IsPaused)
-            ? _errors.GetValueOrDefault((link.Id, job))
-            : null;
+    public string? Of(Link link, LinkJob job) => job switch
+    {
+        LinkJob.Copy when link.Name != replica.State.SourceName || !replica.IsLeader || link.IsPaused => null,
+        LinkJob.Arbiter when link.Arbiter is null => null,
+        _ => _errors.GetValueOrDefault((link.Id, job)),
+    };
 
     public void Set(Link? link, LinkJob job, string message) => _errors[(link?.Id ?? 0, job)] = message;
 

@@ -83,9 +83,9 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
             // The other cluster may have lost the link, and still act as the primary that this one has replaced.
             LinkMessage request = new(LinkCall.Probe, link.Name)
             {
-                Predecessor = contacts.Errors.Of(link, LinkJob.Probe) is null
-                    ? null
-                    : state.Predecessors?.FirstOrDefault(record => record.Link.Peer.ClusterId == link.Peer.ClusterId),
+                Predecessor = contacts.Errors.Of(link, LinkJob.Probe) is not null
+                    && state.Predecessors?.FirstOrDefault(each => each.Link.Peer.ClusterId == link.Peer.ClusterId)
+                        is { } record ? record with { Link = link } : null,
             };
             PeerState peer = (await contacts.CallAsync(link, request, stop).ConfigureAwait(false)).Sender!;
             if (replica.IsLeader)

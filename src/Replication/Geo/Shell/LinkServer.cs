@@ -105,11 +105,9 @@ internal sealed class LinkServer(
                 }
 
                 return reply with { Profile = replica.Profile };
-            case { Call: LinkCall.Arbitrate, Claim.Step: ArbiterStep.Abandon } when !replica.KeepsRecords:
-                // A member that runs release 0.4 would let the standby inherit all the same.
-                throw new LinkException(
-                    LinkError.Incompatible, "The arbiter must finish its upgrade to release 0.5 to call it off.");
             case { Call: LinkCall.Arbitrate, Claim: { Epoch: >= 0 } claim } when claim.Cluster == request.From:
+                // A member that runs release 0.4 would ignore an abandonment. The reply's attempt shows that none does.
+                claim = replica.KeepsRecords ? claim : claim with { Attempt = 0 };
                 ArbiterClaim? owner =
                     await replica.Data.ArbitrateAsync(request.LinkId, claim, cancellationToken).ConfigureAwait(false);
                 return reply with

@@ -137,22 +137,41 @@ internal abstract record GroupHead : IEngineMetadata
     {
         IsUpgraded |= format >= GroupFormat.Upgraded;
         IsRecorded |= format >= GroupFormat.Recorded;
-        if (format < GroupFormat.Segmented)
-        {
-            return;
-        }
-
-        (IsSegmented, Segments) = (true, Segments is [] ? HistorySegments.Anonymous : Segments);
-        if (IsPrimary)
+        IsSegmented |= format >= GroupFormat.Segmented;
+        Segments = IsSegmented && Segments is [] ? HistorySegments.Anonymous : Segments;
+        if (IsPrimary && Segments is not [])
         {
             _segmentTerm = _randomTerm = context.Id.Term.Value;
             BeginSegment(HistorySegments.IdOf(random, context.Id.Index.Value));
         }
     }
 
+    /// <summary>Notes a quorum recovery. A draining primary may have lost the end of its switchover and later writes,
+    /// so only a promotion may let it write again.</summary>
+    public void Recovered(long incarnation)
+    {
+        if (incarnation > Incarnation && Geo.Attempt > 0)
+        {
+            Geo = Geo with { Attempt = 0, Version = Geo.Version + 1 };
+        }
+
+        Incarnation = Math.Max(Incarnation, incarnation);
+    }
+
+    public void BeginSegment(long id)
+    {
+        Segments = HistorySegments.Begin(Segments, id, Revision);
+        if (IsSegmented && Geo.Mesh is not null && Progress.Merge is { } merge)
+        {
+            Progress = Progress with
+            {
+                Merge = merge with { Segments = HistorySegments.Begin(merge.Segments, id, merge.Sequence) },
+            };
+        }
+    }
+
     /// <summary>Starts a segment before the first entry of a term is executed.</summary>
-    /// <remarks>Writes need not wait for the leader's random bits. Until those follow, the entry's time is the id.
-    /// </remarks>
+    /// <remarks>It covers the writes that did not wait for the leader's random bits, such as expiries.</remarks>
     public void EnterTerm(in ApplyContext context)
     {
         if (context.Id.Term.Value != _segmentTerm && Segments is not [] && IsPrimary)
@@ -162,10 +181,10 @@ internal abstract record GroupHead : IEngineMetadata
         }
     }
 
-    /// <summary>Tells whether another cluster copies this history, and the leader of a term has not named its segment.
-    /// </summary>
-    public bool NeedsSegment(Term term) =>
-        term.Value != _randomTerm && IsSegmented && IsPrimary && (Geo.Links.Length > 0 || Geo.Mesh is not null);
+    /// <summary>Tells whether the leader of a term must still give its random bits. An idle group without links is
+    /// spared the entry.</summary>
+    public bool NeedsSegment(Term term, bool hasWrites) => term.Value != _randomTerm && Segments is not [] && IsPrimary
+        && (hasWrites || Geo.Links.Length > 0);
 
     /// <summary>Takes the segments of copied changes, which are null if the source has no identity.</summary>
     public void ContinueSegments(HistorySegment[]? received, long from, long through)
@@ -274,18 +293,6 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Reads one such field. A field that was not stored keeps its default.</summary>
     protected virtual void ReadUpgradedField(long[] field) => throw new NewerFormatException(
         $"The state has field {field.FirstOrDefault()}, which this release does not know. Upgrade this node.");
-
-    private void BeginSegment(long id)
-    {
-        Segments = HistorySegments.Begin(Segments, id, Revision);
-        if (IsSegmented && Geo.Mesh is not null && Progress.Merge is { } merge)
-        {
-            Progress = Progress with
-            {
-                Merge = merge with { Segments = HistorySegments.Begin(merge.Segments, id, merge.Sequence) },
-            };
-        }
-    }
 }
 
 /// <summary>A history, and the point at which it branched from the one before.</summary>

@@ -52,7 +52,13 @@ internal static class LinkRules
             return null;
         }
 
-        Link link = end with { Name = state.Find(end.Name) is null ? end.Name : SpareName(end), Arbiter = null };
+        Link link = end with { Name = state.Find(end.Name) is null ? end.Name : SpareName(end) };
+        if (state.ArbitratedLink is not null && link.Arbiter is not null)
+        {
+            // Both ends must agree on the arbiter. Another id makes the failback register this one anew.
+            link = link with { Id = link.Id ^ 1, Arbiter = null };
+        }
+
         return Fence(state.With(link), link, record.Epoch);
     }
 

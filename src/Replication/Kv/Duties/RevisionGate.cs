@@ -26,7 +26,8 @@ internal sealed class RevisionGate(
     protected override bool IsRecovered(Term term) =>
         (machine.PublishedHead?.Incarnation ?? 1) < environment.IncarnationIn(term);
 
-    protected override bool NeedsSegment(Term term) => machine.PublishedHead?.NeedsSegment(term) == true;
+    protected override bool NeedsSegment(Term term, bool hasWrites) =>
+        machine.PublishedHead?.NeedsSegment(term, hasWrites) == true;
 
     protected override byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format)
     {

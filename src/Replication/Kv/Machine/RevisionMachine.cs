@@ -305,7 +305,7 @@ internal sealed class RevisionMachine
             }
         }
 
-        Head.Incarnation = Math.Max(Head.Incarnation, incarnation);
+        Head.Recovered(incarnation);
     }
 
     private void Expire(in ApplyContext context, long[] pairs)

@@ -37,7 +37,7 @@ internal static class StoreArbiter
             ArbiterStep.Inherit => Take(isOlder, TxnCondition.Absent(abandoned)),
             ArbiterStep.Revoke => Read(new KeyValueTransaction().If(isOlder)
                 .Then(TxnOperation.Put(owner, $"{Sortable(claim.Epoch - 1)} {Guid.Empty}"))),
-            ArbiterStep.Abandon => Abandon(TxnCondition.Absent(abandoned)),
+            ArbiterStep.Abandon when claim.Attempt > 0 => Abandon(TxnCondition.Absent(abandoned)),
             _ => Take(isOwn),
         }).ConfigureAwait(false);
         if (!result.Succeeded && claim is { Step: ArbiterStep.Inherit or ArbiterStep.Abandon, Attempt: > 0 })

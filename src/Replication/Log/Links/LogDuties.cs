@@ -47,7 +47,8 @@ internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> 
 
     public (HybridTimestamp After, bool IsTentative) Inspect(ReadOnlyMemory<byte> payload) => default;
 
-    protected override bool NeedsSegment(Term term) => machine.PublishedHead?.NeedsSegment(term) == true;
+    protected override bool NeedsSegment(Term term, bool hasWrites) =>
+        machine.PublishedHead?.NeedsSegment(term, hasWrites) == true;
 
     protected override byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format)
     {

@@ -320,7 +320,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
                 _head.BeginEpoch(upkeep.Random, previous);
             }
 
-            _head?.Incarnation = Math.Max(_head.Incarnation, upkeep.Incarnation);
+            _head?.Recovered(upkeep.Incarnation);
         }
         else if ((_head ?? LogHead.TryCreate(LinkCommand.TryRead(command), _state, context.Timestamp)) is { } head)
         {

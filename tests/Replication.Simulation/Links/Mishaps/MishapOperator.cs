@@ -47,6 +47,7 @@ internal sealed class MishapOperator(GeoWorld world, CopyOracle oracle)
                 break;
             case >= 72 and < 100:
                 GeoOperator.Call(world, world.Find(GeoRole.Standby), "switchover", at => at.SwitchoverAsync(Link));
+                GeoFaults.MaybeStallStreams(world);
                 break;
             case >= 100 and < 103:
                 int epoch = (site.Leader?.Head?.HighestEpoch ?? 0) + 2;

@@ -21,6 +21,7 @@ internal abstract class FormatGate(NodeId self)
     private readonly LeaderProposer _proposer = new() { GoesFirst = true };
     private readonly FormatNegotiation _negotiation = new(self);
     private Term _term;
+    private Term _segmentTerm;
     private Instant _warnAt;
     private Instant? _firstWaitEndsAt;
     private int _announced;
@@ -62,10 +63,10 @@ internal abstract class FormatGate(NodeId self)
         return $"{(nodes.Length == 1 ? "node" : "nodes")} {string.Join(", ", nodes)}";
     }
 
-    /// <summary>Writes wait for a new epoch, for the entry that starts the first one, and, so that the first write to
+    /// <summary>Writes wait for a new epoch or segment, for the gate's first entry, and, so that the first write to
     /// a new group already has the newest format, briefly for the members' replies.</summary>
     public bool HoldsWrites(ReplicaGroup group, TurnContext turn) => _isHolding = Format > GroupFormat.First
-        ? IsRecovered(group.Raft.CurrentTerm)
+        ? IsRecovered(group.Raft.CurrentTerm) || AwaitsSegment(group)
         : _term != group.Raft.CurrentTerm
             ? Agrees(turn) || IsRecovered(group.Raft.CurrentTerm)
             : _proposer.IsInFlight || IsNewGroupWaiting(group, turn);
@@ -97,10 +98,16 @@ internal abstract class FormatGate(NodeId self)
 
         Instant deadline = Instant.Never;
         Term term = group.Raft.CurrentTerm;
-        if (leads && (target > current || (current > GroupFormat.First && IsRecovered(term)) || NeedsSegment(term)))
+        if (leads && (target > current || (current > GroupFormat.First && IsRecovered(term))))
         {
             Propose(group, turn, target);
             deadline = _proposer.ReadyAt;
+        }
+        else if (_segmentTerm != term && group.Raft.Role == RaftRole.Leader && NeedsSegment(term, _isHolding))
+        {
+            // It needs no applied state, and so commits together with the leader's first entry.
+            _segmentTerm = term;
+            Propose(group, turn, current);
         }
         else if (leads && IsNewGroupWaiting(group, turn))
         {
@@ -129,10 +136,27 @@ internal abstract class FormatGate(NodeId self)
     }
 
     /// <summary>Tells whether the history still needs this leader's random bits, which the entry carries.</summary>
-    protected abstract bool NeedsSegment(Term term);
+    protected abstract bool NeedsSegment(Term term, bool hasWrites);
 
     /// <summary>Encodes the entry that moves the group to a format, and starts an epoch if one is due.</summary>
     protected abstract byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format);
+
+    // The entry is tried once per term. If it fails, the writes go ahead in a segment whose id is their time.
+    private bool AwaitsSegment(ReplicaGroup group)
+    {
+        Term term = group.Raft.CurrentTerm;
+        if (!NeedsSegment(term, hasWrites: true))
+        {
+            return false;
+        }
+
+        if (_segmentTerm != term && !_isHolding)
+        {
+            group.Slot.Wake();
+        }
+
+        return _segmentTerm != term || _proposer.IsInFlight;
+    }
 
     private int OwnFormat(TurnContext turn) => FormatNegotiation.Supported(turn, self, AllowedFormat);
 

@@ -40,6 +40,12 @@ internal sealed class ArbiterLease(LinkedReplica replica, LinkContacts contacts)
             LinkError.NotFound,
             $"The arbiter has no record of link '{link.Name}', so it cannot fail over. Update or delete the link.");
 
+    /// <summary>Tells whether the arbiter can record that a switchover is abandoned, without renewing anything.
+    /// </summary>
+    public async ValueTask<bool> RecordsAbandonmentAsync(Link link, CancellationToken cancellationToken) =>
+        await ClaimAsync(link, ArbiterStep.Renew, epoch: 0, cancellationToken, attempt: 1).ConfigureAwait(false)
+            is { Attempt: 1 };
+
     public bool IsOwn(ArbiterClaim? owner, long epoch) =>
         owner?.Cluster == replica.Environment.ClusterId && owner.Epoch == epoch;
 

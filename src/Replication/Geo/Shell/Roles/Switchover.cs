@@ -106,7 +106,12 @@ internal sealed class Switchover(LinkedReplica replica, LinkContacts contacts, A
             return;
         }
 
-        // An arbiter that does not echo the attempt has only renewed the lease.
+        // An older arbiter would take the request for a renewal, and keep a failover from ever ending this.
+        if (!await arbiter.RecordsAbandonmentAsync(link, cancellationToken).ConfigureAwait(false))
+        {
+            return;
+        }
+
         ArbiterClaim? owner = await arbiter
             .ClaimAsync(link, ArbiterStep.Abandon, state.Epoch, cancellationToken, state.Attempt).ConfigureAwait(false);
         if (arbiter.IsOwn(owner, state.Epoch) && owner!.Attempt == state.Attempt)
@@ -169,12 +174,14 @@ internal sealed class Switchover(LinkedReplica replica, LinkContacts contacts, A
     // From the request on, a failure does not mean that the clusters are as they were.
     private async Task<PeerState> DrainAndPromoteAsync(Link link, PeerState before, CancellationToken cancellationToken)
     {
+        bool mayCallOff = replica.KeepsRecords && (link.Arbiter is null
+            || await arbiter.RecordsAbandonmentAsync(link, cancellationToken).ConfigureAwait(false));
         PeerState? source = null;
         try
         {
             LinkMessage request = new(LinkCall.Drain, link.Name)
             {
-                Attempt = replica.KeepsRecords ? Math.Max(replica.State.Abandoned, before.Abandoned) + 1 : 0,
+                Attempt = mayCallOff ? Math.Max(replica.State.Abandoned, before.Abandoned) + 1 : 0,
             };
             source = (await contacts.CallAsync(link, request, cancellationToken).ConfigureAwait(false)).Sender!;
             await FinishAsync(link, source, cancellationToken).ConfigureAwait(false);
