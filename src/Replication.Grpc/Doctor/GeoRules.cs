@@ -25,7 +25,8 @@ internal static class GeoRules
                 $"{subject} is fenced. This cluster may have writes that the primary lacks, so it serves no writes "
                     + $"and copies nothing until it has failed back. {link.Error}".TrimEnd(),
                 $"Run 'replication link failback {arguments}', which moves those writes into a divergence report. If "
-                    + "a failback is already copying, wait for it.");
+                    + "a failback is already copying, wait for it. If it is the primary that has lost writes, or there "
+                    + "is none, follow the evidence instead: a failover to this cluster keeps its writes.");
         }
 
         var rpo = TimeSpan.FromMilliseconds(link.RpoMs);

@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Primitives;
@@ -44,6 +43,22 @@ public sealed class OnlyCopyScenarios
         Assert.Equal("x0 x1 x2", scene.Read(scene.East, scene.Ask(scene.East, links => links.FailbackAsync(Name))));
         Assert.Equal("a b c", scene.Read(scene.East));
     }, mode);
+
+    [Fact]
+    public Task After_a_rollback_past_a_rehearsal_both_ends_name_the_same_cluster_to_promote() => Play(scene =>
+    {
+        SimulatedDisk[] images = scene.East.TakeImages();
+        Rehearse(scene);
+        scene.Write(scene.East, "a");
+        scene.Wait(2);
+        scene.East.Replace(images);
+        scene.Wait(8);
+
+        Assert.Equal((GeoRole.Fenced, GeoRole.Standby), scene.Roles);
+        Assert.Matches("^Neither .*'link failover' there", StatusOf(scene.East).Error);
+        Assert.Matches("^Neither .*'link failover' here", StatusOf(scene.West).Error);
+        Assert.Null(StatusOf(scene.West).Lag);
+    });
 
     [Fact]
     public Task A_write_is_not_confirmed_by_another_at_its_revision() => Play(scene =>

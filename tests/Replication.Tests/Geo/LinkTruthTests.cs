@@ -3,7 +3,7 @@ using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Kv.History;
-using Replication.Primitives;
+using Replication.Transfer;
 
 namespace Replication.Tests.Geo;
 
@@ -112,7 +112,20 @@ public sealed class LinkTruthTests : IAsyncLifetime
 
         Assert.Equal(3, (await east.DumpAsync()).Length);
         Assert.True(west.Host.FindGroup(TestCluster.Store)!.Duties!.Machine.PublishedHead is
-            { Segments: [], Geo.Predecessors: null });
+        { Segments: [], Geo.Predecessors: null });
+    }
+
+    [Fact]
+    public async Task An_import_does_not_wait_for_a_standby()
+    {
+        (Site east, Site west) = (await _sites.AddAsync("east"), await _sites.AddAsync("west"));
+        await west.FollowAsync(east);
+        int attempts = 0;
+
+        await Assert.ThrowsAsync<NotPrimaryException>(
+            () => Import.RetryAsync(() => west.Store.PutAsync($"{++attempts}", ""), default));
+
+        Assert.Equal(1, attempts);
     }
 
     [Fact]

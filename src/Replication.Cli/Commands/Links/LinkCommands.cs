@@ -56,10 +56,7 @@ internal static class LinkCommands
             {
                 Name, Confirmation.Yes, EpochOption.Option, Force, PrimaryIsStopped,
             },
-            FailoverAsync,
-            (context, links) => context.Arguments.GetValue(Force) || context.Arguments.GetValue(PrimaryIsStopped)
-                ? throw new ArgumentException("--force needs --partition. Partitions have no arbiter, so omit it.")
-                : Whole.FailoverAsync(context, links)),
+            FailoverAsync, Whole.FailoverAsync),
         Define(
             new("failback", "Make this former primary a standby, and report lost writes.") { Name, Confirmation.Yes },
             FailbackAsync, Whole.FailbackAsync),

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Errors;

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Geo.Merging.Shell;

@@ -280,9 +280,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
     {
         if (source.Primary is not { } primary || primary.ClusterId == replica.Environment.ClusterId)
         {
-            throw new LinkException(
-                LinkError.WrongState,
-                $"Neither cluster is the primary: {link.Peer} is {source.Role}. Fail over to one.");
+            throw new LinkException(LinkError.WrongState, LinkHealth.NoPrimary(replica.Head!, link, source));
         }
 
         Link moved = link with { Peer = primary, IsPeerUpgraded = replica.IsUpgraded };

@@ -68,7 +68,8 @@ internal sealed class PeerWatch(LinkedReplica replica, RecoveryPoint recoveryPoi
         Contact? last = _contacts.GetValueOrDefault(link.Id);
         bool isSource = link.Name == head.Geo.SourceName;
         long? lag = head.Geo.Role == GeoRole.Standby
-            ? (isSource && head.HasData ? last?.Peer.Position.Revision - head.Revision : null)
+            ? (isSource && head.HasData && last is { Peer.Ships: true } ? last.Peer.Position.Revision - head.Revision
+                : null)
             : head.Revision - last?.Peer.Needs;
         lag = head.WritesIn(lag);
         return new LinkStatus(link.Name, link.Peer)
@@ -82,7 +83,7 @@ internal sealed class PeerWatch(LinkedReplica replica, RecoveryPoint recoveryPoi
                 : last?.Proof is { } proof && proof.Epoch == head.Geo.Epoch ? proof.Rpo + replica.Since(proof.At)
                 : null,
             SinceContact = replica.Group.Now - last?.At,
-            Error = LinkHealth.OwnProblem(head, link)
+            Error = LinkHealth.OwnProblem(head, link, last?.Peer)
                 ?? (isSource && DrainingFor > DrainTime ? LinkHealth.StuckDraining(link) : null)
                 ?? errors.Of(link, LinkJob.Arbiter) ?? errors.Of(link, LinkJob.Probe) ?? errors.Of(link, LinkJob.Copy)
                 ?? LinkHealth.PeerProblem(head.Geo, link, last?.Peer, replica.Environment.Limits),

@@ -5,12 +5,15 @@ namespace Replication.Geo.State;
 /// <summary>Says why a link whose ends can talk to each other protects nothing. Pure.</summary>
 internal static class LinkHealth
 {
-    /// <summary>Describes the role that keeps this cluster from copying; null if there is none.</summary>
-    public static string? OwnProblem(GroupHead head, Link link) => head.Geo switch
+    /// <summary>Describes the roles that keep this cluster from copying; null if none does.</summary>
+    public static string? OwnProblem(GroupHead head, Link link, PeerState? peer) => head.Geo switch
     {
         _ when head.Geo.SourceName != link.Name => null,
+        { Role: GeoRole.Standby or GeoRole.Fenced }
+            when peer is { Ships: false } && peer.Primary?.ClusterId == link.Self.ClusterId =>
+            NoPrimary(head, link, peer),
         { Role: GeoRole.Fenced, IsFailingBack: false, StoppedAfter: long cut } =>
-            $"This cluster has stopped copying, because {link.Peer} lacks its revisions {cut + 1} to {head.Revision}, "
+            $"This cluster has stopped copying, because {link.Peer} lacks its writes after revision {cut}, "
             + "or cannot prove that it has them. It may have the only copy. To keep them, run 'link failover"
             + $"{(link.Arbiter is null ? "" : " --force")}' here. To move them into a report, run 'link failback'.",
         { Role: GeoRole.Fenced, IsFailingBack: false } =>
@@ -44,6 +47,16 @@ internal static class LinkHealth
             { Problem: { } problem } => $"{link.Peer} cannot copy: {problem}",
             _ => LinkChecks.CompareLimits(limits, peer.Limits ?? limits),
         };
+    }
+
+    /// <summary>Says which of two clusters to promote when each waits for the other.</summary>
+    public static string NoPrimary(GroupHead head, Link link, PeerState peer)
+    {
+        (int, long) own = head.HasData ? (head.Epoch, head.Revision) : default;
+        (int, long) theirs = (peer.Position.Point.Epoch, peer.Position.Revision);
+        return $"Neither cluster is the primary: this one is {head.Geo.Role}, and {link.Peer} is {peer.Role}. Run "
+            + $"'link failover' {(own.CompareTo(theirs) >= 0 ? "here, because this" : "there, because that")} one's "
+            + "history is not the older. The other can then fail back.";
     }
 
     public static string StuckDraining(Link link) =>

@@ -52,6 +52,8 @@ internal static class LinkRules
             return null;
         }
 
+        // An older link to the same cluster leads nowhere.
+        state = state with { Links = Array.FindAll(state.Links, each => each.Peer.ClusterId != end.Peer.ClusterId) };
         Link link = end with { Name = state.Find(end.Name) is null ? end.Name : SpareName(end) };
         if (state.ArbitratedLink is not null && link.Arbiter is not null)
         {

@@ -114,7 +114,21 @@ internal abstract class Import(ImportOptions options, int maxBatchRecords, Parti
     public static async Task<T> RetryAsync<T>(Func<Task<T>> call, CancellationToken cancellationToken)
     {
         using CancellationTokenSource giveUp = new(RetryTime);
-        return await Backoff.RetryAsync(call, giveUp.Token, cancellationToken).ConfigureAwait(false);
+        return await Backoff.RetryAsync(AttemptAsync, giveUp.Token, cancellationToken).ConfigureAwait(false);
+
+        async Task<T> AttemptAsync()
+        {
+            try
+            {
+                return await call().ConfigureAwait(false);
+            }
+            catch (NotPrimaryException error) when (error.Primary.Count > 0)
+            {
+                // Waiting does not help on a standby.
+                await giveUp.CancelAsync().ConfigureAwait(false);
+                throw;
+            }
+        }
     }
 
     public static ReplicationException HistoryChanged(string group) => new(

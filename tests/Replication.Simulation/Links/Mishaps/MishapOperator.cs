@@ -122,7 +122,7 @@ internal sealed class MishapOperator(GeoWorld world, CopyOracle oracle)
         }
         else if (own.Role == GeoRole.Draining)
         {
-            Force(isLinked ? null : one, isPrimaryStopped: true);
+            Force(isLinked && theirs.Epoch != own.Epoch ? null : one, isPrimaryStopped: true);
         }
         else if (!isLinked)
         {

@@ -1,8 +1,5 @@
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Kv;
-using Replication.Primitives;
-using Replication.Testing;
 using Replication.Testing.Checkers;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Pages;

@@ -1,14 +1,11 @@
 using Replication.Backup.Format;
 using Replication.Backup.Restoring;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Primitives;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Engine.States;
-using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
 using Replication.Testing.Disks;

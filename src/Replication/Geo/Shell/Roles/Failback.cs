@@ -50,6 +50,8 @@ internal sealed class Failback(LinkedReplica replica, LinkContacts contacts, Lin
                 // A failback under way can end only if the other cluster is the primary or knows a third one.
                 { IsFailingBack: true, Source.IsPaused: false } when state.SourceName == link.Name
                     && (peer.Ships || peer.Primary?.ClusterId != replica.Environment.ClusterId) => null,
+                { Role: GeoRole.Fenced } when !peer.Ships && peer.Primary?.ClusterId == link.Self.ClusterId =>
+                    throw WrongState(LinkHealth.NoPrimary(replica.Head!, link, peer)),
                 _ when state.Role is GeoRole.Primary or GeoRole.Draining || !peer.Ships => throw WrongState(
                     $"A failback runs on the cluster that was replaced, but this one is {state.Role} and {link.Peer} "
                     + $"is {peer.Role}."),
