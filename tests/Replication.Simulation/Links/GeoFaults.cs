@@ -110,14 +110,21 @@ internal sealed class GeoFaults(GeoWorld world, GeoOperator commands)
     }
 
     /// <summary>May stop the streams, but not the calls, in the middle of a switchover that has just begun.</summary>
-    public static void MaybeStallStreams(GeoWorld world)
+    public static void MaybeStallStreams(GeoWorld world) => world.Network.StallsNextDrain = world.Random.Chance(0.4);
+
+    /// <summary>Starts that stall when the standby asks the primary to drain, so that its checks have passed.</summary>
+    /// <returns>The request's delay, during which the primary takes writes that the standby does not get.</returns>
+    public static long StallDrain(GeoWorld world)
     {
-        if (world.Random.Chance(0.3))
+        if (!world.Network.StallsNextDrain)
         {
-            long from = world.Random.LogBetween(10, 800);
-            world.After(from, () => world.Network.Stalls++);
-            world.After(from + world.Random.Between(4_500, 7_000), () => world.Network.Stalls--);
+            return 0;
         }
+
+        world.Network.StallsNextDrain = false;
+        world.Network.Stalls++;
+        world.After(world.Random.Between(5_000, 8_000), () => world.Network.Stalls--);
+        return world.Random.Between(200, 1_000) * GeoWorld.Millisecond;
     }
 
     public static void Crash(GeoWorld world, SimulatedNode? node)

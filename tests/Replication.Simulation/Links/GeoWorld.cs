@@ -124,7 +124,7 @@ internal sealed class GeoWorld
     public void Heal()
     {
         Network.Cuts.Clear();
-        Network.FaultRate = 0;
+        (Network.FaultRate, Network.StallsNextDrain) = (0, false);
         foreach (Site site in Sites)
         {
             site.Cluster.Write("heal");

@@ -20,7 +20,8 @@ internal sealed class SimulatedLinkTransport(GeoWorld world, Site home, NodeProc
     public async ValueTask<ReadOnlyMemory<byte>> CallAsync(
         ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken)
     {
-        Exchange call = Open(cluster, 0, ServeAsync);
+        LinkCall kind = LinkMessage.Decode(request).Call;
+        Exchange call = Open(cluster, kind == LinkCall.Drain ? GeoFaults.StallDrain(world) : 0, ServeAsync);
         if (world.Network.DrawLateness() is { } lateness)
         {
             home.Cluster.Probes.Reached(Probe.LinkCallRepeated);
@@ -29,7 +30,7 @@ internal sealed class SimulatedLinkTransport(GeoWorld world, Site home, NodeProc
 
         long sentAt = world.Timeline.Now;
         ReadOnlyMemory<byte> reply = await ReceiveAsync(call).ConfigureAwait(false);
-        if (LinkMessage.Decode(request).Call == LinkCall.Probe)
+        if (kind == LinkCall.Probe)
         {
             world.AnsweredProbes[process] = sentAt;
         }

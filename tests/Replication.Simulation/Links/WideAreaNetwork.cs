@@ -25,6 +25,8 @@ internal sealed class WideAreaNetwork(RandomStream random, bool isNarrow)
     /// <summary>Gets or sets how many faults keep streams from delivering anything.</summary>
     public int Stalls { get; set; }
 
+    public bool StallsNextDrain { get; set; }
+
     /// <summary>Draws how long a message takes; null if it is lost.</summary>
     public long? DelayOf(Site from, Site to, bool isReply)
     {

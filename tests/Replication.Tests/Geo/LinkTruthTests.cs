@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
@@ -8,6 +9,7 @@ using Replication.Transfer;
 namespace Replication.Tests.Geo;
 
 /// <summary>What links do after an operator's second step. The simulator's scenarios cover rollbacks.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "xUnit disposes it through IAsyncLifetime.")]
 public sealed class LinkTruthTests : IAsyncLifetime
 {
     private readonly Sites _sites = new();
