@@ -173,8 +173,16 @@ public sealed class LogConsumer
                 IAsyncEnumerable<LogRecord> records = _options.SkipTrimmed
                     ? ReadSkippingAsync(claim.Cursor, keeper, end.Token)
                     : ReadAsync(claim.Cursor, end.Token);
+                long history = claim.Cursor.HistoryId;
                 await foreach (LogRecord record in records.ConfigureAwait(false))
                 {
+                    if (record.Cursor.HistoryId != history)
+                    {
+                        // The log may have become a standby under this claim. This read then fails.
+                        await _log.GetInfoAsync(ReadConsistency.Linearizable, end.Token).ConfigureAwait(false);
+                        history = record.Cursor.HistoryId;
+                    }
+
                     end.Token.ThrowIfCancellationRequested();
                     if (!keeper.MayDeliver(record.Position))
                     {
