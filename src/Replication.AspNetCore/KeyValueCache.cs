@@ -6,7 +6,7 @@ namespace Replication;
 
 /// <summary>An <see cref="IDistributedCache"/> in a key-value store, with linearizable reads. Thread-safe.</summary>
 /// <remarks>Reading an entry with a sliding expiration also costs a write. The synchronous methods block a thread.
-/// </remarks>
+/// On a standby, reads use its copy and renew nothing.</remarks>
 /// <param name="store">The store. The cache does not own it.</param>
 /// <param name="prefix">The start of the cache's keys in the store.</param>
 /// <param name="timeProvider">The clock for absolute expiration; null for the system clock.</param>
@@ -33,8 +33,12 @@ public sealed class KeyValueCache(
     /// <inheritdoc/>
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {
-        KeyValueReadResult entry =
-            await _store.GetAsync(KeyOf(key), ReadConsistency.Linearizable, token).ConfigureAwait(false);
+        bool isCopy = false;
+        KeyValueReadResult entry = await StandbyReads.ReadAsync(async level =>
+        {
+            isCopy = level != ReadConsistency.Linearizable;
+            return await _store.GetAsync(KeyOf(key), level, token).ConfigureAwait(false);
+        }).ConfigureAwait(false);
         if (entry.Value.Span is not ([Version, var isSliding, ..] and { Length: >= HeaderBytes })
             || BinaryPrimitives.ReadInt64LittleEndian(entry.Value.Span[DeadlineOffset..]) <= Now)
         {
@@ -42,7 +46,7 @@ public sealed class KeyValueCache(
         }
 
         // The lease ends with this value, so renewing it cannot extend or restore a replaced entry.
-        if (isSliding == 1 && entry.LeaseId != 0)
+        if (isSliding == 1 && entry.LeaseId != 0 && !isCopy)
         {
             await _store.KeepAliveAsync(entry.LeaseId, token).ConfigureAwait(false);
         }

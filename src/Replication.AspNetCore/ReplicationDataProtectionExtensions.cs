@@ -27,6 +27,7 @@ public static class ReplicationDataProtectionExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(store);
         new ReplicationBuilder(builder.Services).AddKeyValueStore(store);
+        AddRefresher(builder.Services);
         builder.Services.AddOptions<KeyManagementOptions>()
             .Configure<IServiceProvider>((options, provider) =>
                 options.XmlRepository = new KeyRingRepository(Opener(provider, store)))
@@ -40,6 +41,18 @@ public static class ReplicationDataProtectionExtensions
             }
         });
         return builder;
+    }
+
+    private static void AddRefresher(IServiceCollection services)
+    {
+        // An application's own key manager stays in place.
+        if (services.LastOrDefault(each => each.ServiceType == typeof(IKeyManager) && !each.IsKeyedService) is { } known
+            && known.ImplementationType == typeof(XmlKeyManager))
+        {
+            services.Remove(known);
+            services.AddSingleton<XmlKeyManager>().AddSingleton<IKeyManager, ExpiringKeyManager>()
+                .AddHostedService<KeyRingRefresher>();
+        }
     }
 
     private static Func<IKeyValueStore> Opener(IServiceProvider provider, string name)

@@ -97,9 +97,9 @@ internal sealed class StoreConfigurationProvider(StoreConfigurationSource source
 
     private async Task<StorePosition> ListAsync(IKeyValueHistory store, CancellationToken stop)
     {
-        List<KeyValuePage> pages = await store
-            .EnumeratePagesAsync(new RangeQuery(_range), ReadConsistency.Linearizable, stop)
-            .ToListAsync(stop).ConfigureAwait(false);
+        List<KeyValuePage> pages = await StandbyReads
+            .ReadAsync(level => store.EnumeratePagesAsync(new(_range), level, stop).ToListAsync(stop).AsTask())
+            .ConfigureAwait(false);
         _entries.Clear();
         Apply(pages.SelectMany(page => page.Items).Select(item => (item, false)));
         return pages[0].Position;

@@ -12,12 +12,24 @@ internal sealed class NodeHealthCheck(ReplicationNode node, IEnumerable<Singleto
         string? problem = node.Fault is not null ? "The node has failed and needs a restart."
             : !isReadiness ? null
             : !node.IsStarted ? ReplicationNode.NotStarted
-            : jobs.FirstOrDefault(job => job is { RunsOnce: true, ExecuteTask: not { IsCompleted: true } }) is { } seed
-                ? $"Seed job '{seed.Name}' has not succeeded yet."
-            : await node.IsReadyAsync().WaitAsync(cancellationToken).ConfigureAwait(false) ? null
+            : await node.IsReadyAsync().WaitAsync(cancellationToken).ConfigureAwait(false)
+                ? await FindAwaitedSeedAsync(cancellationToken).ConfigureAwait(false)
             : "The node cannot serve current data. Its log gives the reason.";
         return problem is null
             ? HealthCheckResult.Healthy()
             : new HealthCheckResult(context.Registration.FailureStatus, problem, node.Fault);
+    }
+
+    private async Task<string?> FindAwaitedSeedAsync(CancellationToken cancellationToken)
+    {
+        foreach (SingletonJobService job in jobs)
+        {
+            if (await job.DelaysReadinessAsync(cancellationToken).ConfigureAwait(false))
+            {
+                return $"Seed job '{job.Name}' has not succeeded yet.";
+            }
+        }
+
+        return null;
     }
 }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Xml.Linq;
 using Microsoft.AspNetCore.DataProtection.Repositories;
+using Replication.Errors;
 using Replication.Kv;
 
 namespace Replication.Stores;
@@ -18,30 +19,48 @@ internal sealed class KeyRingRepository(Func<IKeyValueStore> open) : IXmlReposit
     private static readonly TimeSpan RaceWindow = TimeSpan.FromMinutes(5);
 
     private readonly Lock _gate = new();
-    private readonly HashSet<long> _hidden = [];
+    private readonly HashSet<string?> _hidden = [];
     private long? _lastSeen;
+    private volatile Entry? _newestRead;
 
     public IReadOnlyCollection<XElement> GetAllElements()
     {
         lock (_gate)
         {
             List<Entry> entries = Read(open());
-            _lastSeen = LastOf(entries);
-            return [.. entries.Where(entry => !_hidden.Contains(entry.Number)).Select(entry => entry.Element)];
+            (_lastSeen, _newestRead) = (LastOf(entries), entries.LastOrDefault());
+            return [.. entries.Select(entry => entry.Element).Where(element => !_hidden.Contains(IdOf(element)))];
         }
     }
+
+    /// <summary>Tells whether the store has lost the newest element that the framework has read.</summary>
+    public async Task<bool> WasReplacedAsync(CancellationToken cancellationToken) => _newestRead is { } known
+        && known.Text != await open()
+            .GetStringAsync(KeyOf(known.Number), ReadConsistency.ConsistentPrefix, cancellationToken)
+            .ConfigureAwait(false);
 
     public void StoreElement(XElement element, string friendlyName)
     {
         lock (_gate)
         {
-            // Each lost attempt means that another instance has stored its element.
-            bool isStored;
-            do
+            try
             {
-                isStored = TryAppend(open(), new XElement(element));
+                // Each lost attempt means that another instance has stored its element.
+                bool isStored;
+                do
+                {
+                    isStored = TryAppend(open(), new XElement(element));
+                }
+                while (!isStored);
             }
-            while (!isStored);
+            catch (NotPrimaryException error) when (error.IsFromStandby)
+            {
+                // The primary rotates the keys. An error here would keep the framework from using the current one.
+                if (!IsRotation(element, Read(open())))
+                {
+                    throw;
+                }
+            }
         }
     }
 
@@ -49,14 +68,21 @@ internal sealed class KeyRingRepository(Func<IKeyValueStore> open) : IXmlReposit
 
     private static DateTimeOffset? ActivationOf(XElement element) => (DateTimeOffset?)element.Element(Activation);
 
+    private static string? IdOf(XElement element) => (string?)element.Attribute("id");
+
+    private static string KeyOf(long number) => $"{Prefix}{number:D10}";
+
+    private static bool IsRotation(XElement element, List<Entry> entries) => ActivationOf(element) is { } start
+        && entries.Exists(entry => (DateTimeOffset?)entry.Element.Element("expirationDate") == start);
+
     private static List<Entry> Read(IKeyValueStore store) =>
     [
-        .. store.EnumeratePagesAsync(new RangeQuery(KeyRange.Prefix(Prefix)), ReadConsistency.Linearizable)
-            .ToBlockingEnumerable()
+        .. StandbyReads
+            .ReadAsync(level => store.EnumeratePagesAsync(new(KeyRange.Prefix(Prefix)), level).ToListAsync().AsTask())
+            .GetAwaiter().GetResult()
             .SelectMany(page => page.Items)
             .Select(item => new Entry(
-                long.Parse(item.Key.Span[Prefix.Length..], CultureInfo.InvariantCulture),
-                XElement.Parse(item.ValueAsString()))),
+                long.Parse(item.Key.Span[Prefix.Length..], CultureInfo.InvariantCulture), item.ValueAsString())),
     ];
 
     private bool TryAppend(IKeyValueStore store, XElement element)
@@ -72,7 +98,7 @@ internal sealed class KeyRingRepository(Func<IKeyValueStore> open) : IXmlReposit
         }
 
         long number = LastOf(entries) + 1;
-        string key = $"{Prefix}{number:D10}";
+        string key = KeyOf(number);
         KeyValueTransaction append = new KeyValueTransaction()
             .If(TxnCondition.CreateRevision(key, TxnComparison.Equal, 0))
             .Then(TxnOperation.Put(key, element.ToString(SaveOptions.DisableFormatting)));
@@ -84,11 +110,14 @@ internal sealed class KeyRingRepository(Func<IKeyValueStore> open) : IXmlReposit
         _lastSeen = number;
         if (rival is not null)
         {
-            _hidden.Add(number);
+            _hidden.Add(IdOf(element));
         }
 
         return true;
     }
 
-    private sealed record Entry(long Number, XElement Element);
+    private sealed record Entry(long Number, string Text)
+    {
+        public XElement Element { get; } = XElement.Parse(Text);
+    }
 }

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Replication.Coordination;
+using Replication.Errors;
 using Replication.Kv;
 
 namespace Replication;
@@ -53,10 +54,26 @@ internal sealed class SingletonJobService(
         }
     }
 
-    private async Task<bool> IsDoneAsync(CancellationToken token) => RunsOnce
-        && await Backoff.RetryAsync(
-            () => store.GetBytesAsync(DoneKey, ReadConsistency.Linearizable, token), default, token)
-            .ConfigureAwait(false) is not null;
+    /// <summary>Tells whether this is a seed that has yet to succeed in this cluster.</summary>
+    /// <remarks>A standby cannot run it, and a deploy that starts there would never reach the primary.</remarks>
+    public async Task<bool> DelaysReadinessAsync(CancellationToken token)
+    {
+        try
+        {
+            return RunsOnce && ExecuteTask is not { IsCompleted: true }
+                && !await HasMarkAsync(token).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is ReplicationException or ArgumentException)
+        {
+            return error is not NotPrimaryException { IsFromStandby: true };
+        }
+    }
+
+    private async Task<bool> HasMarkAsync(CancellationToken token) =>
+        await store.GetBytesAsync(DoneKey, ReadConsistency.Linearizable, token).ConfigureAwait(false) is not null;
+
+    private async Task<bool> IsDoneAsync(CancellationToken token) =>
+        RunsOnce && await Backoff.RetryAsync(() => HasMarkAsync(token), default, token).ConfigureAwait(false);
 
     // Returns whether the work is done for good.
     private async Task<bool> TakeTurnAsync(CancellationToken stop)

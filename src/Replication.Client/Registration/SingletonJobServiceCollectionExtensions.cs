@@ -27,7 +27,7 @@ public static class SingletonJobServiceCollectionExtensions
         where TJob : class, ISingletonJob => Add<TJob>(services, store, name, runsOnce: false);
 
     /// <summary>Runs a job on one instance at a time until it has succeeded once, which the store records. An embedded
-    /// node is not ready before that. A failed run is repeated from the start.</summary>
+    /// node is not ready before that, except on a standby. A failed run is repeated from the start.</summary>
     /// <inheritdoc cref="AddSingletonJob"/>
     public static IServiceCollection AddSeedJob<[DynamicallyAccessedMembers(Constructors)] TJob>(
         this IServiceCollection services, string? store = null, string? name = null)

@@ -11,4 +11,7 @@ public sealed class NotPrimaryException(string message, IReadOnlyList<Uri> prima
 
     /// <inheritdoc/>
     public override bool IsSafeToRetry => true;
+
+    /// <summary>Gets whether this cluster follows another one, unlike a primary that only lacks its lease.</summary>
+    internal bool IsFromStandby => primary.Count > 0;
 }

@@ -20,7 +20,8 @@ public sealed class GroupLinks
         _call(message, token);
 
     /// <summary>Makes this cluster's empty group a standby. It then copies the source in the background.</summary>
-    /// <remarks>With <see cref="LinkDefinition.DiscardDivergentWrites"/>, a group with data fails back, as in
+    /// <remarks>A store drops its locks, elections, seed marks and cache entries.
+    /// With <see cref="LinkDefinition.DiscardDivergentWrites"/>, a group with other data fails back, as in
     /// <see cref="FailbackAsync"/>. Its status then lists any report.</remarks>
     public Task CreateAsync(LinkDefinition link, CancellationToken cancellationToken = default)
     {

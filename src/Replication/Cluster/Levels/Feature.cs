@@ -55,4 +55,7 @@ internal enum Feature
 
     /// <summary>Links remember predecessors, abandoned switchovers and why a standby stopped.</summary>
     LinkRecords,
+
+    /// <summary>A store that has only locks, seed marks and cache entries can become a standby.</summary>
+    DisposableKeys,
 }

@@ -15,6 +15,7 @@ internal interface ILinkedData
     /// <summary>Waits briefly for format 4, so that a new log is not taken for one of an older release.</summary>
     ValueTask WaitForUpgradeAsync(CancellationToken cancellationToken) => ValueTask.CompletedTask;
 
+    /// <summary>Tells whether the group has nothing that it may not lose by becoming a standby.</summary>
     bool IsEmpty(EngineSnapshot state);
 
     /// <summary>Reads about <paramref name="maxBytes"/> of whole revisions after one; null if they are gone.</summary>

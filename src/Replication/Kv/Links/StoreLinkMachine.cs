@@ -20,7 +20,14 @@ internal sealed class StoreLinkMachine(
     private readonly StoreHead _head = head;
     private readonly ShippedChangeWriter _shipped = new(engine, head, history, leases, writer);
 
-    protected override bool IsEmpty => Select(state => state.Rows(KeySpace.User, default, default).Take(1)) is [];
+    protected override bool IsEmpty
+    {
+        get
+        {
+            using EngineSnapshot state = Engine.CaptureApplied();
+            return DisposableKeys.AreAll(state, _head, row => Engine.BorrowValue(row));
+        }
+    }
 
     protected override bool Apply(in ApplyContext context, IEnumerable<ShippedChange> changes, LinkPosition through)
     {

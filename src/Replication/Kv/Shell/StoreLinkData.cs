@@ -4,6 +4,7 @@ using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
+using Replication.Kv.Links;
 using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.Storage.Engine;
@@ -31,7 +32,8 @@ internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, S
         }
     }
 
-    public bool IsEmpty(EngineSnapshot state) => !state.Rows(KeySpace.User, default, default).Any();
+    public bool IsEmpty(EngineSnapshot state) =>
+        DisposableKeys.AreAll(state, state.Metadata as StoreHead, row => state.RecordOf(row).Value);
 
     public (List<ShippedChange> Changes, long Revision, HybridTimestamp Timestamp)? ReadChanges(
         EngineSnapshot state, long after, byte[] prefix, int maxBytes)

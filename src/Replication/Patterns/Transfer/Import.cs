@@ -122,7 +122,7 @@ internal abstract class Import(ImportOptions options, int maxBatchRecords, Parti
             {
                 return await call().ConfigureAwait(false);
             }
-            catch (NotPrimaryException error) when (error.Primary.Count > 0)
+            catch (NotPrimaryException error) when (error.IsFromStandby)
             {
                 // Waiting does not help on a standby.
                 await giveUp.CancelAsync().ConfigureAwait(false);

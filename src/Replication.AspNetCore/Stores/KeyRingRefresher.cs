@@ -1,0 +1,40 @@
+using Microsoft.AspNetCore.DataProtection;
+using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+
+namespace Replication.Stores;
+
+/// <summary>Makes the framework read the keys again when a link has replaced them with the primary's.</summary>
+/// <remarks>It would otherwise use the discarded keys for up to a day, and refuse the primary's cookies.</remarks>
+internal sealed class KeyRingRefresher(
+    IOptions<KeyManagementOptions> options, IKeyManager keys, IDataProtectionProvider protection) : BackgroundService
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        if (options.Value.XmlRepository is not KeyRingRepository repository || keys is not ExpiringKeyManager manager)
+        {
+            return;
+        }
+
+        using PeriodicTimer timer = new(Interval);
+        while (await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false))
+        {
+            try
+            {
+                if (await repository.WasReplacedAsync(stoppingToken).ConfigureAwait(false))
+                {
+                    // The first caller after an expiry still gets the old keys, and starts the refresh.
+                    manager.Expire();
+                    protection.CreateProtector(nameof(KeyRingRefresher)).Protect([]);
+                }
+            }
+            catch (Exception) when (!stoppingToken.IsCancellationRequested)
+            {
+                // The cached keys stay in use. The framework logs its own failures to read them.
+            }
+        }
+    }
+}
