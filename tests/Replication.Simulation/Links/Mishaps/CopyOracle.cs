@@ -15,7 +15,7 @@ internal sealed class CopyOracle
 {
     private readonly GeoWorld _world;
     private readonly Dictionary<Site, Copy> _copies = [];
-    private readonly Dictionary<string, string?> _predecessors = new(StringComparer.Ordinal);
+    private readonly Dictionary<(string Key, long Revision), string?> _predecessors = [];
     private readonly List<Write> _acknowledged = [];
 
     public CopyOracle(GeoWorld world)
@@ -94,6 +94,8 @@ internal sealed class CopyOracle
 
     private void Published(Site site, GroupReplica replica, SiteNode node, GroupHead head)
     {
+        // The operator has stated that the primary is stopped, which gives up the guarantee.
+        IsGuarded &= !head.Geo.IsLeaseWaived;
         using var state = (EngineSnapshot)node.Machine.RevisionEngine!.CaptureSnapshot();
         Copy? last = _copies.TryGetValue(site, out Copy? known) && known.Cluster == site.Cluster ? known : null;
         if (state.Id.Index.Value <= last?.Index)
@@ -124,7 +126,8 @@ internal sealed class CopyOracle
         _copies[site] = new(site.Cluster, state.Id.Index.Value, head, keys);
     }
 
-    // Histories branch but never merge, so a write follows the same one wherever it is.
+    // Histories branch but never merge, so a write follows the same one wherever it is. One that was sent again after
+    // a disk image was taken can have another revision in each branch.
     private HashSet<string> ReadKeys(Site site, EngineSnapshot state)
     {
         HashSet<string> keys = new(StringComparer.Ordinal);
@@ -133,9 +136,10 @@ internal sealed class CopyOracle
             .OrderBy(row => row.Revisions.Mod))
         {
             string key = Encoding.UTF8.GetString(row.Key.Span);
-            if (!_predecessors.TryAdd(key, previous) && _predecessors[key] != previous)
+            (string, long) write = (key, row.Revisions.Mod);
+            if (!_predecessors.TryAdd(write, previous) && _predecessors[write] is var known && known != previous)
             {
-                site.Cluster.Violate("geo-prefix", $"{site.Name} has {key} after {previous}, not {_predecessors[key]}");
+                site.Cluster.Violate("geo-prefix", $"{site.Name} has {key} after {previous}, not {known}");
             }
 
             keys.Add(previous = key);
