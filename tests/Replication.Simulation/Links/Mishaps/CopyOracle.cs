@@ -15,7 +15,7 @@ internal sealed class CopyOracle
 {
     private readonly GeoWorld _world;
     private readonly Dictionary<Site, Copy> _copies = [];
-    private readonly Dictionary<(string Key, long Revision), string?> _predecessors = [];
+    private readonly HashSet<(string? Previous, string Key)> _written = [];
     private readonly List<Write> _acknowledged = [];
 
     public CopyOracle(GeoWorld world)
@@ -106,7 +106,7 @@ internal sealed class CopyOracle
         long reads = replica.TableReads;
         bool isSame = last is not null && head.Revision == last.Head.Revision && head.Geo == last.Head.Geo
             && head.Progress.Seed is null && last.Head.Progress.Seed is null;
-        HashSet<string> keys = isSame ? last!.Keys : ReadKeys(site, state);
+        HashSet<string> keys = isSame ? last!.Keys : ReadKeys(site, state, head.Geo.Role == GeoRole.Standby);
         if (!isSame && last?.Keys.Except(keys).ToList() is [var first, ..] lost)
         {
             HashSet<string> reported = ReportedIn(state, head.Geo);
@@ -126,9 +126,9 @@ internal sealed class CopyOracle
         _copies[site] = new(site.Cluster, state.Id.Index.Value, head, keys);
     }
 
-    // Histories branch but never merge, so a write follows the same one wherever it is. One that was sent again after
-    // a disk image was taken can have another revision in each branch.
-    private HashSet<string> ReadKeys(Site site, EngineSnapshot state)
+    // Histories branch but never merge, so a copied write follows the same one as where it was written. One that was
+    // sent again after a disk image was taken can be written in two branches.
+    private HashSet<string> ReadKeys(Site site, EngineSnapshot state, bool isCopy)
     {
         HashSet<string> keys = new(StringComparer.Ordinal);
         string? previous = null;
@@ -136,10 +136,9 @@ internal sealed class CopyOracle
             .OrderBy(row => row.Revisions.Mod))
         {
             string key = Encoding.UTF8.GetString(row.Key.Span);
-            (string, long) write = (key, row.Revisions.Mod);
-            if (!_predecessors.TryAdd(write, previous) && _predecessors[write] is var known && known != previous)
+            if (_written.Add((previous, key)) && isCopy)
             {
-                site.Cluster.Violate("geo-prefix", $"{site.Name} has {key} after {previous}, not {known}");
+                site.Cluster.Violate("geo-prefix", $"{site.Name} has {key} after {previous}, as no primary had");
             }
 
             keys.Add(previous = key);
