@@ -91,7 +91,10 @@ public sealed class DataDirectoryInspectionTests : IAsyncLifetime
             _killed.Delete($"wal/{name}");
         }
 
-        FileFinding finding = Assert.Single(DataDirectoryInspection.Read(_killed, Store).Findings);
+        // The catalog has a finding too if it has written a checkpoint by now.
+        FileFinding finding = Assert.Single(
+            DataDirectoryInspection.Read(_killed, Store).Findings,
+            found => !found.Description.Contains("Group (catalog)", StringComparison.Ordinal));
         Assert.Equal(FileFindingKind.Damage, finding.Kind);
         Assert.Contains("files of this data directory are missing", finding.Description, StringComparison.Ordinal);
 
