@@ -134,6 +134,19 @@ public sealed class LogConsumer
         }
     }
 
+    // A record of another history may mean that the log has become a standby under this claim.
+    private async Task RequirePrimaryAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await _log.GetInfoAsync(ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
+        }
+        catch (NotSupportedException)
+        {
+            // An application's own wrapper need not offer this. The next commit then ends the claim.
+        }
+    }
+
     private bool ShouldRetry(ReplicationException error, Backoff errors, long? failingSince)
     {
         bool isOverdue = failingSince is long since && _options.Time.GetElapsedTime(since) >= _options.ClaimTimeout;
@@ -178,8 +191,7 @@ public sealed class LogConsumer
                 {
                     if (record.Cursor.HistoryId != history)
                     {
-                        // The log may have become a standby under this claim. This read then fails.
-                        await _log.GetInfoAsync(ReadConsistency.Linearizable, end.Token).ConfigureAwait(false);
+                        await RequirePrimaryAsync(end.Token).ConfigureAwait(false);
                         history = record.Cursor.HistoryId;
                     }
 
