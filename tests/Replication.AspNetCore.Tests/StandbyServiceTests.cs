@@ -180,6 +180,22 @@ public sealed class StandbyServiceTests : Applications
         Assert.Throws<NotPrimaryException>(() => keys.RevokeKey(due.KeyId));
     }
 
+    [Fact]
+    public async Task A_lock_on_a_store_that_has_become_a_standby_is_given_up_at_once()
+    {
+        IHost[] sites = await StartBothAsync(_ => { });
+        await LinkAsync("orders");
+        CountingStore east = new(Store(sites[0]));
+        LockHandle held = await east.AcquireLockAsync("report", Waiting.Hour);
+        await Node(sites[1]).Host.Links("orders").SwitchoverAsync("dr");
+        await UntilAsync(async () => await Node(sites[0]).Host.Links("orders").GetStatusAsync()
+            is { Role: GeoRole.Standby });
+
+        Assert.False(await held.ReleaseAsync());
+        Assert.Equal(1, east.Revokes);
+        Assert.Null(await Store(sites[1]).TryAcquireLockAsync("report"));
+    }
+
     private static void AddCookies(IServiceCollection services) =>
         services.AddDataProtection().PersistKeysToReplication();
 
@@ -227,6 +243,17 @@ public sealed class StandbyServiceTests : Applications
     private sealed record Order(string Id);
 
     private sealed record Site(string Name, ChannelWriter<string> Seen);
+
+    private sealed class CountingStore(IKeyValueStore store) : DelegatingKeyValueStore(store)
+    {
+        public int Revokes { get; private set; }
+
+        public override ValueTask<bool> RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken = default)
+        {
+            Revokes++;
+            return base.RevokeLeaseAsync(leaseId, cancellationToken);
+        }
+    }
 
     private sealed class Mailer(Site site) : ILogHandler
     {

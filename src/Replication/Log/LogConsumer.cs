@@ -97,7 +97,7 @@ public sealed class LogConsumer
                 if (failingSince is null)
                 {
                     failingSince = time.GetTimestamp();
-                    _options.Logger?.ConsumerInterrupted(Name, _log.Name, error.Message);
+                    _options.Logger?.ConsumerInterrupted(Name, _log.Name, error);
                 }
             }
 

@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Kv;
 
 namespace Replication.Coordination;
@@ -102,10 +103,23 @@ internal sealed class LeaseRenewer(IKeyValueStore store, TimeProvider time, Leas
     public async Task<bool> TryRevokeAsync()
     {
         using CancellationTokenSource timeout = new(RevokeTimeout, time);
-        Task revoke =
-            Backoff.RetryAsync(() => store.RevokeLeaseAsync(lease.Id, timeout.Token).AsTask(), default, timeout.Token);
-        await revoke.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return revoke.IsCompletedSuccessfully;
+        Task<bool> revoke = Backoff.RetryAsync(AttemptAsync, default, timeout.Token);
+        await ((Task)revoke).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return revoke is { IsCompletedSuccessfully: true, Result: true };
+
+        async Task<bool> AttemptAsync()
+        {
+            try
+            {
+                await store.RevokeLeaseAsync(lease.Id, timeout.Token).ConfigureAwait(false);
+                return true;
+            }
+            catch (NotPrimaryException error) when (error.IsFromStandby)
+            {
+                // The lease now belongs to the primary, where it expires.
+                return false;
+            }
+        }
     }
 
     private async Task<bool> RenewWithRetryAsync(

@@ -19,6 +19,7 @@ internal sealed class ConsumerInstance(
         [.. log.Partitions.Select((partition, index) => new Slot(index, partition.CreateConsumer(name, options)))];
 
     private readonly PartitionBalancer _balancer = new(options.Instance!);
+    private bool _hasReportedWait;
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -78,7 +79,12 @@ internal sealed class ConsumerInstance(
         }
         catch (ReplicationException error) when (error.IsSafeToRetry && !options.StopAtEnd)
         {
-            options.Logger?.ConsumerInterrupted(name, log.Name, error.Message);
+            if (!_hasReportedWait)
+            {
+                _hasReportedWait = true;
+                options.Logger?.ConsumerInterrupted(name, log.Name, error);
+            }
+
             return false;
         }
     }
