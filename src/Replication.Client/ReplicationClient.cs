@@ -110,6 +110,9 @@ public sealed class ReplicationClient : IDisposable
         return new GroupLinks(new RemoteLinks(group, _caller, _callTimeout).CallAsync);
     }
 
+    /// <summary>Gets the calls that give the whole cluster a standby, or make it one.</summary>
+    public StandbyCluster Standby => field ??= new(new RemoteStandby(_caller, _callTimeout).CallAsync, Links);
+
     /// <summary>Gets a state machine by name, without contacting the cluster. The machine must implement
     /// <see cref="IRemotelyAccessible"/>.</summary>
     public RemoteStateMachine StateMachine(string group)

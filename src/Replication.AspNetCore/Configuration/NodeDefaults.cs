@@ -123,6 +123,8 @@ internal static class NodeDefaults
 
         // A test must not write to the location of the real cluster, or need its keys.
         options.Host.Backup.To = null;
+        options.Host.Standby.Clusters.Clear();
+        (options.Host.Standby.Primary, options.Host.Standby.Arbiter) = (null, null);
         (options.Host.EncryptionKey, options.Host.KeyWrapper) = (null, null);
     }
 }

@@ -55,6 +55,8 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
 
     public RecoveryCalls Recovery => host.Recovery;
 
+    public ReplicaHost StandbyHost => host;
+
     public IEnumerable<GroupStatus> Statuses => StatusesOf(host);
 
     public bool AcceptsStamps => true;

@@ -1,4 +1,5 @@
 using Replication.Access;
+using Replication.Cluster.Standby;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Grpc.Api.V1;
@@ -17,6 +18,12 @@ internal sealed class LinkAuthorization(Func<string, GeoStatus?> statusOf)
     public void Demand(RouteCall call, LinkRequest request, bool isStream)
     {
         string group = request.Group;
+        if (group == StandbyMessage.Group)
+        {
+            DemandStandby(call, request);
+            return;
+        }
+
         call.DemandVisible(group);
         LinkMessage message;
         try
@@ -60,6 +67,43 @@ internal sealed class LinkAuthorization(Func<string, GeoStatus?> statusOf)
         call.Demand(kind is LinkCall.ReadReport or LinkCall.ReadConflicts ? Read | Admin : Admin, group);
     }
 
+    // The other cluster can replace this one as a whole. What it may copy is checked for each group.
+    private static void DemandStandby(RouteCall call, LinkRequest request)
+    {
+        const string All = AccessPolicy.AllStores;
+        call.DemandVisible(All);
+        StandbyMessage message;
+        try
+        {
+            message = StandbyMessage.Decode(request.Message.Memory);
+        }
+        catch (LinkException e)
+        {
+            throw call.Deny(All, e.Message);
+        }
+
+        call = call with { Operation = $"Standby/{message.Call}" };
+        if (message.IsFromPeer && !IsNodeOf(call, message.From))
+        {
+            throw call.Deny(All, "This needs the certificate of a node of the other cluster.");
+        }
+
+        // Granted admin rights are audited, which the frequent calls would flood.
+        if (message.Call is StandbyCall.Heartbeat or StandbyCall.Promise && call.Caller.AdministersAll)
+        {
+            return;
+        }
+
+        if (message.Call != StandbyCall.Status)
+        {
+            call.Demand(Admin, All);
+        }
+    }
+
+    private static bool IsNodeOf(RouteCall call, Guid? cluster) =>
+        call.Certificate is not null && NodeCertificateName.TryFind(call.Certificate, out NodeCertificateName node)
+        && node.ClusterId == cluster;
+
     private static RouteCall Describe(RouteCall call, LinkCall kind, string link) =>
         call with { Operation = $"Link/{kind} {string.Concat(link.Take(64))}".TrimEnd() };
 
@@ -90,8 +134,7 @@ internal sealed class LinkAuthorization(Func<string, GeoStatus?> statusOf)
 
     private void DemandPeer(RouteCall call, string group, LinkMessage message)
     {
-        if (call.Certificate is null || !NodeCertificateName.TryFind(call.Certificate, out NodeCertificateName node)
-            || node.ClusterId != message.From)
+        if (!IsNodeOf(call, message.From))
         {
             throw call.Deny(group, "This needs the certificate of a node of the linked cluster.");
         }
@@ -122,7 +165,7 @@ internal sealed class LinkAuthorization(Func<string, GeoStatus?> statusOf)
             LinkCall.CheckJoin or LinkCall.Join => Merged(message.Mesh?.Rules).DefaultIfEmpty(Standby(default)),
             LinkCall.Pull => Merged(statusOf(group)?.ActiveActive?.Rules),
             LinkCall.Probe or LinkCall.AwaitPosition or LinkCall.Drain or LinkCall.Pause or LinkCall.Resume
-                or LinkCall.Unregister or LinkCall.StreamChanges or LinkCall.StreamSnapshot or LinkCall.ReadLeases =>
+                or LinkCall.Unregister or LinkCall.StreamChanges or LinkCall.StreamSnapshot or LinkCall.ReadLeases or LinkCall.Digest =>
                 (statusOf(group)?.Links ?? []).Where(link => link.Name == message.Link)
                     .Select(link => Standby(link.Prefix)),
             _ => throw call.Deny(group, "Another cluster may not send this message."),

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography.X509Certificates;
 using Replication.Access;
+using Replication.Cluster.Standby;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
@@ -77,6 +78,9 @@ internal sealed class RouteRules(Func<IEnumerable<string>?> groups, LinkAuthoriz
         {
             case AccessRule.MemberOrStatus when IsMember(call.Certificate):
             case AccessRule.NodeOrAdmin when IsNode(call.Certificate):
+                break;
+            case AccessRule.Visible when group == StandbyMessage.Group:
+                DemandStatus(call, "");
                 break;
             case AccessRule.Visible:
                 call.DemandVisible(group);

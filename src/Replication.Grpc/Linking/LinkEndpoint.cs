@@ -3,6 +3,7 @@ using System.Net.Security;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
+using Replication.Cluster.Standby;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Grpc.Api;
@@ -229,6 +230,10 @@ internal sealed class LinkEndpoint : IDisposable
                 LinkError.Incompatible,
                 $"The store or log at {_address.Authority} has {count} partitions. It supports only active-passive "
                 + "links to one with the same number of partitions."),
+            _ when ErrorDetails.Find(failure) is { Reason: RejectReason.UnknownGroup } error
+                && error.Group.StartsWith(StandbyMessage.Group[..64], StringComparison.Ordinal) => new(
+                LinkError.Incompatible,
+                $"The node at {_address.Authority} cannot have a standby cluster before release 0.5. Upgrade it."),
             _ when ErrorDetails.Find(failure)?.Reason == RejectReason.UnknownGroup => new(
                 LinkError.NotFound, $"{_address.Authority}: {failure.Status.Detail} Check the name and the endpoints."),
             { IsFromServer: false, WasNeverSent: false } when _address.Scheme == Uri.UriSchemeHttps => Unavailable(

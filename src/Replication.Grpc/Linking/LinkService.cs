@@ -1,10 +1,12 @@
 using Grpc.Core;
+using Replication.Cluster.Standby;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 
 namespace Replication.Grpc.Linking;
@@ -18,13 +20,20 @@ internal sealed class LinkService(GroupCalls calls, Func<ServerCallContext, (str
     private static readonly WriteOptions Uncompressed = new(WriteFlags.NoCompress);
 
     public override Task<LinkResponse> Locate(LinkRequest request, ServerCallContext context) =>
-        RunAsync(request, _ => new ValueTask<LinkResponse>(ResponseOf(request.Group, default)));
+        request.Group == StandbyMessage.Group
+            ? RunAsync(host => new ValueTask<LinkResponse>(ResponseOf(host, default)))
+            : RunAsync(request, _ => new ValueTask<LinkResponse>(ResponseOf(request.Group, default)));
 
     public override Task<LinkResponse> Exchange(LinkRequest request, ServerCallContext context) =>
-        RunAsync(request, async server => ResponseOf(
-            request.Group,
-            await server.CallAsync(request.Message.Memory, CallerOf(request, context), context.WorkToken())
-                .ConfigureAwait(false)));
+        request.Group == StandbyMessage.Group
+            ? RunAsync(async host => ResponseOf(
+                host,
+                await host.StandbyServer.CallAsync(request.Message.Memory, CallerOf(host, context), context.WorkToken())
+                    .ConfigureAwait(false)))
+            : RunAsync(request, async server => ResponseOf(
+                request.Group,
+                await server.CallAsync(request.Message.Memory, CallerOf(request, context), context.WorkToken())
+                    .ConfigureAwait(false)));
 
     public override Task Pull(
         LinkRequest request, IServerStreamWriter<LinkFragment> responseStream, ServerCallContext context) =>
@@ -57,6 +66,18 @@ internal sealed class LinkService(GroupCalls calls, Func<ServerCallContext, (str
             new(RunAsync(request, server => server.CallAsync(message, CallerOf(request, context), token))));
     }
 
+    /// <summary>Gets the operations of the standby cluster, with the rights of a call's client.</summary>
+    public StandbyCluster StandbyOf(ServerCallContext context) => new(
+        (message, token) =>
+            new(RunAsync(host => host.StandbyServer.CallAsync(message, CallerOf(host, context), token))),
+        group => calls.Host!.StandbyHost!.Links(group));
+
+    private static LinkResponse ResponseOf(ReplicaHost host, ReadOnlyMemory<byte> message) => new()
+    {
+        Message = ApiConversions.Wrap(message),
+        IsLeader = host.Fault is null && host.CatalogGroup?.Client.Status.Raft.Leader == host.NodeId,
+    };
+
     private static async Task SendAsync(
         ReadOnlyMemory<byte> message, IServerStreamWriter<LinkFragment> stream, CancellationToken token)
     {
@@ -78,11 +99,24 @@ internal sealed class LinkService(GroupCalls calls, Func<ServerCallContext, (str
             return await work(links.Server).AsTask().ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         });
 
-    private LinkCaller CallerOf(LinkRequest request, ServerCallContext context)
+    private Task<T> RunAsync<T>(Func<ReplicaHost, ValueTask<T>> work) =>
+        calls.RunAsync("", WriteOutcome.Unspecified, async () =>
+        {
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            ReplicaHost host = calls.Find("", "standby cluster", WriteOutcome.Unspecified, h => h.StandbyHost);
+            return await work(host).AsTask().ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        });
+
+    private LinkCaller CallerOf(LinkRequest request, ServerCallContext context) =>
+        CallerOf(context, node => calls.Host!.StatusOf(request.Group).Raft.Membership.Find(node) is not null);
+
+    private LinkCaller CallerOf(ReplicaHost host, ServerCallContext context) =>
+        CallerOf(context, host.Catalog.IsMember);
+
+    private LinkCaller CallerOf(ServerCallContext context, Func<NodeId, bool> isMember)
     {
         (string? refusal, NodeId node) = authorize(context);
-        bool isOperator = refusal is null
-            && (node.IsNone || calls.Host!.StatusOf(request.Group).Raft.Membership.Find(node) is not null);
+        bool isOperator = refusal is null && (node.IsNone || isMember(node));
         return context.GetHttpContext().Connection.ClientCertificate is { } certificate
             && NodeCertificateName.TryFind(certificate, out NodeCertificateName name)
                 ? new(isOperator, name.ClusterId)

@@ -14,6 +14,12 @@ internal static partial class LinkEvents
     [LoggerMessage(5003, LogLevel.Information, "Group {GroupName}: link {Link} is copying a snapshot.")]
     public static partial void LinkSeeds(this ILogger logger, string groupName, string link);
 
+    [LoggerMessage(5010, LogLevel.Information, "This cluster's role is {Role} in epoch {Epoch}.")]
+    public static partial void ClusterRoleIs(this ILogger logger, string role, long epoch);
+
+    [LoggerMessage(5011, LogLevel.Warning, "The standby cluster needs attention. {Reason}")]
+    public static partial void StandbyFails(this ILogger logger, string reason);
+
     [LoggerMessage(5020, LogLevel.Error, "Group {GroupName}: {Reason}")]
     public static partial void LinkAlarm(this ILogger logger, string groupName, string reason);
 }

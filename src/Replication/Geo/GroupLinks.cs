@@ -226,7 +226,7 @@ public sealed class GroupLinks
 
     private static string NameIn(LinkMessage reply, string asked) => reply.Link.Length > 0 ? reply.Link : asked;
 
-    private async Task<LinkMessage> CallAsync(LinkMessage request, CancellationToken cancellationToken)
+    internal async Task<LinkMessage> CallAsync(LinkMessage request, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(request.Link, "link");
         return LinkMessage.DecodeReply(await _call(request.Encode(), cancellationToken).ConfigureAwait(false));

@@ -3,6 +3,7 @@ using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record.Shell;
 using Replication.Cluster.Recovery.Shell;
+using Replication.Cluster.Standby.Shell;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
 
@@ -23,7 +24,6 @@ internal sealed class ControlPlane : IAsyncDisposable
         (CatalogReplica replica, CatalogClient client) = (Agent.Replica, Agent.Client);
         PlacementGate gate = new(host, Agent.Survey);
         _placing = new PlacementLoop(host, runtime, replica, client, Agent.TryAsync);
-        Agent.Changed = _placing.Wake;
         CatalogWaits waits = new(host, _placing);
         PlacedStores placed = new(host, replica, client, waits, Agent.Survey, gate);
         Calls = new CatalogCalls(host, replica, client, waits, placed, Agent.Survey);
@@ -39,6 +39,15 @@ internal sealed class ControlPlane : IAsyncDisposable
         _placing.IsPaused = () => _recovering.Progress.IsUnfinished;
         Recovery = new RecoveryCalls(host, _recovering, client);
 
+        HostStandbyNode standby = new(host, runtime, Placement, client, Calls);
+        Standby = new HostStandby(standby, host.Definition);
+        Agent.StandbyReceived = (from, packet) => standby.Received(from, packet, Standby.Agent, _stop.Token);
+        Agent.Changed = () =>
+        {
+            _placing.Wake();
+            Standby.CatalogChanged();
+        };
+        runtime.Links.FindCopyAsync = Standby.Agent.FindCopyAsync;
         runtime.MembersObserver = _placing.MembersChanged;
         runtime.Router.Observer = host.Definition.Options.SelfHealing == SelfHealingMode.Off ? null : _placing.Heard;
         runtime.Router.CatalogReceived = Agent.Received;
@@ -59,11 +68,15 @@ internal sealed class ControlPlane : IAsyncDisposable
 
     public RecoveryCalls Recovery { get; }
 
+    public HostStandby Standby { get; }
+
     public void Start()
     {
         CancellationToken stopping = _stop.Token;
         _loops = Task.WhenAll(
-            Agent.RunAsync(Calls, Placement), Task.Run(() => _recovering.RunAsync(stopping)),
+            Agent.RunAsync(Calls, Placement),
+            Task.Run(() => Standby.RunAsync(stopping)),
+            Task.Run(() => _recovering.RunAsync(stopping)),
             Task.Run(() => _placing.RunAsync(stopping)));
     }
 

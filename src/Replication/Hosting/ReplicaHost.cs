@@ -6,6 +6,7 @@ using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
 using Replication.Cluster.Recovery.Shell;
+using Replication.Cluster.Standby.Shell;
 using Replication.Diagnostics;
 using Replication.Encryption;
 using Replication.Errors;
@@ -158,6 +159,14 @@ public sealed class ReplicaHost : IAsyncDisposable
     public Task<PartitionedLinks> OpenPartitionedLinksAsync(
         string name, CancellationToken cancellationToken = default) =>
         PartitionedLinks.OpenAsync(name, Router.GetPartitionCountAsync(name, kind: null, cancellationToken), Links);
+
+    /// <summary>Gets the calls that give the whole cluster a standby, or make it one.</summary>
+    public StandbyCluster Standby => field ??= new(
+        (message, token) => StandbyServer.CallAsync(message, new(IsOperator: true), token), Links);
+
+    internal HostStandby StandbyServer => _control.Standby;
+
+    internal StandbyAgent StandbyAgent => _control.Standby.Agent;
 
     internal LinkedGroup? FindLinks(string group) => _groups.Find(group)?.Links;
 

@@ -60,6 +60,12 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
         CheckSizes(options, failures);
         CheckEngine(options, failures);
         failures.AddRange(options.Backup.Problems());
+        failures.AddRange(options.Standby.Problems());
+        if (options.Standby.IsEnabled && (options.HoldUpgrade || !options.StoreDefaults.EnableRevisions))
+        {
+            failures.Add("Standby needs the formats of release 0.5. Remove HoldUpgrade, and leave EnableRevisions on.");
+        }
+
         failures.AddRange(options.StoreDefaults.Problems(nameof(options.StoreDefaults)));
         failures.AddRange(options.StoreOverrides.SelectMany(
             store => store.Value.Problems($"{nameof(options.StoreOverrides)}[{store.Key}]")));

@@ -5,6 +5,7 @@ using Replication.Cluster.Nodes;
 using Replication.Diagnostics;
 using Replication.Geo;
 using Replication.Geo.Shell;
+using Replication.Geo.State;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
@@ -22,12 +23,26 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
 
     public Func<Roster> Roster { get; set; } = () => Cluster.Nodes.Roster.Empty;
 
+    /// <summary>Gets the role and the lease that all groups share.</summary>
+    public ClusterGuard Guard { get; } = new()
+    {
+        // A store in etcd mode starts at revision 1.
+        FindData = () => groups().Any(
+            group => group.Links?.Replica.Head is { } head && head.Revision > (head.IsEtcd ? 1 : 0)),
+    };
+
+    /// <inheritdoc cref="LinkEnvironment.FindCopyAsync"/>
+    public Func<string, CancellationToken, Task<GeoStatus?>> FindCopyAsync { get; set; } =
+        (_, _) => Task.FromResult<GeoStatus?>(null);
+
     public LinkEnvironment NewEnvironment() =>
         new(parts.Options.ClusterId, parts.LinkTransport, Random.Shared.NextInt64(), logger)
         {
             SupportsLinks = node => parts.Transport.Supports(node, Feature.Links),
             ClusterNodes = () => groups().FirstOrDefault(each => each.Record.IsCatalog)?.Client.Status.Raft.Membership,
             EarlierNodes = () => parts.Directory.Members.Select(member => member.Address).Union(RemovedNodes()),
+            Cluster = Guard,
+            FindCopyAsync = (group, token) => FindCopyAsync(group, token),
             Limits = parts.Options.KeyValue,
             Sending = parts.Memory.LinkSending,
             Receiving = parts.Memory.LinkReceiving,

@@ -15,11 +15,14 @@ internal sealed class RemoteLinks(string group, RemoteCaller caller, TimeSpan ca
 
     private bool _hasSoughtLeader;
 
+    public static IRemoteMethod<LinkRequest, LinkResponse> MethodOf(bool isStatus, TimeSpan callTimeout) =>
+        new Exchange(isStatus ? null : callTimeout > MinOperationTimeout ? callTimeout : MinOperationTimeout);
+
     public async ValueTask<ReadOnlyMemory<byte>> CallAsync(ReadOnlyMemory<byte> message, CancellationToken token)
     {
         LinkCall call = LinkMessage.Decode(message).Call;
         bool isStatus = call == LinkCall.Status;
-        Exchange method = new(isStatus ? null : callTimeout > MinOperationTimeout ? callTimeout : MinOperationTimeout);
+        IRemoteMethod<LinkRequest, LinkResponse> method = MethodOf(isStatus, callTimeout);
         LinkRequest request = new() { Group = group, Message = ApiConversions.Wrap(message) };
         RemoteResult<LinkResponse> result =
             await caller.CallAsync(method, request, KindOf(call), token).ConfigureAwait(false);

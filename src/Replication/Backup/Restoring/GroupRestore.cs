@@ -19,6 +19,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Storage.Snapshots;
+using GroupCopy = Replication.Backup.Format.GroupCopy;
 
 namespace Replication.Backup.Restoring;
 

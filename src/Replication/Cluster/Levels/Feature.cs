@@ -58,4 +58,7 @@ internal enum Feature
 
     /// <summary>A store that has only locks, seed marks and cache entries can become a standby.</summary>
     DisposableKeys,
+
+    /// <summary>The catalog keeps a standby record, and groups follow it.</summary>
+    StandbyClusters,
 }

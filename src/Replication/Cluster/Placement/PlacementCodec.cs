@@ -33,7 +33,9 @@ internal static class PlacementCodec
     public static byte[] WriteCommands(IReadOnlyList<PlacementCommand> commands) =>
         Encode(
             commands, static (ref writer, list) => WriteList(ref writer, list, WriteCommand),
-            needsRecord: commands.Any(command => command is RosterCommand));
+            commands.Any(command => command is SetStandby) ? ClusterLevel.Standby
+        : commands.Any(command => command is RosterCommand) ? ClusterLevel.Record
+        : ClusterLevel.None);
 
     /// <inheritdoc cref="Decode"/>
     public static PlacementCommand[] ReadCommands(ReadOnlyMemory<byte> bytes) =>
@@ -58,6 +60,7 @@ internal static class PlacementCodec
             writer.Write((byte)state.Level);
             RosterCodec.Write(ref writer, state.Roster);
             writer.Write(state.LastRecovery);
+            state.Standby?.Write(ref writer);
         }
     }
 
@@ -69,6 +72,7 @@ internal static class PlacementCodec
             Level = (ClusterLevel)reader.ReadInRange((long)ClusterLevel.Record, (long)FormatLevels.Newest),
             Roster = RosterCodec.Read(ref reader),
             LastRecovery = ReadNumber(ref reader),
+            Standby = reader.End ? null : SetStandby.Read(ref reader),
         };
     }
 
@@ -135,6 +139,10 @@ internal static class PlacementCodec
             case AdoptKnownState adoption:
                 adoption.Write(ref writer);
                 break;
+            case SetStandby standby:
+                writer.Write(SetStandby.Tag);
+                standby.Write(ref writer);
+                break;
             case RequestRebalance:
                 writer.Write(RequestRebalanceTag);
                 break;
@@ -190,6 +198,7 @@ internal static class PlacementCodec
             RosterCommandCodec.Read(ref reader, tag),
         RecordRecovery.Tag => RecordRecovery.Read(ref reader),
         AdoptKnownState.Tag => AdoptKnownState.Read(ref reader),
+        SetStandby.Tag => SetStandby.Read(ref reader),
         RequestRebalanceTag => new RequestRebalance(),
         CancelRebalanceTag => new CancelRebalance(),
         EndRebalanceTag => new EndRebalance(ReadNumber(ref reader)),

@@ -41,6 +41,9 @@ internal sealed record PlacementState
     /// <summary>Gets the nodes that recoveries have shut out.</summary>
     public IEnumerable<NodeId> LostNodes => Roster.Nodes.Values.Where(node => node.IsLost).Select(node => node.Id);
 
+    /// <summary>Gets the standby record; null if the cluster never had one.</summary>
+    public SetStandby? Standby { get; init; }
+
     public bool IsRebalancing { get; init; }
 
     /// <summary>Gets whether the latest rebalance was cancelled before it ended.</summary>
@@ -124,6 +127,8 @@ internal sealed record PlacementState
             EndRebalance end when IsRebalancing && end.Decisions == Decisions => this with { IsRebalancing = false },
             StartMoves start when start.Decisions == Decisions =>
                 start.Moves.Aggregate(this with { Decisions = Decisions + 1 }, (state, move) => state.Start(move)),
+            SetStandby set when Level.Allows(Feature.StandbyClusters) && set.Version == (Standby?.Version ?? 0) + 1 =>
+                this with { Standby = set },
             NodeReservation reservation => reservation.ApplyTo(this),
             EndSpread end when Unspread.Contains(new(end.Store, end.Since)) =>
                 this with { Unspread = Unspread.Remove(end.Store) },
@@ -189,6 +194,7 @@ internal sealed record PlacementState
             Level = Level,
             Roster = Roster,
             LastRecovery = LastRecovery,
+                Standby = Standby,
         },
         (state, group) => state.With(
             new PlacedGroup(group.Id, group.Name, group.Replicas, kept.Contains(group.Id) ? [node] : [])

@@ -28,6 +28,7 @@ internal static class CatalogCodec
     private const byte RecordTag = 6;
     private const byte DeclaredQueryTag = 7;
     private const byte DeclaredReportTag = 8;
+    private const byte StandbyTag = 9;
 
     /// <summary>Writes a command or a snapshot.</summary>
     /// <param name="changes">The creations, removals and floors.</param>
@@ -65,7 +66,8 @@ internal static class CatalogCodec
         ArrayBufferWriter<byte> buffer = new();
         MessagePackWriter writer = new(buffer);
         writer.Write(
-            packet is RecordReport or StoreQuery { AsksDeclared: true } or StoreReport { IsDeclared: true }
+            packet is StandbyPacket ? StandbyVersion
+            : packet is RecordReport or StoreQuery { AsksDeclared: true } or StoreReport { IsDeclared: true }
                 ? RecordVersion
             : packet is StoreQuery or StoreReport ? UpgradedVersion : VersionOf((packet as CatalogSync)?.Page ?? []));
         switch (packet)
@@ -95,6 +97,12 @@ internal static class CatalogCodec
             case RecordReport report:
                 writer.Write(RecordTag);
                 WriteReport(ref writer, report);
+                break;
+            case StandbyPacket standby:
+                writer.Write(StandbyTag);
+                writer.Write(standby.Round);
+                writer.Write(standby.IsReply);
+                writer.Write(standby.Message.Span);
                 break;
             case StoreQuery query:
                 writer.Write(query.AsksDeclared ? DeclaredQueryTag : QueryTag);
@@ -129,6 +137,7 @@ internal static class CatalogCodec
                 reader.ReadInt64(), new(ReadBallot(ref reader), ReadBallot(ref reader), ReadCatalog(ref reader)),
                 ReadCatalog(ref reader), NumberList.Read(ref reader)),
             RecordTag => ReadReport(ref reader),
+            StandbyTag => new StandbyPacket(reader.ReadInt64(), reader.ReadBoolean(), reader.ReadBytesMemory()),
             QueryTag or DeclaredQueryTag => new StoreQuery(reader.ReadInt64(), reader.ReadString() ?? "")
             {
                 AsksDeclared = tag == DeclaredQueryTag,

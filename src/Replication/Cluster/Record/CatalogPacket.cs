@@ -55,6 +55,12 @@ internal sealed record StoreReport(long Round, bool HoldsUpgrade, bool IsDiskFul
     public bool IsDeclared { get; init; }
 }
 
+/// <summary>A request from one node's standby agent to another's, or the reply. Only release 0.5 reads it.</summary>
+/// <param name="Round">Identifies the request in its reply.</param>
+/// <param name="IsReply">Which of them it is.</param>
+/// <param name="Message">The standby message.</param>
+internal sealed record StandbyPacket(long Round, bool IsReply, ReadOnlyMemory<byte> Message) : CatalogPacket;
+
 /// <summary>One replica in a <see cref="StoreReport"/>.</summary>
 /// <param name="Group">Its group.</param>
 /// <param name="Term">Its current term; -1 for a dormant state machine.</param>

@@ -19,13 +19,20 @@ internal sealed class AddressUpkeep(LinkedReplica replica, LinkContacts contacts
     /// <summary>Runs one round, and returns the delay until the next.</summary>
     public async Task<TimeSpan> RunAsync(GeoState state, CancellationToken stop)
     {
+        if (state is { Links: [{ IsManaged: true }], Mesh: null })
+        {
+            // The cluster's record has the addresses. A further link changes the state, which ends the wait.
+            return TimeSpan.FromHours(1);
+        }
+
         // Followers note the nodes too, so that a later leader knows which have left.
         NodeList own = contacts.Addresses.OwnNodes();
         if (replica.IsLeader && state.Role != GeoRole.Draining)
         {
             List<Task> work = [.. PeersOf(state).SelectMany(
                 peer => new[] { DiscoverAsync(peer, Group, stop), AnnounceAsync(peer, own, stop) })];
-            work.AddRange(state.Links.Select(link => ReplaceAsync(link.Self, own.Renew(link.Self), stop)));
+            work.AddRange(state.Links.Where(link => !link.IsManaged)
+                .Select(link => ReplaceAsync(link.Self, own.Renew(link.Self), stop)));
             if (state.ArbitratedLink?.Arbiter is { } arbiter)
             {
                 work.Add(DiscoverAsync(arbiter.Cluster, arbiter.Store, stop));
@@ -65,7 +72,8 @@ internal sealed class AddressUpkeep(LinkedReplica replica, LinkContacts contacts
     // A hub never dials its edges.
     private static IEnumerable<ClusterAddress> PeersOf(GeoState state) =>
         state.Mesh?.Peers.Select(peer => peer.Address)
-        ?? state.Links.Where(link => link.IsWhole || link.Name == state.SourceName).Select(link => link.Peer);
+        ?? state.Links.Where(link => !link.IsManaged && (link.IsWhole || link.Name == state.SourceName))
+            .Select(link => link.Peer);
 
     private async Task DiscoverAsync(ClusterAddress cluster, string group, CancellationToken token)
     {
@@ -104,7 +112,7 @@ internal sealed class AddressUpkeep(LinkedReplica replica, LinkContacts contacts
         }
 
         GeoState state = await replica.CatchUpAsync(token).ConfigureAwait(false);
-        Link[] links = Array.ConvertAll(state.Links, link => link with
+        Link[] links = Array.ConvertAll(state.Links, link => link.IsManaged ? link : link with
         {
             Self = Swap(link.Self),
             Peer = Swap(link.Peer),

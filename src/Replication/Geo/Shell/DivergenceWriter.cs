@@ -10,6 +10,31 @@ internal sealed class DivergenceWriter(LinkedReplica replica, CopyPipeline pipel
     private long _rows;
     private long _bytes;
 
+    /// <summary>Finds the report that a fenced group has saved already. Such a group does not change.</summary>
+    public static DivergenceReport? FindSaved(GroupHead head, long cut) => Array.Find(
+        head.Geo.Reports,
+        each => head.Geo is { Role: GeoRole.Fenced } && each.Id == head.Geo.FailbackReportId
+            && (each.FirstRevision, each.LastRevision) == (cut + 1, head.Revision));
+
+    /// <summary>Saves a fenced group's writes after a cut, and discards nothing. Null if there are none.</summary>
+    public static async Task<DivergenceReport?> SaveAsync(LinkedReplica replica, GroupHead head, Link link, long cut)
+    {
+        DivergenceReport? report = FindSaved(head, cut);
+        if (report is null && cut < head.Revision)
+        {
+            CopyPipeline pipeline = head.Geo.Reports.Length < LinkChecks.MaxReports
+                ? new(replica, head)
+                : throw LinkChecks.TooManyReports();
+            report = await new DivergenceWriter(replica, pipeline, head.Geo.LastReportId + 1).WriteAsync(link, cut)
+                .ConfigureAwait(false);
+            GeoState next = LinkRules.WithReport(head.Geo, report) with { FailbackReportId = report.Id };
+            await pipeline.SendAsync(pipeline.Command(LinkStep.SetState) with { State = next }).ConfigureAwait(false);
+            await pipeline.DrainAsync().ConfigureAwait(false);
+        }
+
+        return report;
+    }
+
     public async Task<DivergenceReport> WriteAsync(Link link, long cut)
     {
         // An interrupted attempt may have left rows.

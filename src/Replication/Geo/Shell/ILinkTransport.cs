@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Replication.Errors;
+using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -44,6 +45,14 @@ internal sealed record LinkEnvironment(Guid ClusterId, ILinkTransport? Transport
 
     /// <summary>Gets what lists the addresses of nodes that have been in the cluster, and may have left.</summary>
     public Func<IEnumerable<Uri>> EarlierNodes { get; init; } = () => [];
+
+    /// <summary>Gets the role and the lease of the whole node.</summary>
+    public ClusterGuard Cluster { get; init; } = new();
+
+    /// <summary>Gets what asks the leader of another group for its status, wherever it is. Null if none replies.
+    /// </summary>
+    public Func<string, CancellationToken, Task<GeoStatus?>> FindCopyAsync { get; init; } =
+        (_, _) => Task.FromResult<GeoStatus?>(null);
 
     public KeyValueLimits Limits { get; init; } = new();
 

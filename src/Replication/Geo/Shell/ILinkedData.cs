@@ -28,6 +28,12 @@ internal interface ILinkedData
     (List<ShippedChange> Page, byte[]? Next)? ReadSnapshot(
         EngineSnapshot state, long revision, byte[] prefix, byte[] start, int maxBytes);
 
+    /// <summary>Moves the start of a log's page forward to a position.</summary>
+    byte[] SkipTo(byte[] start, long position) => start;
+
+    /// <summary>Names the store whose outbox relay wrote a log's last record; null if none did.</summary>
+    string? FindOutboxStore(EngineSnapshot state) => null;
+
     /// <summary>Lists the final state of what changed after a revision, for when the changes are gone. The staging key
     /// space holds the new primary's data.</summary>
     IEnumerable<ShippedChange> ReadDifferences(EngineSnapshot state, long after);

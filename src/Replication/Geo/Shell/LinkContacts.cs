@@ -6,6 +6,7 @@ using Replication.Geo.State;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Geo.Shell;
 
@@ -28,26 +29,27 @@ internal sealed class LinkContacts(LinkedReplica replica)
         LinkError.Incompatible, "This node's transport cannot reach other clusters. Links need the gRPC transport.");
 
     /// <summary>Describes this cluster. Only a comparison of histories needs all segments.</summary>
-    public PeerState OwnState(Link link, bool withSegments = false) => replica.Read((state, head) =>
-        new PeerState(
-            head.Geo.Role, head.Geo.Epoch,
-            LinkedReplica.PositionOf(state, head).Since(withSegments ? 0 : head.Revision))
-        {
-            Ships = LinkRules.Ships(head.Geo, link),
-            IsCurrent = LinkRules.Ships(head.Geo, link)
-                && (!head.IsPrimary || replica.Guard.HasLease(head.Geo, replica.Group.Now)),
-            Needs = head.Progress.Seed?.At.Revision
-                ?? (head is { Geo.Role: GeoRole.Standby, HasData: true } ? head.Revision : null),
-            Primary = head.Geo.Source?.Peer,
-            Rpo = RecoveryPoint.Age,
-            IsPaused = link.IsPaused,
-            IsUpgraded = head.Has(Feature.ExtendedLinks),
-            IsFailingBack = head.Geo.Role == GeoRole.Fenced ? head.Geo.IsFailingBack : null,
-            Problem = Errors.Of(link, LinkJob.Copy),
-            Limits = replica.Environment.Limits,
-            Attempt = head.Geo.Attempt,
-            Abandoned = head.Geo.Abandoned,
-        });
+    public PeerState OwnState(Link link, bool withSegments = false) =>
+        replica.Read((state, head) => OwnState(link, state, head, withSegments));
+
+    public PeerState OwnState(Link link, EngineSnapshot state, GroupHead head, bool withSegments = false) => new(
+        head.Geo.Role, head.Geo.Epoch, LinkedReplica.PositionOf(state, head).Since(withSegments ? 0 : head.Revision))
+    {
+        Ships = LinkRules.Ships(head.Geo, link),
+        IsCurrent = LinkRules.Ships(head.Geo, link)
+            && (!head.IsPrimary || replica.Guard.HasLease(head.Geo, replica.Group.Now)),
+        Needs = head.Progress.Seed?.At.Revision
+            ?? (head is { Geo.Role: GeoRole.Standby, HasData: true } ? head.Revision : null),
+        Primary = head.Geo.Source?.Peer,
+        Rpo = RecoveryPoint.Age,
+        IsPaused = link.IsPaused,
+        IsUpgraded = head.Has(Feature.ExtendedLinks),
+        IsFailingBack = head.Geo.Role == GeoRole.Fenced ? head.Geo.IsFailingBack : null,
+        Problem = Errors.Of(link, LinkJob.Copy),
+        Limits = replica.Environment.Limits,
+        Attempt = head.Geo.Attempt,
+        Abandoned = head.Geo.Abandoned,
+    };
 
     /// <summary>Calls a cluster, with or without a link to it.</summary>
     public async ValueTask<LinkMessage> CallAsync(
@@ -82,19 +84,34 @@ internal sealed class LinkContacts(LinkedReplica replica)
 
         if (reply.Sender is { } peer)
         {
-            Peers.Replied(link, peer, sentAt);
-            await replica.NoteEpochAsync(link, peer).ConfigureAwait(false);
-            await ObserveAsync(link, peer, cancellationToken).ConfigureAwait(false);
-
-            // A draining source may not know yet that this cluster has taken over and acknowledges writes.
-            if (peer is { IsCurrent: true, Role: GeoRole.Primary } && peer.Epoch >= replica.State.Epoch
-                && replica.State.Role == GeoRole.Standby)
-            {
-                RecoveryPoint.Add(sentAt, peer.Position, link.Peer.ClusterId);
-            }
+            await RepliedAsync(link, peer, sentAt, cancellationToken).ConfigureAwait(false);
         }
 
         return reply;
+    }
+
+    /// <summary>Acts on the state in the reply to a call or a heartbeat.</summary>
+    public async ValueTask RepliedAsync(Link link, PeerState peer, Instant sentAt, CancellationToken cancellationToken)
+    {
+        Peers.Replied(link, peer, sentAt);
+        await replica.NoteEpochAsync(link, peer).ConfigureAwait(false);
+        await ObserveAsync(link, peer, cancellationToken).ConfigureAwait(false);
+
+        // A draining source may not know yet that this cluster has taken over and acknowledges writes.
+        if (peer is { IsCurrent: true, Role: GeoRole.Primary } && peer.Epoch >= replica.State.Epoch
+            && replica.State.Role == GeoRole.Standby)
+        {
+            RecoveryPoint.Add(sentAt, peer.Position, link.Peer.ClusterId);
+        }
+    }
+
+    /// <summary>Wakes a standby's leader if the source of its managed link has something to copy.</summary>
+    public void CopyIfBehind(Link link)
+    {
+        if (link.IsManaged && link.Name == replica.State.SourceName && Peers.HasNews(link))
+        {
+            replica.Nudge();
+        }
     }
 
     public async ValueTask<PeerState> ProbeAsync(Link link, CancellationToken cancellationToken, long timestamp = 0) =>
@@ -196,6 +213,7 @@ internal sealed class LinkContacts(LinkedReplica replica)
     public ValueTask ReceivedAsync(Link link, PeerState peer, CancellationToken cancellationToken)
     {
         Peers.Requested(link, peer);
+        CopyIfBehind(link);
         return ObserveAsync(link, peer, cancellationToken);
     }
 

@@ -24,14 +24,15 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
     public MeshLoops Mesh { get; } = new(replica, contacts);
 
     public Task RunAsync(CancellationToken stop) => Task.WhenAll(
-        RepeatAsync(ProbeAsync, stop), RepeatAsync(CopyAsync, stop), RepeatAsync(ArbitrateAsync, stop),
+        RepeatAsync(ProbeAsync, stop), RepeatAsync(CopyAsync, stop, isNudged: true), RepeatAsync(ArbitrateAsync, stop),
         RepeatAsync(ConfirmQuorumAsync, stop), RepeatAsync(Mesh.RunAsync, stop),
         contacts.Addresses.Directory is null
             ? Task.CompletedTask
             : RepeatAsync(new AddressUpkeep(replica, contacts).RunAsync, stop));
 
     // Runs a job again after the delay that it returns, or as soon as the state changes.
-    private async Task RepeatAsync(Func<GeoState, CancellationToken, Task<TimeSpan>> job, CancellationToken stop)
+    private async Task RepeatAsync(
+        Func<GeoState, CancellationToken, Task<TimeSpan>> job, CancellationToken stop, bool isNudged = false)
     {
         try
         {
@@ -40,7 +41,7 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
                 stop.ThrowIfCancellationRequested();
                 replica.Group.ThrowIfStopped();
                 Task changed = replica.StateChanged.Next();
-                GeoState state = replica.State;
+                (GeoState state, long nudges) = (replica.State, replica.Nudges);
                 TimeSpan delay = Retry;
                 try
                 {
@@ -53,7 +54,8 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
                 }
 
                 Instant next = replica.Group.Now + delay;
-                while (replica.State.Version == state.Version && next - replica.Group.Now is { Ticks: > 0 } left)
+                while (replica.State.Version == state.Version && (!isNudged || replica.Nudges == nudges)
+                    && next - replica.Group.Now is { Ticks: > 0 } left)
                 {
                     await replica.Group.WaitAsync(changed, left, stop).ConfigureAwait(false);
                     changed = replica.StateChanged.Next();
@@ -77,6 +79,14 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
 
         // An edge can neither replace the primary nor always be dialed.
         IEnumerable<Link> links = state.Source is { } source ? [source] : state.Links.Where(link => link.IsWhole);
+
+        // The node's heartbeat stands in for the probes of a managed link.
+        links = links.Where(link => !link.IsManaged || replica.Environment.Cluster.Role is { IsFollower: true });
+        if (!links.Any())
+        {
+            return WarningInterval;
+        }
+
         bool[] reached = await Task.WhenAll(links.Select(link => TryAsync(link, LinkJob.Probe, async () =>
         {
             // The other cluster may have lost the link, and still act as the primary that this one has replaced.
@@ -100,6 +110,16 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
     private async Task<TimeSpan> CopyAsync(GeoState state, CancellationToken stop)
     {
         LinkPuller puller = new(replica, contacts, () => contacts.Errors.Clear(state.Source, LinkJob.Copy));
+        if (state.ManagedLink is { } link && (state.SourceName ?? link.Name) == link.Name)
+        {
+            bool isDue = puller.HasWork && (state.SourceName is null
+                || (contacts.Peers.HasNews(link) && contacts.Errors.Of(link, LinkJob.Probe) is null));
+            return !isDue ? WarningInterval
+                : await TryAsync(link, LinkJob.Copy, () => puller.RunRoundAsync(stop), stop).ConfigureAwait(false)
+                    ? Fast
+                : Slow;
+        }
+
         return !puller.HasWork ? (state.Role == GeoRole.Primary ? Slow : Fast)
             : await TryAsync(state.Source, LinkJob.Copy, () => puller.RunRoundAsync(stop), stop).ConfigureAwait(false)
                 ? TimeSpan.Zero

@@ -82,6 +82,14 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
         CancellationToken cancellationToken)
     {
         bool hasDiverged = head.HasData && cut < head.Revision;
+        if (link.IsManaged
+            && (!source.Ships
+                || (source.Role == GeoRole.Primary && replica.Environment.Cluster.Role is { Role: GeoRole.Primary })))
+        {
+            // After a failover, only a failback fills a group. The former primary has stopped by then.
+            throw new LinkException(LinkError.WrongState, $"{link.Peer} is not this cluster's primary.");
+        }
+
         if (!source.Ships)
         {
             await FollowPrimaryAsync(head.Geo, link, source, cancellationToken).ConfigureAwait(false);
@@ -117,6 +125,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
         GeoState stopped = LinkRules.Fence(head.Geo, link, head.Geo.Epoch) with
         {
             StoppedAfter = replica.KeepsRecords ? cut : null,
+            FailbackReportId = 0,
         };
         await pipeline.SendAsync(
             pipeline.Command(LinkStep.SetState) with { State = stopped }, pipeline.Progress with { Seed = null })
@@ -239,7 +248,8 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
 
         // The report's rows precede the switch in the chain, so they are durable before anything is discarded.
         DivergenceReport? report = cut == own.Revision ? null
-            : await new DivergenceWriter(replica, pipeline, head.Geo.LastReportId + 1).WriteAsync(link, cut)
+            : (link.IsManaged && cut == 0 ? DivergenceWriter.FindSaved(head, cut) : null)
+                ?? await new DivergenceWriter(replica, pipeline, head.Geo.LastReportId + 1).WriteAsync(link, cut)
                 .ConfigureAwait(false);
         GeoState? state = head.Geo.IsFailingBack ? LinkRules.Rejoin(head.Geo, report)
             : report is { Changes: > 0 } ? await KeepEdgeReportAsync(head.Geo, report, pipeline).ConfigureAwait(false)

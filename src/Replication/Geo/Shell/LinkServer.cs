@@ -20,6 +20,13 @@ internal sealed class LinkServer(
     private readonly RoleChanges _roles = new(replica, contacts, arbiter);
     private readonly Switchover _switchover = new(replica, contacts, arbiter);
 
+    private int _managedStreams;
+
+    /// <summary>Gets whether this node streams to the standby cluster now.</summary>
+    public bool IsShipping => Volatile.Read(ref _managedStreams) > 0;
+
+    public LinkShipper Shipper => _shipper;
+
     public async ValueTask<ReadOnlyMemory<byte>> CallAsync(
         ReadOnlyMemory<byte> bytes, LinkCaller caller, CancellationToken cancellationToken)
     {
@@ -86,6 +93,18 @@ internal sealed class LinkServer(
         if (replica.IsPlaced)
         {
             LinkChecks.RequireManualFailover(replica.Group.Name, request);
+        }
+
+        if (replica.Environment.Cluster.Role is { Peer: not null })
+        {
+            LinkChecks.RequireUnmanaged(replica.Group.Name, replica.State, request);
+        }
+
+        if (request is { Call: LinkCall.AwaitPosition, Sender: { } source }
+            && replica.State.ManagedLink is { } idle && idle.Id == request.LinkId)
+        {
+            contacts.Peers.Requested(idle, source);
+            contacts.CopyIfBehind(idle);
         }
 
         LinkMessage reply = LinkMessage.Reply;
@@ -155,6 +174,9 @@ internal sealed class LinkServer(
             },
             LinkCall.Failback => await new Failback(replica, contacts, _updater)
                 .RunAsync(request.Link, cancellationToken).ConfigureAwait(false),
+            LinkCall.Verify when request.Digest is { Next: { } start } =>
+                await CopyComparison.CompareAsync(replica, contacts, start, cancellationToken).ConfigureAwait(false),
+            LinkCall.Empty => await DoneAsync(_roles.EmptyAsync(cancellationToken)).ConfigureAwait(false),
             LinkCall.RaiseEpoch =>
                 await replica.RaiseEpochAsync(request.Epoch, cancellationToken).ConfigureAwait(false),
             LinkCall.ReadReport => replica.Head is null ? throw NoReport(request.ReportId) : ReadReport(request),
@@ -199,6 +221,8 @@ internal sealed class LinkServer(
             case LinkCall.Drain when link.IsWhole:
                 await _switchover.DrainAsync(link, request, cancellationToken).ConfigureAwait(false);
                 break;
+            case LinkCall.Digest when link.IsWhole && request.Digest is { } page:
+                return LinkMessage.Reply with { Digest = CopyComparison.Digest(replica, page) };
             case LinkCall.ReadLeases:
                 return LeaseHandover.Serve(replica, link, request) with { Sender = contacts.OwnState(link) };
             case LinkCall.Unregister when request.Epoch > 0 && request.Epoch < replica.State.Epoch:
@@ -243,9 +267,18 @@ internal sealed class LinkServer(
             _ => throw Unknown(request),
         };
         LogShipment? log = replica.Head?.FirstKept is null ? null : new(replica.Group.Name, request);
-        await foreach (LinkMessage message in stream.ConfigureAwait(false))
+        int managed = link.IsManaged ? 1 : 0;
+        Interlocked.Add(ref _managedStreams, managed);
+        try
         {
-            yield return log?.Adapt(message) ?? LeaseHandover.RequireReadable(message, request);
+            await foreach (LinkMessage message in stream.ConfigureAwait(false))
+            {
+                yield return log?.Adapt(message) ?? LeaseHandover.RequireReadable(message, request);
+            }
+        }
+        finally
+        {
+            Interlocked.Add(ref _managedStreams, -managed);
         }
     }
 

@@ -147,7 +147,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
             return await RemoveAsync(link, cancellationToken).ConfigureAwait(false);
         }
 
-        GeoState independent = LinkRules.Promote(state with { Links = [] }, state.Epoch);
+        GeoState independent = LinkRules.Promote(LinkRules.Unlink(state, link) with { Links = [] }, state.Epoch);
         if (!await replica.TrySetAsync(independent, cancellationToken, LinkStep.Promote, replica.NextRandom())
             .ConfigureAwait(false))
         {
@@ -161,7 +161,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
     public async Task<string?> RemoveAsync(Link link, CancellationToken cancellationToken)
     {
         await replica.ChangeAsync(
-            state => state.SourceName != link.Name ? state.Without(link) : throw new LinkException(
+            state => state.SourceName != link.Name ? LinkRules.Unlink(state, link) : throw new LinkException(
                 LinkError.WrongState, $"{link.Self} is {state.Role}, and link '{link.Name}' leads to its primary."),
             cancellationToken).ConfigureAwait(false);
         await replica.Data.HoldAsync(link.Id, null, cancellationToken).ConfigureAwait(false);

@@ -15,6 +15,9 @@ internal sealed class LinkShipper(LinkedReplica replica)
 
     // Each batch costs the standby a log entry.
     private static readonly TimeSpan BatchDelay = TimeSpan.FromMilliseconds(4);
+    // A managed link's stream ends after this long without a change, so that an idle group costs nothing.
+    private static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(10);
+
     private static readonly TimeSpan MinHoldInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxHoldInterval = TimeSpan.FromHours(1);
 
@@ -50,7 +53,8 @@ internal sealed class LinkShipper(LinkedReplica replica)
 
         using LinkReservation memory = replica.Environment.Sending.For(link.Peer.ClusterId);
         BatchSize size = new(replica.BatchBytes);
-        for (Instant confirmAt = replica.Group.Now + Heartbeat; ;)
+        Instant idleAt = replica.Group.Now + IdleTime;
+        for (Instant confirmAt = replica.Group.Now + Heartbeat; !link.IsManaged || replica.Group.Now < idleAt;)
         {
             cancellationToken.ThrowIfCancellationRequested();
             if (replica.Group.Now >= confirmAt)
@@ -78,6 +82,7 @@ internal sealed class LinkShipper(LinkedReplica replica)
 
             size.Grow();
             cursor = batch.Position ?? cursor;
+            idleAt = batch.Position is null ? idleAt : replica.Group.Now + IdleTime;
             yield return batch;
 
             // The batch stays in memory until the next message replaces it.

@@ -18,11 +18,13 @@ internal sealed class LinkedGroup
     private readonly LinkLoops _loops;
     private readonly CancellationToken _stop;
     private long _version;
+    private int _mayAnnounce;
 
     public LinkedGroup(LinkedReplica replica, CancellationToken stop)
     {
         (_replica, _stop) = (replica, stop);
         replica.Group.AwaitCommitsWhile(() => replica.Published.HasWaiters);
+        replica.Guard.Cluster = (replica.Environment.Cluster, PartitionName.StoreOf(replica.Group.Name));
         _contacts = new LinkContacts(replica);
         ArbiterLease arbiter = new(replica, _contacts);
         _loops = new LinkLoops(replica, _contacts, arbiter);
@@ -32,6 +34,10 @@ internal sealed class LinkedGroup
     }
 
     public LinkServer Server { get; }
+
+    public LinkedReplica Replica => _replica;
+
+    public LinkContacts Contacts => _contacts;
 
     public RestoreTarget Restore => new(_replica);
 
@@ -70,6 +76,41 @@ internal sealed class LinkedGroup
         {
             _replica.StateChanged.Raise();
         }
+
+        if ((before != version || _mayAnnounce == 1) && !Server.IsShipping
+            && (Interlocked.Exchange(ref _mayAnnounce, 0) == 1 || _replica.State.Role == GeoRole.Draining))
+        {
+            _ = _replica.Environment.Spawn(AnnounceAsync);
+        }
+    }
+
+    /// <summary>Acts on what a heartbeat says about the other end of the managed link.</summary>
+    public async Task HeardAsync(Link link, PeerState peer, Instant sentAt)
+    {
+        try
+        {
+            _contacts.Errors.Clear(link, LinkJob.Probe);
+            bool leads = _replica.IsLeader;
+            if (leads || peer.Epoch <= _replica.State.Epoch)
+            {
+                await _contacts.RepliedAsync(link, peer, sentAt, _stop).ConfigureAwait(false);
+            }
+
+            if (leads && _replica.State.Role == GeoRole.Primary && peer.Needs is not null)
+            {
+                Volatile.Write(ref _mayAnnounce, 1);
+                await Server.Shipper.AdvanceHoldAsync(link, peer, _stop).ConfigureAwait(false);
+            }
+            else if (leads)
+            {
+                _contacts.CopyIfBehind(link);
+            }
+        }
+        catch (Exception error)
+            when (error is ReplicationException or ObjectDisposedException or OperationCanceledException)
+        {
+            // The next heartbeat says it again.
+        }
     }
 
     public NotPrimaryException Refusal() => _replica.Guard.Refusal(_replica.Group.Name);
@@ -77,7 +118,8 @@ internal sealed class LinkedGroup
     /// <summary>Refuses a linearizable read of a state, after its read barrier.</summary>
     public void RequirePrimary(GroupHead head)
     {
-        if (head.Geo.Version > 0 && !_replica.Guard.IsActive(head.Geo, _replica.Group.Now))
+        if ((head.Geo.Version > 0 || _replica.Environment.Cluster.Role is not null)
+            && !_replica.Guard.IsActive(head.Geo, _replica.Group.Now))
         {
             throw Refusal();
         }
@@ -140,7 +182,7 @@ internal sealed class LinkedGroup
     /// <summary>Finds the link that a GeoAcked write names.</summary>
     /// <exception cref="ArgumentException">There is none.</exception>
     public async ValueTask<Link> FindAsync(string name, CancellationToken cancellationToken) =>
-        _replica.State.Find(name) ?? (await _replica.CatchUpAsync(cancellationToken).ConfigureAwait(false)).Find(name)
+        Find(_replica.State, name) ?? Find(await _replica.CatchUpAsync(cancellationToken).ConfigureAwait(false), name)
         ?? throw new ArgumentException($"'{_replica.Group.Name}' has no link '{name}' to acknowledge the write.");
 
     /// <inheritdoc cref="Confirmations.RefusesToCopyAsync"/>
@@ -149,6 +191,26 @@ internal sealed class LinkedGroup
     /// <inheritdoc cref="Confirmations.WaitAsync"/>
     public ValueTask<bool> ConfirmAsync(Link link, StorePosition position, CancellationToken cancellationToken) =>
         ConfirmationsOf(link).WaitAsync(link, position, cancellationToken);
+
+    private static Link? Find(GeoState state, string name) =>
+        (name == Link.ManagedName ? state.ManagedLink : null) ?? state.Find(name);
+
+    // Tells a standby whose stream has ended that there is something to copy. Otherwise it waits for its heartbeat.
+    private async Task AnnounceAsync()
+    {
+        try
+        {
+            if (_replica.IsLeader && _replica.State.ManagedLink is { } link && LinkRules.Ships(_replica.State, link))
+            {
+                await _contacts.ProbeAsync(link, _stop).ConfigureAwait(false);
+            }
+        }
+        catch (Exception error)
+            when (error is ReplicationException or ObjectDisposedException or OperationCanceledException)
+        {
+            // The heartbeat reports an outage.
+        }
+    }
 
     private Confirmations ConfirmationsOf(Link link) => _confirmations.GetOrAdd(
         link.Id, static (_, group) => new(group._replica, group._contacts, group._stop), this);

@@ -19,6 +19,7 @@ internal sealed class LinkedReplica(
     private const int MaxAttempts = 5;
 
     private long _random = environment.Entropy;
+    private long _nudges;
 
     public GroupClient Group => group;
 
@@ -34,6 +35,9 @@ internal sealed class LinkedReplica(
     public PublishSignal Published { get; } = new();
 
     public PublishSignal StateChanged { get; } = new();
+
+    /// <summary>Gets how often <see cref="Nudge"/> was called.</summary>
+    public long Nudges => Volatile.Read(ref _nudges);
 
     public GroupHead? Head => engine.PublishedMetadata as GroupHead;
 
@@ -71,6 +75,13 @@ internal sealed class LinkedReplica(
         };
 
     public long NextRandom() => Interlocked.Add(ref _random, unchecked((long)0x9E3779B97F4A7C15)) & long.MaxValue;
+
+    /// <summary>Wakes the copying loop of a managed link, which sleeps while there is nothing to copy.</summary>
+    public void Nudge()
+    {
+        Interlocked.Increment(ref _nudges);
+        StateChanged.Raise();
+    }
 
     public EngineSnapshot Capture()
     {

@@ -30,6 +30,15 @@ internal sealed class PeerWatch(LinkedReplica replica, RecoveryPoint recoveryPoi
 
     public PeerReply? LastReplyOf(Link link) => _replies.GetValueOrDefault(link.Id);
 
+    public PeerState? LastStateOf(Link link) => _contacts.GetValueOrDefault(link.Id)?.Peer;
+
+    /// <summary>Tells whether the source last said that it is somewhere else than this copy.</summary>
+    public bool HasNews(Link link) =>
+        LastStateOf(link) is { Ships: true, Position: var at } && replica.Head is { } head
+        && (!head.HasData || head.Geo.IsFailingBack || head.Progress.Seed is not null
+            || at.Point != new StorePosition(0, head.HistoryId, head.Revision, new(head.Progress.Closed))
+            || at.SegmentId != HistorySegments.IdAt(head.Segments, head.Revision));
+
     public void Replied(Link link, PeerState peer, Instant sentAt)
     {
         // A standby that has stopped, or does not know its recovery point yet, may still have what it had.
@@ -83,7 +92,10 @@ internal sealed class PeerWatch(LinkedReplica replica, RecoveryPoint recoveryPoi
                 : last?.Proof is { } proof && proof.Epoch == head.Geo.Epoch ? proof.Rpo + replica.Since(proof.At)
                 : null,
             SinceContact = replica.Group.Now - last?.At,
-            Error = LinkHealth.OwnProblem(head, link, last?.Peer)
+            Error = link.IsManaged
+                ? errors.Of(link, LinkJob.Probe) ?? LinkHealth.ManagedProblem(head, last?.Peer)
+                    ?? errors.Of(link, LinkJob.Copy)
+                : LinkHealth.OwnProblem(head, link, last?.Peer)
                 ?? (isSource && DrainingFor > DrainTime ? LinkHealth.StuckDraining(link) : null)
                 ?? errors.Of(link, LinkJob.Arbiter) ?? errors.Of(link, LinkJob.Probe) ?? errors.Of(link, LinkJob.Copy)
                 ?? LinkHealth.PeerProblem(head.Geo, link, last?.Peer, replica.Environment.Limits),

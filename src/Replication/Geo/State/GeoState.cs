@@ -70,6 +70,21 @@ internal sealed record GeoState(
     [JsonPropertyName("IsLeaseWaived")]
     public bool IsLeaseWaived { get; init; }
 
+    /// <summary>Gets the cluster's epoch when it last linked or promoted this group; 0 without a managed link.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("ClusterEpoch")]
+    public long ClusterEpoch { get; init; }
+
+    /// <summary>Gets the earliest terms under which a node's lease lets it serve this group; 0 if it needs none.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("LeaseTerms")]
+    public long LeaseTerms { get; init; }
+
+    [JsonIgnore]
+    public Link? ManagedLink => Array.Find(Links, static link => link.IsManaged);
+
     [JsonIgnore]
     public Link? Source => SourceName is null ? null : Find(SourceName);
 
@@ -116,6 +131,9 @@ internal sealed record Link(
     [property: JsonPropertyName("Peer")] ClusterAddress Peer,
     [property: JsonPropertyName("Prefix")] byte[] Prefix)
 {
+    /// <summary>The name of new managed links. It also stands for an adopted one.</summary>
+    public const string ManagedName = "standby";
+
     [JsonPropertyName("Arbiter")]
     public LinkArbiter? Arbiter { get; init; }
 
@@ -126,6 +144,11 @@ internal sealed record Link(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     [JsonPropertyName("IsPeerUpgraded")]
     public bool IsPeerUpgraded { get; init; }
+
+    /// <summary>Gets whether it belongs to a standby cluster, whose record decides the roles.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("IsManaged")]
+    public bool IsManaged { get; init; }
 
     [JsonIgnore]
     public bool IsWhole => Prefix.Length == 0;

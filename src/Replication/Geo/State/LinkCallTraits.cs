@@ -34,7 +34,8 @@ internal readonly record struct LinkCallTraits(LinkSender Sender, bool IsMesh = 
         LinkCall.Status => new(LinkSender.Anyone),
         LinkCall.Reply or LinkCall.Describe or LinkCall.Register or LinkCall.Unregister or LinkCall.Probe
             or LinkCall.AwaitPosition or LinkCall.Drain or LinkCall.Arbitrate or LinkCall.Inspect
-            or LinkCall.ReadLeases => new(LinkSender.Peer),
+            or LinkCall.ReadLeases
+            or LinkCall.Digest => new(LinkSender.Peer),
         LinkCall.StreamChanges or LinkCall.StreamSnapshot => new(LinkSender.Peer, IsStream: true),
         LinkCall.DescribeMesh or LinkCall.CheckJoin or LinkCall.Join or LinkCall.Leave =>
             new(LinkSender.Peer, IsMesh: true),
@@ -42,7 +43,8 @@ internal readonly record struct LinkCallTraits(LinkSender Sender, bool IsMesh = 
         LinkCall.Pause or LinkCall.Resume => new(LinkSender.OperatorOrPeer),
         LinkCall.Create or LinkCall.Switchover or LinkCall.Failover or LinkCall.Failback or LinkCall.Delete
             or LinkCall.ReadReport or LinkCall.DeleteReport or LinkCall.Update or LinkCall.RaiseEpoch
-            or LinkCall.CheckCreate or LinkCall.ForceFailover => new(LinkSender.Operator),
+            or LinkCall.CheckCreate or LinkCall.ForceFailover or LinkCall.Verify
+            or LinkCall.Empty => new(LinkSender.Operator),
         LinkCall.CreateMesh or LinkCall.RemovePeer or LinkCall.ReadConflicts => new(LinkSender.Operator, IsMesh: true),
     };
 #pragma warning restore CS8524

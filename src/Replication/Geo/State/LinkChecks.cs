@@ -132,6 +132,22 @@ internal static class LinkChecks
         }
     }
 
+    /// <summary>Refuses the requests that would give one group of a standby cluster another role than the rest.
+    /// </summary>
+    public static void RequireUnmanaged(string group, GeoState state, LinkMessage request)
+    {
+        if (state.ManagedLink is { } link && (request.Link == link.Name || request.Call == LinkCall.CreateMesh)
+            && request.Call is LinkCall.Switchover or LinkCall.Failover or LinkCall.ForceFailover or LinkCall.Failback
+                or LinkCall.Delete or LinkCall.Update or LinkCall.Create or LinkCall.CreateMesh or LinkCall.Drain
+                or LinkCall.Register or LinkCall.Unregister)
+        {
+            throw new LinkException(
+                LinkError.WrongState,
+                $"Link '{link.Name}' of '{group}' belongs to a standby cluster. Use the 'standby' commands, or first "
+                + $"run 'standby update --exclude {PartitionName.StoreOf(group)}'.");
+        }
+    }
+
     public static LinkException TooManyReports() => new(
         LinkError.WrongState, $"This cluster already keeps {MaxReports} divergence reports. Delete one first.");
 

@@ -1,4 +1,5 @@
 using Replication.Kv;
+using Replication.Primitives;
 
 namespace Replication.Geo.State;
 
@@ -58,6 +59,24 @@ internal static class LinkHealth
             + $"'link failover' {(own.CompareTo(theirs) >= 0 ? "here, because this" : "there, because that")} one's "
             + "history is not the older. The other can then fail back.";
     }
+
+    /// <summary>Describes what keeps a group of a standby cluster from copying. The cluster's roles do not count.
+    /// </summary>
+    public static string? ManagedProblem(GroupHead head, PeerState? peer) => (head.Geo, peer) switch
+    {
+        ({ Role: GeoRole.Fenced, IsFailingBack: false, StoppedAfter: long cut }, _) =>
+            $"The standby has stopped copying, because the primary lacks its writes after revision {cut}, as when a "
+            + "store is recreated or restored. To move them into a report and go on, run 'standby failback' on the "
+            + "standby. To keep them, exclude the store.",
+        ({ Role: GeoRole.Fenced, IsFailingBack: false }, _) or (_, { Role: GeoRole.Fenced, IsFailingBack: false }) =>
+            "The copy is fenced, and may have writes that the primary lacks. Run 'standby failback' on its cluster.",
+        ({ Role: GeoRole.Primary }, { Problem: { } problem }) => problem,
+        _ => null,
+    };
+
+    public static string Unfilled(string group) =>
+        $"'{group}' had no complete copy here at the failover. To fill it, run 'standby failback' on the former "
+        + $"primary. To start without its data, run 'standby update --empty {PartitionName.StoreOf(group)}' here.";
 
     public static string StuckDraining(Link link) =>
         $"Writes have stopped for a switchover that {link.Peer} has neither finished nor called off. If it stays "

@@ -55,6 +55,11 @@ internal enum LinkCall
 
     // From another cluster, during a switchover.
     ReadLeases = 63,
+
+    // For a standby cluster: two from an operator, and one from the other cluster.
+    Verify = 70,
+    Empty = 71,
+    Digest = 72,
 }
 
 /// <summary>A request or reply of the link protocol: the version byte, then this record as <see cref="LinkJson"/>
@@ -173,6 +178,9 @@ internal sealed record LinkMessage(
     [JsonPropertyName("Nodes")]
     public NodeList? Nodes { get; init; }
 
+    [JsonPropertyName("Digest")]
+    public PageDigest? Digest { get; init; }
+
     [JsonPropertyName("Leases")]
     public LeasePage? Leases { get; init; }
 
@@ -261,6 +269,21 @@ internal sealed record GroupProfile(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     [JsonPropertyName("IsUpgraded")]
     public bool IsUpgraded { get; init; }
+}
+
+/// <summary>The hash of a page of a group's data.</summary>
+/// <param name="Next">In a request, where the page starts. In a reply, where the next does; null after the last.
+/// </param>
+internal sealed record PageDigest([property: JsonPropertyName("Next")] byte[]? Next = null)
+{
+    [JsonPropertyName("Revision")]
+    public long Revision { get; init; }
+
+    [JsonPropertyName("Items")]
+    public long Items { get; init; }
+
+    [JsonPropertyName("Hash")]
+    public long Hash { get; init; }
 }
 
 /// <summary>The balances of the leases in a range of ids. A request gives only the start.</summary>

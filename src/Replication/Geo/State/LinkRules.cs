@@ -27,7 +27,7 @@ internal static class LinkRules
     public static GeoState? Observe(GeoState state, LinkPosition own, Link link, PeerState peer) => state.Role switch
     {
         // With an arbiter, the standby's claim may still be on its way there.
-        GeoRole.Draining when link.Arbiter is null && IsCalledOff(state, link, peer) => Resume(state),
+        GeoRole.Draining when link is { Arbiter: null, IsManaged: false } && IsCalledOff(state, link, peer) => Resume(state),
         _ when peer.Epoch <= state.Epoch => null,
         GeoRole.Draining when link.Name == state.SourceName && peer.Role == GeoRole.Primary
             && CommonRevision(own, peer.Position.Epochs) == own.Revision =>
@@ -87,6 +87,10 @@ internal static class LinkRules
         ],
     };
 
+    /// <summary>Removes a link. A group that leaves its standby cluster needs that cluster's lease no more.</summary>
+    public static GeoState Unlink(GeoState state, Link link) =>
+        link.IsManaged ? state.Without(link) with { ClusterEpoch = 0, LeaseTerms = 0 } : state.Without(link);
+
     /// <summary>Gets the epoch of a promotion. A former primary skips the one that its standby may have taken.
     /// </summary>
     public static long NextEpoch(GeoState state) => state.Epoch + (state.Role == GeoRole.Standby ? 1 : 2);
@@ -113,7 +117,8 @@ internal static class LinkRules
     };
 
     public static GeoState WithReport(GeoState state, DivergenceReport? report) =>
-        report is null ? state : state with { Reports = [.. state.Reports, report], LastReportId = report.Id };
+        report is null || state.Reports.Contains(report) ? state
+            : state with { Reports = [.. state.Reports, report], LastReportId = report.Id };
 
     /// <summary>Tells whether a cluster ships its changes over a link.</summary>
     public static bool Ships(GeoState state, Link link) =>

@@ -20,6 +20,9 @@ internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<b
     /// equal on all replicas.</summary>
     public bool IsRestoredCopy { get; set; }
 
+    /// <summary>Gets the guard of the whole node, and the name of the store or log there.</summary>
+    public (ClusterGuard Guard, string Store)? Cluster { get; set; }
+
     public bool IsRestoring => IsRestoredCopy && State.IsRestoring;
 
     private GeoState State =>
@@ -34,12 +37,17 @@ internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<b
     public GeoState FirstStateAt(LogId id) =>
         IsRestoredCopy && !RecoveryTerms.FollowsReplacement(id) ? GeoState.Restoring : GeoState.None;
 
-    /// <summary>Refuses a read of an unfinished copy, which would look empty.</summary>
+    /// <summary>Refuses a read of an unfinished or missing copy, which would look empty.</summary>
     public void RequireRestored(string group)
     {
         if (IsRestoring)
         {
             throw new KeyValueStoreException(StoreError.NotReplicated, ExplainRestoring(group));
+        }
+
+        if (Cluster is var (cluster, store) && cluster.LacksCopy(store, engine.PublishedMetadata as GroupHead))
+        {
+            throw new KeyValueStoreException(StoreError.NotReplicated, LinkHealth.Unfilled(store));
         }
     }
 
@@ -47,10 +55,13 @@ internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<b
     public void Leased(long link, Instant until) => _grant = new Grant(link, until);
 
     public bool HasLease(GeoState state, Instant now) =>
-        state.ArbitratedLink is not { } link || state.IsLeaseWaived
-        || (_grant is { } grant && grant.Link == link.Id && now < grant.Until);
+        (state.ArbitratedLink is not { } link || state.IsLeaseWaived
+            || (_grant is { } grant && grant.Link == link.Id && now < grant.Until))
+        && (Cluster is not var (cluster, store) || cluster.HasLease(store, state, now));
 
-    public bool IsActive(GeoState state, Instant now) => state.Role == GeoRole.Primary && HasLease(state, now);
+    public bool IsActive(GeoState state, Instant now) =>
+        state.Role == GeoRole.Primary && HasLease(state, now)
+        && (Cluster is not var (cluster, store) || cluster.HasRole(store, state));
 
     public bool MayAppend(ReadOnlyMemory<byte> payload, Instant now) => IsActive(State, now) || !NeedsPrimary(payload);
 
@@ -62,13 +73,32 @@ internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<b
             ? LinkCommand.AfterOf(payload.Span[2..])
             : default;
 
-    public NotPrimaryException Refusal(string group) => State is { Source: { } source } state
-        ? new(
+    public NotPrimaryException Refusal(string group) => (State, Cluster?.Guard.Role) switch
+    {
+        ({ Source.IsManaged: true }, { Role: GeoRole.Primary })
+            when engine.PublishedMetadata is GroupHead { HasData: false } => new(LinkHealth.Unfilled(group), []),
+        ({ Source: { } source } state, _) => new(
             $"'{group}' is not the primary in this cluster (role {state.Role}, link '{source.Name}'). Send writes and "
-            + $"linearizable reads to {source.Peer}, or read here at a weaker level.", source.Peer.Endpoints)
-        : IsRestoring ? new(ExplainRestoring(group), [])
-        : new($"'{group}' cannot act as the primary in this cluster now: its role is changing, or it has no lease "
-            + "from its arbiter. Check the status of its links.", []);
+            + $"linearizable reads to {source.Peer}, or read here at a weaker level.",
+            source.Peer.Endpoints),
+        _ when IsRestoring => new(ExplainRestoring(group), []),
+        ({ ArbitratedLink: null }, { Role: GeoRole.Standby or GeoRole.Fenced, Peer: { } peer } cluster) => new(
+            $"This cluster is not the primary (role {cluster.Role}). Send writes and linearizable reads of '{group}' "
+            + $"to {peer}, or read here at a weaker level.",
+            peer.Endpoints),
+        ({ ArbitratedLink: null }, { Role: null }) => new(
+            $"'{group}' takes no writes until this empty cluster knows whether it is the primary. Run "
+            + "'replication standby status'.",
+            []),
+        ({ ArbitratedLink: null }, { Peer: not null }) => new(
+            $"'{group}' cannot act as the primary in this cluster now: its role is changing, or this node has no "
+            + "lease. Run 'replication standby status'.",
+            []),
+        _ => new(
+            $"'{group}' cannot act as the primary in this cluster now: its role is changing, or it has no lease "
+            + "from its arbiter. Check the status of its links.",
+            []),
+    };
 
     private bool NeedsPrimary(ReadOnlyMemory<byte> payload) =>
         CommandEnvelope.TryReadKnown(payload, out CommandEnvelope envelope, out ReadOnlyMemory<byte> command)

@@ -74,7 +74,8 @@ internal sealed class GroupRouter : IGroupAccess
 
     /// <summary>Tells whether another node may have to serve a name.</summary>
     public bool MayRoute(string name) =>
-        (_groups.Catalog is not null || !IsFounder) && name.Length > 0 && !IsUnplaced(name);
+        (_groups.Catalog is not null || !IsFounder) && name.Length is > 0 and <= 128
+            && !IsUnplaced(name);
 
     public bool Serves(string group) => _groups.Find(group) is { Client.Presence: null or { IsServingVoter: true } };
 

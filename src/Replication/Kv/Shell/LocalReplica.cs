@@ -19,7 +19,7 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
     private const int EpochWaits = 100;
 
     // Null unless the store is a restored copy, so that other stores' reads pay nothing.
-    private readonly PrimaryGuard? _copy = duties?.Machine.Guard is { IsRestoredCopy: true } guard ? guard : null;
+    private readonly PrimaryGuard? _copy = duties?.Machine.Guard;
 
     public bool IsRestoring => _copy is { IsRestoring: true };
 

@@ -41,6 +41,11 @@ internal sealed class LogLinkData(GroupClient group, LogStateMachine machine, Fo
             : null;
     }
 
+    public byte[] SkipTo(byte[] start, long position) =>
+        start.Length == LogKeys.RecordKeyBytes && LogKeys.PositionOf(start) >= position
+            ? start
+            : LogKeys.OfRecord(position);
+
     public IEnumerable<ShippedChange> ReadDifferences(EngineSnapshot state, long after) =>
         Records(state, Math.Max(after + 1, BoundsOf(state).First), BoundsOf(state).Next);
 

@@ -36,9 +36,9 @@ internal sealed class LogReadBarrier(GroupClient group, LogStateMachine machine,
             // The role changed during the wait.
             await MeetOnStandbyAsync(level.MaxStaleness, cancellationToken).ConfigureAwait(false);
         }
-        else if (machine.PublishedHead is { Geo.Version: > 0 } head)
+        else if (machine.PublishedHead is { } head)
         {
-            links!.RequirePrimary(head);
+            links?.RequirePrimary(head);
         }
     }
 
@@ -53,11 +53,12 @@ internal sealed class LogReadBarrier(GroupClient group, LogStateMachine machine,
     /// <summary>Refuses an unfinished restored copy. It catches up first, because only this node may lag.</summary>
     public async ValueTask RequireRestoredAsync(CancellationToken cancellationToken)
     {
-        if (machine.Guard is { IsRestoring: true } guard)
+        if (machine.Guard is { IsRestoring: true })
         {
             await CatchUpAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
-            guard.RequireRestored(group.Name);
         }
+
+        machine.Guard?.RequireRestored(group.Name);
     }
 
     /// <summary>Refuses a standby without its first copy, which would look like an empty log.</summary>

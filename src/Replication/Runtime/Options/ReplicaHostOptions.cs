@@ -302,6 +302,9 @@ public sealed class ReplicaHostOptions
     /// <summary>Gets the backup schedule, which is off until it has a location.</summary>
     public BackupScheduleOptions Backup { get; } = new();
 
+    /// <summary>Gets the two regions of a service that has a standby cluster. By default there are none.</summary>
+    public StandbyOptions Standby { get; } = new();
+
     /// <summary>Gets or sets the clock by which a test makes keys expire. Only for a single node.</summary>
     internal TestWallClock? TestClock { get; set; }
 

@@ -44,6 +44,9 @@ internal sealed class CatalogAgent
     /// <summary>Gets or sets what is told that the catalog may have changed. It must not block.</summary>
     public Action? Changed { get; set; }
 
+    /// <summary>Gets or sets what handles the packets of the standby agent. It must not block.</summary>
+    public Action<NodeId, StandbyPacket>? StandbyReceived { get; set; }
+
     public CatalogReplica Replica { get; }
 
     public CatalogClient Client { get; }
@@ -155,6 +158,9 @@ internal sealed class CatalogAgent
                 break;
             case RecordReport report:
                 _recording.Received(from, report);
+                break;
+            case StandbyPacket standby:
+                StandbyReceived?.Invoke(from, standby);
                 break;
             case StoreQuery query:
                 _host.Send(from, Survey.Answer(query));

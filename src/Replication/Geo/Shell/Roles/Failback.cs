@@ -92,22 +92,6 @@ internal sealed class Failback(LinkedReplica replica, LinkContacts contacts, Lin
         LinkMessage found =
             await contacts.CallAsync(link.Peer, replica.Group.Name, request, cancellationToken).ConfigureAwait(false);
         long cut = LinkRules.CutOf(own, found.Sender!.Position);
-
-        // A fenced cluster does not change, so a repeated command finds its report.
-        DivergenceReport? report = Array.Find(head.Geo.Reports, each => each.Id == head.Geo.FailbackReportId
-            && (each.FirstRevision, each.LastRevision) == (cut + 1, own.Revision));
-        if (report is null && cut < own.Revision)
-        {
-            CopyPipeline pipeline = head.Geo.Reports.Length < LinkChecks.MaxReports
-                ? new(replica, head)
-                : throw LinkChecks.TooManyReports();
-            report = await new DivergenceWriter(replica, pipeline, head.Geo.LastReportId + 1).WriteAsync(link, cut)
-                .ConfigureAwait(false);
-            GeoState next = LinkRules.WithReport(head.Geo, report) with { FailbackReportId = report.Id };
-            await pipeline.SendAsync(pipeline.Command(LinkStep.SetState) with { State = next }).ConfigureAwait(false);
-            await pipeline.DrainAsync().ConfigureAwait(false);
-        }
-
-        return report;
+        return await DivergenceWriter.SaveAsync(replica, head, link, cut).ConfigureAwait(false);
     }
 }

@@ -109,10 +109,35 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
             isSwitchover: step == ArbiterStep.Inherit).ConfigureAwait(false);
         if (step != ArbiterStep.Inherit)
         {
-            await HoldCutAsync(link, cancellationToken).ConfigureAwait(false);
+            await HoldCutAsync(replica, link, cancellationToken).ConfigureAwait(false);
         }
 
         return true;
+    }
+
+    /// <summary>Lets a group of a primary cluster that never got its first copy start without it.</summary>
+    public async Task EmptyAsync(CancellationToken cancellationToken)
+    {
+        if (replica.Environment.Cluster.Role is not { Role: GeoRole.Primary } cluster)
+        {
+            throw WrongState($"Only a primary cluster can empty '{replica.Group.Name}'. Fail over first.");
+        }
+
+        if (replica.Head is { HasData: false, Geo: { Source.IsManaged: true } state })
+        {
+            GeoState next = LinkRules.Promote(state, Math.Max(cluster.Epoch, state.Epoch + 1)) with
+            {
+                ClusterEpoch = cluster.Epoch,
+                LeaseTerms = cluster.HasArbiter ? cluster.Terms : 0,
+            };
+            await replica.TrySetAsync(next, cancellationToken, LinkStep.Promote, replica.NextRandom())
+                .ConfigureAwait(false);
+        }
+
+        if (replica.Head is not { IsPrimary: true, Geo.ClusterEpoch: > 0 })
+        {
+            throw new LinkException(LinkError.Unavailable, $"'{replica.Group.Name}' is changing. Retry.");
+        }
     }
 
     public void RequirePromotable(Link link)
@@ -174,12 +199,12 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
         GeoState next = Promoted(state, link, LinkRules.NextEpoch(state)) with { IsLeaseWaived = true };
         await replica.TrySetAsync(next, cancellationToken, LinkStep.Promote, replica.NextRandom())
             .ConfigureAwait(false);
-        await HoldCutAsync(link, cancellationToken).ConfigureAwait(false);
+        await HoldCutAsync(replica, link, cancellationToken).ConfigureAwait(false);
     }
 
     // An import of the lost writes proves from this history that nobody has changed their keys. The link's own hold
     // moves on with the failback.
-    private ValueTask HoldCutAsync(Link link, CancellationToken cancellationToken) =>
+    public static ValueTask HoldCutAsync(LinkedReplica replica, Link link, CancellationToken cancellationToken) =>
         replica.Head is { IsPrimary: true, FirstKept: null } store
             ? replica.Data.HoldAsync(link.Id ^ 1, store.Epochs[^1].AfterRevision, cancellationToken)
             : ValueTask.CompletedTask;

@@ -1,0 +1,29 @@
+using Grpc.Core;
+using Replication.Cluster.Standby;
+using Replication.Errors;
+using Replication.Geo;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+
+namespace Replication.Grpc.Remote;
+
+/// <summary>Sends an operator's messages about a standby cluster. All of them may be repeated.</summary>
+internal sealed class RemoteStandby(RemoteCaller caller, TimeSpan callTimeout)
+{
+    public async ValueTask<ReadOnlyMemory<byte>> CallAsync(ReadOnlyMemory<byte> message, CancellationToken token)
+    {
+        bool isStatus = StandbyMessage.Decode(message).Call == StandbyCall.Status;
+        LinkRequest request = new() { Group = StandbyMessage.Group, Message = ApiConversions.Wrap(message) };
+        RemoteResult<LinkResponse> result = await caller.CallAsync(
+            RemoteLinks.MethodOf(isStatus, callTimeout), request, isStatus ? CallKind.Read : CallKind.RepeatableWrite, token)
+            .ConfigureAwait(false);
+        return result.Response?.Message.Memory ?? throw (
+            result.Failure is { } failure && (failure.StatusCode == StatusCode.Unimplemented
+                || ErrorDetails.Find(failure)?.Reason == RejectReason.UnknownGroup)
+                ? new LinkException(
+                    LinkError.Incompatible,
+                    $"The node at {result.Endpoint?.Address.Authority} cannot have a standby cluster before release "
+                    + "0.5. Upgrade all nodes.")
+                : RemoteOutcomes.OfFailedRead(result, "the cluster", token));
+    }
+}

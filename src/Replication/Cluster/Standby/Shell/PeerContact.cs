@@ -1,0 +1,225 @@
+using System.IO.Hashing;
+using System.Text.Json;
+using Replication.Errors;
+using Replication.Geo;
+using Replication.Geo.Shell;
+using Replication.Geo.State;
+using Replication.Raft.Primitives;
+
+namespace Replication.Cluster.Standby.Shell;
+
+/// <summary>The other cluster's reply to a heartbeat.</summary>
+/// <param name="SentAt">When it was requested.</param>
+/// <param name="Reply">The reply, without the groups.</param>
+/// <param name="Facts">The groups.</param>
+internal sealed record PeerView(Instant SentAt, StandbyMessage Reply, ClusterFacts Facts)
+{
+    public StandbyRecord Record => Reply.Record ?? StandbyRecord.None;
+}
+
+/// <summary>Talks to the other cluster. One heartbeat stands in for a probe of every managed link. Thread-safe.
+/// </summary>
+internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bool acceptsForwarding)
+{
+    private volatile PeerView? _last;
+    private volatile Hashed _stores = new([], 0);
+
+    /// <summary>Gets the last heartbeat with the other cluster of the current pair; null if there was none.</summary>
+    public PeerView? View => _last is { } last && StandbyRules.IsPeer(context.Record, last.Reply) ? last : null;
+
+    /// <summary>Calls a cluster with this one's record, and acts on the record in the reply.</summary>
+    public async Task<StandbyMessage> CallAsync(
+        ClusterAddress cluster, StandbyMessage request, CancellationToken cancellationToken)
+    {
+        request = Signed(request) with { To = cluster.ClusterId == Guid.Empty ? null : cluster.ClusterId };
+        StandbyMessage reply;
+        try
+        {
+            ILinkTransport transport = context.Environment.Transport ?? throw new LinkException(
+                LinkError.Incompatible, "This node's transport cannot reach other clusters. Use the gRPC transport.");
+            reply = StandbyMessage.DecodeReply(await transport
+                .CallAsync(cluster, StandbyMessage.Group, request.Encode(), cancellationToken).ConfigureAwait(false));
+        }
+        catch (ReplicationException error) when (error is not LinkException)
+        {
+            throw new LinkException(LinkError.Unavailable, $"Cannot reach {cluster}: {error.Message}");
+        }
+
+        await ObserveAsync(reply, cancellationToken).ConfigureAwait(false);
+        return reply;
+    }
+
+    public ValueTask<StandbyRecord> ObserveAsync(StandbyMessage message, CancellationToken cancellationToken) =>
+        context.ChangeAsync(own => StandbyRules.Observe(own, message, context.ClusterId), cancellationToken);
+
+    public StandbyMessage Signed(StandbyMessage message) => message with
+    {
+        From = context.ClusterId,
+        Record = message.Record ?? context.Record with { Awaited = [] },
+        Nodes = context.Node.Addresses,
+        Limits = context.Environment.Limits,
+        AcceptsForwarding = acceptsForwarding,
+    };
+
+    /// <summary>Asks any cluster for its record and its groups.</summary>
+    public async Task<PeerView> InspectAsync(ClusterAddress cluster, CancellationToken cancellationToken)
+    {
+        (PeerView? known, Instant sentAt) = (_last, context.Now);
+        StandbyMessage request = new(StandbyCall.Heartbeat)
+        {
+            Known = known?.Facts.Stamps ?? [],
+            StoresHash = known?.Reply.StoresHash ?? 0,
+            Confirms = !context.Record.IsSource,
+        };
+        StandbyMessage reply = await CallAsync(cluster, request, cancellationToken).ConfigureAwait(false);
+        ClusterFacts before = known?.Facts ?? ClusterFacts.None;
+        return new(
+            sentAt,
+            reply with { Entries = null, Stores = null },
+            new(reply.Stores ?? before.Stores, before.Resolve(reply.Entries ?? [])));
+    }
+
+    /// <summary>Sends a heartbeat, and tells each of this node's managed links about its other end.</summary>
+    public async Task<PeerView> BeatAsync(CancellationToken cancellationToken)
+    {
+        StandbyRecord record = context.Record;
+        try
+        {
+            PeerView view = await InspectAsync(record.Peer ?? throw StandbyChecks.NoPeer(), cancellationToken)
+                .ConfigureAwait(false);
+            RequirePaired(context.Record, view.Reply);
+            PeerView? old = _last;
+            _last = old?.SentAt > view.SentAt ? old : view;
+            Distribute(view);
+            if (view.Record.Version != old?.Record.Version || view.Reply.StoresHash != old.Reply.StoresHash)
+            {
+                context.Wake();
+            }
+
+            return view;
+        }
+        catch (LinkException error)
+        {
+            foreach ((LinkedGroup group, Link link) in ManagedLinks())
+            {
+                group.Contacts.Errors.Set(link, LinkJob.Probe, error.Message);
+            }
+
+            throw;
+        }
+    }
+
+    /// <summary>The heartbeat loop. A follower also looks for the primary's successor.</summary>
+    public async Task<TimeSpan> RunAsync(StandbyRecord record, CancellationToken cancellationToken)
+    {
+        if (!record.IsPaired)
+        {
+            return StandbyContext.Idle;
+        }
+
+        bool isFollowed = false;
+        try
+        {
+            isFollowed = (await BeatAsync(cancellationToken).ConfigureAwait(false)).Record.IsSource;
+        }
+        finally
+        {
+            if (!isFollowed && record is { IsFollower: true, Successor: { } successor } && context.IsLeader)
+            {
+                await FollowAsync(record, successor, cancellationToken).ConfigureAwait(false);
+            }
+        }
+
+        return record.Role == GeoRole.Draining ? StandbyContext.Interval / 4 : StandbyContext.Interval;
+    }
+
+    public async Task<StandbyMessage> ServeAsync(StandbyMessage request, CancellationToken cancellationToken)
+    {
+        if (request.Known is null)
+        {
+            return Signed(StandbyMessage.Reply);
+        }
+
+        ClusterFacts facts = await survey.RunAsync(cancellationToken, request.Confirms).ConfigureAwait(false);
+        HashSet<long> known = [.. request.Known];
+        long hash = HashOf(facts.Stores);
+        return Signed(StandbyMessage.Reply) with
+        {
+            Entries = [.. facts.Groups.Select(group => GroupEntry.Of(group, known))],
+            StoresHash = hash,
+            Stores = hash == request.StoresHash ? null : facts.Stores,
+        };
+    }
+
+    private void RequirePaired(StandbyRecord own, StandbyMessage reply)
+    {
+        string? problem = reply.Record switch
+        {
+            _ when !own.IsPaired => "has been removed",
+            null or { Pair: 0 } => own.IsSource
+                ? "has lost its data. Run 'standby create' there"
+                : "has lost its data. Run 'standby failover' here, and 'standby create' there",
+            { } other when other.Pair != own.Pair =>
+                "is no longer paired with this one. Run 'standby delete' here, or 'standby create' on the standby",
+            { IsDeleted: true } => own.Role == GeoRole.Fenced
+                ? "has replaced this one, and dropped it. Run 'standby failback' here"
+                : "has dropped this standby. Run 'standby create' or 'standby delete' here",
+            { Peer: { } partner } when !own.IsFollower && partner.ClusterId != context.ClusterId =>
+                $"is now paired with {partner}. Run 'standby {(own.IsSource ? "delete" : "failback")}' here",
+            _ => null,
+        };
+        if (problem is not null)
+        {
+            throw StandbyChecks.WrongState($"The cluster at {own.Peer} {problem}.");
+        }
+    }
+
+    private void Distribute(PeerView view)
+    {
+        foreach ((LinkedGroup group, Link link) in ManagedLinks())
+        {
+            string name = group.Replica.Group.Name;
+            if (view.Facts.Find(name) is { Link: not null } other && link.Peer.ClusterId == view.Reply.From)
+            {
+                // It never fails, and one group without a quorum must not hold up the others.
+                _ = group.HeardAsync(link, other.State, view.SentAt);
+            }
+            else if (!view.Facts.Lists(name))
+            {
+                group.Contacts.Errors.Set(link, LinkJob.Probe, $"{link.Peer} has no '{name}'.");
+            }
+        }
+    }
+
+    private IEnumerable<(LinkedGroup Group, Link Link)> ManagedLinks() =>
+        from each in context.Node.Groups
+        let link = each.Replica.State.ManagedLink
+        where link is not null
+        select (each, link);
+
+    private async Task FollowAsync(StandbyRecord record, ClusterAddress successor, CancellationToken cancellationToken)
+    {
+        StandbyMessage reply =
+            await CallAsync(successor, new(StandbyCall.Heartbeat), cancellationToken).ConfigureAwait(false);
+        if (reply.Record is { Role: GeoRole.Primary } primary && primary.Pair == record.Pair
+            && primary.Epoch >= record.Epoch)
+        {
+            StandbyRecord next = record with { Peer = successor, Successor = record.Peer, Epoch = primary.Epoch };
+            await context.TrySetAsync(next, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private long HashOf(ListedStore[] stores)
+    {
+        Hashed hashed = _stores;
+        if (!ReferenceEquals(hashed.Stores, stores))
+        {
+            byte[] json = JsonSerializer.SerializeToUtf8Bytes(stores, StandbyJson.Default.ListedStoreArray);
+            _stores = hashed = new(stores, unchecked((long)XxHash3.HashToUInt64(json)) | 1);
+        }
+
+        return hashed.Hash;
+    }
+
+    private sealed record Hashed(ListedStore[] Stores, long Hash);
+}

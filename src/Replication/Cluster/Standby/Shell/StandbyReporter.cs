@@ -1,0 +1,157 @@
+using Replication.Geo;
+using Replication.Geo.State;
+using Replication.Raft.Primitives;
+
+namespace Replication.Cluster.Standby.Shell;
+
+/// <summary>Tells an operator the status, and how the commands that finish in the background have ended.</summary>
+internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey, PeerContact contact)
+{
+    private const int MaxStalls = 15;
+
+    private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan MaxGroupWait = TimeSpan.FromSeconds(3);
+
+    public bool AcceptsWrites => context.Environment.Cluster.Role switch
+    {
+        null => true,
+        { Role: null } => context.Environment.Cluster.HasRole("", GeoState.None),
+        { Role: var role, Terms: var terms, IsArmed: var isArmed } =>
+            role == GeoRole.Primary && (!isArmed || context.Environment.Cluster.HasLease(terms, context.Now)),
+    };
+
+    public StandbyStatus StatusOf(ClusterFacts own)
+    {
+        (StandbyRecord record, PeerView? peer) = (context.Record, contact.View);
+        StandbyRecord? standby = record.IsSource ? peer?.Record : record;
+        ClusterFacts? other = peer?.Record.IsSource != record.IsSource ? peer?.Facts : null;
+        GroupCopy[] groups = Coverage.Describe(record, own, other, [.. record.Gaps.Union(standby?.Gaps ?? [])]);
+        TimeSpan?[] rpos =
+            [.. groups.Where(group => group.State is CopyState.Copied or CopyState.Unknown).Select(group => group.Rpo)];
+        string[] problems = [.. RoleProblems(record, peer).Concat(own.Problems).Concat(context.Problems).Distinct()];
+        return new(
+            context.ClusterId,
+            record.IsPaired || (context.IsPairing && record.Pair != 0) ? record.Role : null,
+            record.Epoch,
+            // An outage of the other cluster is one problem, and not that of each group.
+            Array.ConvertAll(groups, group => problems.Contains(group.Problem) ? group with { Problem = null } : group))
+        {
+            Peer = record.IsPaired ? record.Peer : null,
+            PeerRole = peer?.Record.Role,
+            SinceContact = context.Now - peer?.SentAt,
+            Arbiter = record.Terms.Arbiter,
+            FailsOverAutomatically = standby is { Role: GeoRole.Standby, IsArmed: true, IsFailingBack: false }
+                && standby.Terms.Id == record.Terms.Id,
+            IsFollower = record is { IsPaired: true, IsFollower: true },
+            IsFailingBack = record.IsFailingBack,
+            AcceptsWrites = AcceptsWrites,
+            Excluded = record.Excluded,
+            Rpo = rpos.Contains(null) ? null : rpos.Max(),
+            Problems = problems,
+            UnprotectedOutboxes = Coverage.SplitOutboxes(groups, own.Groups.Concat(other?.Groups ?? [])),
+        };
+    }
+
+    /// <summary>Waits a moment for a switchover or failover, and then for the groups to follow.</summary>
+    public async Task<StandbyMessage> AwaitPromotionAsync(long attempt, CancellationToken cancellationToken)
+    {
+        Task changed = context.Changed.Next();
+        StandbyRecord record = context.Record;
+        if (record.Role != GeoRole.Primary && (attempt > 0 ? record.Abandoned < attempt : record.Claim is not null))
+        {
+            await context.WaitAsync(changed, StandbyContext.Interval, cancellationToken).ConfigureAwait(false);
+            record = context.Record;
+        }
+
+        if (!record.IsSource)
+        {
+            return attempt > 0 && record.Abandoned >= attempt
+                    ? throw new LinkException(
+                        LinkError.Unavailable,
+                        "The switchover is called off, and the primary resumes its writes. This standby did not catch up "
+                        + "in time, or could not reach the arbiter. Check 'standby status', and retry.")
+                : attempt == 0 && record.Claim is null
+                    ? throw StandbyChecks.WrongState(
+                        "The arbiter did not grant the failover. Check 'standby status' on both clusters, and retry.")
+                : attempt > 0 && !(contact.View?.Record.Attempt == attempt) ? throw StandbyChecks.Changed()
+                : new(StandbyCall.AwaitPromotion) { Attempt = attempt };
+        }
+
+        for (Instant end = context.Now + MaxGroupWait; ; await context.DelayAsync(Poll, cancellationToken).ConfigureAwait(false))
+        {
+            ClusterFacts own = await survey.RunAsync(cancellationToken).ConfigureAwait(false);
+            bool isServing = record.Terms.Arbiter is null
+                || context.Environment.Cluster.HasLease(record.Terms.Number, context.Now);
+            if (context.Now >= end || (isServing && own.Names.All(name => record.Excludes(name)
+                || own.Find(name) is { Link: null } or { HasData: false } or { State.Role: GeoRole.Primary })))
+            {
+                string[] unavailable =
+                [
+                    .. own.Groups.Where(group => group is { Link: not null, HasData: false }).Select(group => group.Name)
+                        .Union(record.Awaited.SelectMany(store => store.Groups)
+                            .Where(name => own.Find(name) is null or { Link: null, IsEmpty: true })),
+                ];
+                return StandbyMessage.Reply with { Promotion = new(record.Epoch, record.Promotion?.Rpo, unavailable) };
+            }
+        }
+    }
+
+    /// <summary>Waits a moment for a failback, and gives up on one that only fails.</summary>
+    public async Task<StandbyMessage> AwaitFailbackAsync(int stalls, CancellationToken cancellationToken)
+    {
+        Task changed = context.Changed.Next();
+        if (context.Record.IsFailingBack)
+        {
+            await context.WaitAsync(changed, StandbyContext.Interval, cancellationToken).ConfigureAwait(false);
+        }
+
+        StandbyRecord record = context.Record;
+        ClusterFacts own = await survey.RunAsync(cancellationToken).ConfigureAwait(false);
+        if (record is { IsFailingBack: false })
+        {
+            IEnumerable<GroupDivergence> reports =
+                from each in own.Groups
+                from report in each.Reports
+                where report.Id == each.FailbackReportId && each.Link is not null
+                select new GroupDivergence(each.Name, report);
+            return record.Role == GeoRole.Standby
+                ? StandbyMessage.Reply with { Reports = [.. reports] }
+                : throw StandbyChecks.Changed();
+        }
+
+        string[] pending = [.. Coverage.FailingBack(record, own, contact.View?.Facts ?? own)];
+        bool isStalled = pending.Length > 0 && pending.All(name => own.Find(name) is null or { Problem: not null });
+        return isStalled && stalls >= MaxStalls
+            ? throw new LinkException(
+                LinkError.Unavailable,
+                $"The failback goes on in the background, but makes no progress with {StandbyChecks.Quote(pending)}. "
+                + (own.Find(pending[0]) is { Reports.Length: >= LinkChecks.MaxReports } ? LinkChecks.TooManyReports().Message
+                    : own.Find(pending[0])?.Problem ?? "It has no leader."))
+            : new(StandbyCall.AwaitFailback) { Stalls = isStalled ? stalls + 1 : 0 };
+    }
+
+    private IEnumerable<string> RoleProblems(StandbyRecord record, PeerView? peer)
+    {
+        string? roles = (record, peer?.Record) switch
+        {
+            ({ IsPaired: false }, _) => context.IsPairing && record.Pair != 0
+                ? $"The standby at {context.Settings!.Definition.Source} has not joined. See 'standby status' there."
+                : null,
+            ({ Claim: not null }, _) => "A failover waits for the end of the other cluster's lease.",
+            ({ IsSource: false }, { IsSource: false }) when !record.IsFollower =>
+                "Neither cluster is the primary. Run 'standby failover' on the one to keep.",
+            ({ Role: GeoRole.Fenced }, _) =>
+                $"This cluster was replaced, and may have writes that {record.Peer} lacks. Run 'standby failback' here, "
+                + "which moves them into reports.",
+            ({ Role: GeoRole.Primary }, { Role: GeoRole.Fenced }) =>
+                $"{record.Peer} was replaced, and copies nothing. Run 'standby failback' there.",
+            ({ Role: GeoRole.Primary }, { Role: GeoRole.Primary } other) when other.Epoch == record.Epoch =>
+                $"{record.Peer} is a primary too. Run 'standby failover --force' on the one to keep.",
+            _ => null,
+        };
+        string? limits = peer?.Reply.Limits is not { } theirs ? null
+            : record.IsSource ? LinkChecks.CompareLimits(context.Environment.Limits, theirs)
+            : LinkChecks.CompareLimits(theirs, context.Environment.Limits);
+        return ((string?[])[roles, limits]).OfType<string>();
+    }
+}

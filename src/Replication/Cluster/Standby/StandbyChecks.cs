@@ -1,0 +1,112 @@
+using Replication.Geo;
+using Replication.Geo.State;
+using Replication.Primitives;
+
+namespace Replication.Cluster.Standby;
+
+/// <summary>Validates the commands of a standby cluster.</summary>
+internal static class StandbyChecks
+{
+    private const int MaxExcluded = 4096;
+    private const int MaxNamed = 5;
+
+    public static void Validate(StandbyDefinition standby)
+    {
+        LinkChecks.Validate(
+            new LinkDefinition(Link.ManagedName, standby.Source) { Target = standby.Target, Arbiter = standby.Arbiter });
+        ValidateNames(standby.Exclude);
+    }
+
+    public static void Validate(StandbyUpdate update)
+    {
+        ValidateNames(update.Exclude);
+        ValidateNames(update.Include);
+        if (update.Peer is { } peer)
+        {
+            LinkChecks.Validate(peer, "other cluster");
+        }
+
+        if (update.Arbiter is { } arbiter)
+        {
+            LinkChecks.Validate(arbiter.Cluster, "arbiter");
+            LinkChecks.Validate(new LinkDefinition(Link.ManagedName, arbiter.Cluster) { Arbiter = arbiter });
+        }
+
+        string? problem = update switch
+        {
+            { Peer: null, Arbiter: null, RemovesArbiter: false, Exclude: [], Include: [] } =>
+                "The update is empty. Give addresses, an arbiter, or names to exclude or include.",
+            { Arbiter: not null, RemovesArbiter: true } => "The update both gives and removes an arbiter. Choose one.",
+            _ when update.Exclude.Intersect(update.Include).FirstOrDefault() is { } both =>
+                $"The update both excludes and includes '{both}'. Choose one.",
+            _ => null,
+        };
+        if (problem is not null)
+        {
+            throw new LinkException(LinkError.Invalid, problem);
+        }
+    }
+
+    /// <summary>Refuses to make a cluster a standby if that would cost data that nobody has given up.</summary>
+    public static void RequireUnused(ClusterFacts own, Guid source, StandbyRecord next, bool mayDiscard)
+    {
+        string[] names = [.. own.Names.Where(name => !next.Excludes(name))];
+        if (Array.Find(names, name => own.Find(name) is null) is { } silent)
+        {
+            throw new LinkException(
+                LinkError.Unavailable,
+                $"'{silent}' has no leader in this cluster, or has not finished its upgrade to release 0.5. Retry.");
+        }
+
+        GroupFacts[] groups = [.. names.Select(name => own.Find(name)!).Where(group => !group.IsActiveActive)];
+        string[] reversed = Names(group => group is { Source: null, Link: null } && group.Peers.Contains(source));
+        if (reversed.Length > 0)
+        {
+            throw new LinkException(
+                LinkError.WrongState,
+                $"This cluster is the primary of {Quote(reversed)}, which the source copies. Create the standby on the "
+                + "other cluster, switch those links over first, or exclude them.");
+        }
+
+        if (!mayDiscard && Names(group => group is { Source: null, IsEmpty: false }) is [_, ..] used)
+        {
+            throw new LinkException(
+                LinkError.NotEmpty,
+                $"This cluster has data in {Quote(used)}, which a standby would replace. Create the standby on the "
+                + "cluster that is to follow. If this is it, exclude them, or add --yes or DiscardDivergentWrites. "
+                + "What the source lacks then moves into divergence reports.");
+        }
+
+        string[] Names(Func<GroupFacts, bool> matches) => [.. groups.Where(matches).Select(group => group.Name)];
+    }
+
+    /// <summary>Names the first few stores of some groups.</summary>
+    public static string Quote(IEnumerable<string> groups)
+    {
+        string[] stores = [.. groups.Select(PartitionName.StoreOf).Distinct()];
+        return string.Join(", ", stores.Take(MaxNamed).Select(store => $"'{store}'"))
+            + (stores.Length > MaxNamed ? $" and {stores.Length - MaxNamed} more" : "");
+    }
+
+    public static LinkException NoPeer() => new(
+        LinkError.NotFound,
+        "This cluster has neither a standby nor a primary. Run 'standby create' on the cluster that is to follow.");
+
+    public static LinkException WrongState(string message) => new(LinkError.WrongState, message);
+
+    public static LinkException Changed() =>
+        new(LinkError.Unavailable, "Another change came first. Check 'standby status' and retry.");
+
+    private static void ValidateNames(IReadOnlyList<string>? names)
+    {
+        string? problem = names is not { Count: <= MaxExcluded } ? $"Give a list of at most {MaxExcluded} names."
+            : names.Any(name => name is not { Length: >= 1 and <= 128 }) ? "A name must have 1 to 128 characters."
+            : names.FirstOrDefault(name => PartitionName.StoreOf(name) != name) is { } partition
+                ? $"'{partition}' is one partition. Name the whole of '{PartitionName.StoreOf(partition)}'."
+            : null;
+        if (problem is not null)
+        {
+            throw new LinkException(LinkError.Invalid, problem);
+        }
+    }
+}
