@@ -165,7 +165,8 @@ internal sealed class LinkAuthorization(Func<string, GeoStatus?> statusOf)
             LinkCall.CheckJoin or LinkCall.Join => Merged(message.Mesh?.Rules).DefaultIfEmpty(Standby(default)),
             LinkCall.Pull => Merged(statusOf(group)?.ActiveActive?.Rules),
             LinkCall.Probe or LinkCall.AwaitPosition or LinkCall.Drain or LinkCall.Pause or LinkCall.Resume
-                or LinkCall.Unregister or LinkCall.StreamChanges or LinkCall.StreamSnapshot or LinkCall.ReadLeases or LinkCall.Digest =>
+                or LinkCall.Unregister or LinkCall.StreamChanges or LinkCall.StreamSnapshot or LinkCall.ReadLeases
+                or LinkCall.Digest =>
                 (statusOf(group)?.Links ?? []).Where(link => link.Name == message.Link)
                     .Select(link => Standby(link.Prefix)),
             _ => throw call.Deny(group, "Another cluster may not send this message."),

@@ -24,12 +24,8 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
     public Func<Roster> Roster { get; set; } = () => Cluster.Nodes.Roster.Empty;
 
     /// <summary>Gets the role and the lease that all groups share.</summary>
-    public ClusterGuard Guard { get; } = new()
-    {
-        // A store in etcd mode starts at revision 1.
-        FindData = () => groups().Any(
-            group => group.Links?.Replica.Head is { } head && head.Revision > (head.IsEtcd ? 1 : 0)),
-    };
+    public ClusterGuard Guard { get; } =
+        new() { FindData = () => groups().Any(group => group.Links?.Replica.Head is { IsWritten: true }) };
 
     /// <inheritdoc cref="LinkEnvironment.FindCopyAsync"/>
     public Func<string, CancellationToken, Task<GeoStatus?>> FindCopyAsync { get; set; } =

@@ -14,9 +14,9 @@ internal sealed class RemoteStandby(RemoteCaller caller, TimeSpan callTimeout)
     {
         bool isStatus = StandbyMessage.Decode(message).Call == StandbyCall.Status;
         LinkRequest request = new() { Group = StandbyMessage.Group, Message = ApiConversions.Wrap(message) };
-        RemoteResult<LinkResponse> result = await caller.CallAsync(
-            RemoteLinks.MethodOf(isStatus, callTimeout), request, isStatus ? CallKind.Read : CallKind.RepeatableWrite, token)
-            .ConfigureAwait(false);
+        CallKind kind = isStatus ? CallKind.Read : CallKind.RepeatableWrite;
+        RemoteResult<LinkResponse> result = await caller
+            .CallAsync(RemoteLinks.MethodOf(isStatus, callTimeout), request, kind, token).ConfigureAwait(false);
         return result.Response?.Message.Memory ?? throw (
             result.Failure is { } failure && (failure.StatusCode == StatusCode.Unimplemented
                 || ErrorDetails.Find(failure)?.Reason == RejectReason.UnknownGroup)

@@ -1,4 +1,5 @@
 using Replication.Geo;
+using Replication.Geo.State;
 using Replication.Primitives;
 
 namespace Replication.Cluster.Standby;
@@ -65,12 +66,13 @@ internal static class Coverage
         (CopyState, string?) StateOf(GroupCopy group, GroupFacts? facts)
         {
             (GroupFacts? source, GroupFacts? copy) = (primary?.Find(group.Name), standby?.Find(group.Name));
-            bool isAtSource = sourceNames?.Contains(group.Name) ?? (record.Awaits(group.Name) || copy?.Link is not null);
+            bool isAtSource =
+                sourceNames?.Contains(group.Name) ?? (record.Awaits(group.Name) || copy?.Link is not null);
             return (source, copy) switch
             {
                 _ when !isAtSource && (group.Kind == GroupKind.StateMachine
                     || copy is null or { IsEmpty: true } or { IsOtherCopy: true } or { IsActiveActive: true }
-                        or { HasData: false }) => (CopyState.Excluded, null),
+                        or { HasData: false } or { IsWritten: false }) => (CopyState.Excluded, null),
                 _ when !isAtSource => (
                     CopyState.Unprotected,
                     "Only the standby has it, as when it was deleted on the primary. Delete it on the standby too, or "
@@ -79,7 +81,7 @@ internal static class Coverage
                     (CopyState.Unprotected, GapOf(new(group.Name, group.Kind), own, null)),
                 ({ IsOtherCopy: true, Source: { } from }, _)
                     when from != (record.IsSource ? record.Peer : record.Self)?.ClusterId => (CopyState.Excluded, null),
-                ({ HasData: false }, _) => (CopyState.Unprotected, Geo.State.LinkHealth.Unfilled(group.Name)),
+                ({ HasData: false }, _) => (CopyState.Unprotected, LinkHealth.Unfilled(group.Name)),
                 ({ Link: null, Problem: { } obstacle }, _) => (CopyState.Unprotected, obstacle),
                 (_, { Link: null, Problem: { } obstacle }) => (CopyState.Unprotected, obstacle),
                 (_, { Link: null, IsEmpty: false, Source: null }) when !record.IsFailingBack => (
@@ -123,7 +125,7 @@ internal static class Coverage
             { Link: null } unlinked => unlinked is { IsEmpty: false, Problem: null },
             { State.Role: GeoRole.Standby } => false,
             { State.Role: GeoRole.Fenced } saved when !primary.Lists(name) =>
-                saved is { FailbackReportId: 0, State.Position.Revision: > 0 },
+                saved is { FailbackReportId: 0, IsWritten: true },
             _ => true,
         });
 

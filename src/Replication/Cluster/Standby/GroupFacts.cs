@@ -22,7 +22,10 @@ internal sealed record GroupFacts(long Stamp, string Name, PeerState State)
     /// <inheritdoc cref="GroupHead.HasData"/>
     public bool HasData { get; init; }
 
-    /// <summary>Gets whether it has no link, and nothing that it may not lose by becoming a standby.</summary>
+    /// <inheritdoc cref="GroupHead.IsWritten"/>
+    public bool IsWritten { get; init; }
+
+    /// <summary>Gets whether it is a primary with nothing that it may not lose by becoming a standby.</summary>
     public bool IsEmpty { get; init; }
 
     /// <summary>Gets whether it is a draining store that has leases.</summary>

@@ -168,7 +168,8 @@ internal static class GroupRules
             { Role: GeoRole.Primary } when isOutdated => Set(LinkRules.Fence(state, link, state.Epoch)),
             { Role: GeoRole.Primary } when isDraining => Drain(),
             { Role: GeoRole.Primary } when state.LeaseTerms != cluster.Terms.Marker
-                && (group.HasLease || cluster.Terms.Marker == 0) => Set(state with { LeaseTerms = cluster.Terms.Marker }),
+                && (group.HasLease || cluster.Terms.Marker == 0) =>
+                    Set(state with { LeaseTerms = cluster.Terms.Marker }),
             { Role: GeoRole.Draining, Attempt: > 0 } when !isOutdated =>
                 !isDraining ? Set(LinkRules.Resume(state) with { Abandoned = state.Abandoned })
                 : state.Attempt != cluster.Attempt ? Drain()
@@ -237,7 +238,7 @@ internal static class GroupRules
                 }),
             (_, null) when group.Peer?.Lists(group.Name) == false =>
                 state.Role == GeoRole.Draining ? Set(LinkRules.Fence(state, link, state.Epoch))
-                : state.FailbackReportId == 0 && group.Head.Revision > 0 && hasRoom ? new(GroupAction.Report, state)
+                : state.FailbackReportId == 0 && group.Head.IsWritten && hasRoom ? new(GroupAction.Report, state)
                 : null,
             _ => null,
         };

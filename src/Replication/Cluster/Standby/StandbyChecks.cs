@@ -13,7 +13,7 @@ internal static class StandbyChecks
     public static void Validate(StandbyDefinition standby)
     {
         LinkChecks.Validate(
-            new LinkDefinition(Link.ManagedName, standby.Source) { Target = standby.Target, Arbiter = standby.Arbiter });
+            new(Link.ManagedName, standby.Source) { Target = standby.Target, Arbiter = standby.Arbiter });
         ValidateNames(standby.Exclude);
     }
 

@@ -27,7 +27,8 @@ internal static class LinkRules
     public static GeoState? Observe(GeoState state, LinkPosition own, Link link, PeerState peer) => state.Role switch
     {
         // With an arbiter, the standby's claim may still be on its way there.
-        GeoRole.Draining when link is { Arbiter: null, IsManaged: false } && IsCalledOff(state, link, peer) => Resume(state),
+        GeoRole.Draining when link is { Arbiter: null, IsManaged: false } && IsCalledOff(state, link, peer) =>
+            Resume(state),
         _ when peer.Epoch <= state.Epoch => null,
         GeoRole.Draining when link.Name == state.SourceName && peer.Role == GeoRole.Primary
             && CommonRevision(own, peer.Position.Epochs) == own.Revision =>

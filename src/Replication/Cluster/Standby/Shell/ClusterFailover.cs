@@ -29,7 +29,8 @@ internal sealed class ClusterFailover(
                 "This is a further standby, which cannot take over. Run 'standby delete' to make it writable.");
         }
 
-        if (record.Role == GeoRole.Primary && !await IsContestedAsync(record, request, cancellationToken).ConfigureAwait(false))
+        if (record.Role == GeoRole.Primary
+            && !await IsContestedAsync(record, request, cancellationToken).ConfigureAwait(false))
         {
             return;
         }
@@ -157,7 +158,8 @@ internal sealed class ClusterFailover(
 
         if (arbiter.IsOwn(owner, claim.Epoch))
         {
-            if (await promises.HaveEndedAsync(record.Terms.Arbiter!.LeaseDuration, cancellationToken).ConfigureAwait(false))
+            if (await promises.HaveEndedAsync(record.Terms.Arbiter!.LeaseDuration, cancellationToken)
+                .ConfigureAwait(false))
             {
                 Instant start = context.Now;
                 ClusterFacts own = await survey.RunAsync(cancellationToken).ConfigureAwait(false);
@@ -186,7 +188,8 @@ internal sealed class ClusterFailover(
         if (owner is null || owner.Epoch < record.Epoch)
         {
             throw StandbyChecks.WrongState(
-                $"The arbiter does not know the current primary, so there is no automatic failover. {ArbiterClient.Repair}");
+                "The arbiter does not know the current primary, so there is no automatic failover. "
+                + ArbiterClient.Repair);
         }
 
         _expiredAt = IsLeaseOver(record, owner) ? _expiredAt ?? now : null;

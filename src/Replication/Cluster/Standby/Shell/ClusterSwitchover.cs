@@ -94,7 +94,8 @@ internal sealed class ClusterSwitchover(
     public async Task<TimeSpan> RunAsync(StandbyRecord record, CancellationToken cancellationToken)
     {
         long attempt = record.Role == GeoRole.Draining ? record.Attempt
-            : record is { IsSource: false, IsFollower: false } && contact.View?.Record is { Role: GeoRole.Draining } peer
+            : record is { IsSource: false, IsFollower: false }
+                && contact.View?.Record is { Role: GeoRole.Draining } peer
                 && peer.Epoch == record.Epoch && peer.Attempt > record.Abandoned ? peer.Attempt
             : 0;
         if (attempt == 0 || !record.IsPaired)
@@ -137,8 +138,10 @@ internal sealed class ClusterSwitchover(
             StandbyRecord record = context.Record;
             string? refusal = !primary.Record.IsSource || record.Role != GeoRole.Standby
                     ? $"this cluster is {record.Role}, and the other is {primary.Record.Role}."
-                : own.IsFull ? "this standby could accept no writes. Run 'replication doctor' here, and free or add space."
-                : LinkChecks.CompareLimits(primary.Reply.Limits ?? context.Environment.Limits, context.Environment.Limits);
+                : own.IsFull
+                    ? "this standby could accept no writes. Run 'replication doctor' here, and free or add space."
+                : LinkChecks.CompareLimits(
+                    primary.Reply.Limits ?? context.Environment.Limits, context.Environment.Limits);
             GroupCopy? behind = Array.Find(
                 Coverage.Describe(record, own, primary.Facts, record.Gaps),
                 group => group is not ({ State: CopyState.Excluded } or { State: CopyState.Copied, Problem: null })
@@ -159,7 +162,8 @@ internal sealed class ClusterSwitchover(
                 throw new LinkException(
                     refusal is null && behind!.Problem is null ? LinkError.Unavailable : LinkError.WrongState,
                     "The switchover did not stop any writes, because " + (refusal
-                        ?? $"'{behind!.Name}' has no current copy. {behind.Problem ?? "Retry when it has caught up."}"));
+                        ?? $"'{behind!.Name}' has no current copy. "
+                            + (behind.Problem ?? "Retry when it has caught up.")));
             }
 
             await context.DelayAsync(StandbyContext.Interval / 4, cancellationToken).ConfigureAwait(false);
@@ -171,7 +175,8 @@ internal sealed class ClusterSwitchover(
         // A drained group does not change, so the primary is asked only until all are.
         PeerView? primary = contact.View;
         if (primary is null || primary.Facts.Names.Any(name => !record.Excludes(name)
-            && primary.Facts.Find(name) is not { IsOtherCopy: true } && primary.Facts.Find(name)?.State.Attempt != attempt))
+            && primary.Facts.Find(name) is not { IsOtherCopy: true }
+            && primary.Facts.Find(name)?.State.Attempt != attempt))
         {
             primary = await contact.BeatAsync(cancellationToken).ConfigureAwait(false);
         }
@@ -203,7 +208,8 @@ internal sealed class ClusterSwitchover(
         }
 
         if (record.Terms.Arbiter is not null
-            && await arbiter.ClaimAsync(record.Terms, ArbiterStep.Abandon, record.Epoch, cancellationToken, record.Attempt)
+            && await arbiter
+                .ClaimAsync(record.Terms, ArbiterStep.Abandon, record.Epoch, cancellationToken, record.Attempt)
                 .ConfigureAwait(false) is { } owner
             && arbiter.IsOwn(owner, record.Epoch) && owner.Attempt == record.Attempt)
         {

@@ -6,7 +6,8 @@ namespace Replication.Cluster.Standby.Shell;
 
 /// <summary>Gives the standby every store and log of the primary, and notes what it cannot copy. One loop runs the
 /// rounds, on the catalog's leader.</summary>
-internal sealed class CoverageLoop(StandbyContext context, GroupSurvey survey, PeerContact contact, ArbiterClient arbiter)
+internal sealed class CoverageLoop(
+    StandbyContext context, GroupSurvey survey, PeerContact contact, ArbiterClient arbiter)
 {
     private const int ParallelCreations = 16;
 

@@ -151,7 +151,8 @@ internal sealed class GroupFollower(StandbyContext context, PeerContact contact)
 
         // The first copy or a failback need not wait for the next heartbeat.
         if (isSet && !record.IsSource && replica.State.ManagedLink is { } next && contact.View is { } view
-            && view.Facts.Find(replica.Group.Name) is { State.Role: GeoRole.Primary } source && source.LinkId == next.Id)
+            && view.Facts.Find(replica.Group.Name) is { State.Role: GeoRole.Primary } source
+            && source.LinkId == next.Id)
         {
             await group.HeardAsync(next, source.State with { IsCurrent = false }, view.SentAt).ConfigureAwait(false);
         }

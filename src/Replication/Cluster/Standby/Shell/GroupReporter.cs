@@ -97,18 +97,21 @@ internal sealed class GroupReporter(StandbyContext context)
         Link? link = geo.ManagedLink;
         ClusterAddress nowhere = new([]);
         PeerState own = group.Contacts.OwnState(link ?? new("", 0, nowhere, nowhere, []), state, head);
-        return new GroupFacts(context.NextRandom(), group.Replica.Group.Name, own with { Limits = null, Primary = null })
+        return new GroupFacts(
+            context.NextRandom(), group.Replica.Group.Name, own with { Limits = null, Primary = null })
         {
             Link = link?.Name,
             LinkId = link?.Id ?? 0,
             LeaseTerms = geo.LeaseTerms,
             HasData = head.HasData,
+            IsWritten = head.IsWritten,
             IsEmpty = geo is { Source: null, Mesh: null } && data.IsEmpty(state),
             HasLeases = geo.Role == GeoRole.Draining && data is ILinkedLeases leases
                 && leases.ReadLeases(state, from: 0, maxBytes: 1).Balances is [_, ..],
             IsActiveActive = geo.Mesh is not null,
             Source = geo.Source?.Peer.ClusterId,
-            Peers = [.. geo.Links.Where(each => each is { IsWhole: true, IsManaged: false }).Select(l => l.Peer.ClusterId)],
+            Peers = [.. geo.Links.Where(each => each is { IsWhole: true, IsManaged: false })
+                .Select(l => l.Peer.ClusterId)],
             Problem = inputs.Problem,
             Lag = inputs.Lag,
             Reports = geo.Reports,

@@ -45,7 +45,8 @@ internal sealed class GroupSurvey(StandbyContext context, JobTurns jobs)
         }
 
         StandbyMessage request = new(StandbyCall.FindCopy) { Name = name };
-        List<Task<StandbyMessage?>> asked = [.. context.Node.Peers.Select(at => AskAsync(at, request, cancellationToken))];
+        List<Task<StandbyMessage?>> asked =
+            [.. context.Node.Peers.Select(at => AskAsync(at, request, cancellationToken))];
         while (asked.Count > 0)
         {
             Task<StandbyMessage?> done = await Task.WhenAny(asked).ConfigureAwait(false);

@@ -49,10 +49,14 @@ internal sealed class HostStandbyNode(
                 return null;
             }
 
-            return (_record is { } last && last.Source.Version == stored.Version
-                ? last
-                : _record = new(stored, JsonSerializer.Deserialize(stored.Record, StandbyJson.Default.StandbyRecord)!))
-                .Value;
+            Parsed<SetStandby, StandbyRecord>? last = _record;
+            if (last is null || last.Source.Version != stored.Version)
+            {
+                _record = last =
+                    new(stored, JsonSerializer.Deserialize(stored.Record, StandbyJson.Default.StandbyRecord)!);
+            }
+
+            return last.Value;
         }
     }
 
@@ -64,8 +68,13 @@ internal sealed class HostStandbyNode(
         get
         {
             CatalogState state = placement.View.Catalog;
-            return (_stores is { } last && ReferenceEquals(last.Source, state) ? last : _stores = new(state, List(state)))
-                .Value;
+            Parsed<CatalogState, ListedStore[]>? last = _stores;
+            if (last is null || !ReferenceEquals(last.Source, state))
+            {
+                _stores = last = new(state, List(state));
+            }
+
+            return last.Value;
         }
     }
 
@@ -83,7 +92,8 @@ internal sealed class HostStandbyNode(
 
     public bool IsFull => runtime.IsDiskFull;
 
-    private IEnumerable<RaftMember> DataNodes => Catalog.Status.Raft.Membership.Members.Where(member => member.HoldsData);
+    private IEnumerable<RaftMember> DataNodes =>
+        Catalog.Status.Raft.Membership.Members.Where(member => member.HoldsData);
 
     /// <summary>Refuses a call that the agent cannot serve on this node now.</summary>
     public async ValueTask RequireReadyAsync(CancellationToken cancellationToken)
@@ -115,7 +125,7 @@ internal sealed class HostStandbyNode(
         return isSet;
     }
 
-    public string? RefusalOf(ListedStore store) => host.Allows(store.Name, Id) || Peers.Any(n => host.Allows(store.Name, n))
+    public string? RefusalOf(ListedStore store) => DataNodes.Any(member => host.Allows(store.Name, member.Id))
         ? null
         : "A residency rule of the standby keeps it out of that region. Change the rule, or exclude it.";
 
@@ -147,7 +157,9 @@ internal sealed class HostStandbyNode(
         catch (TimeoutException)
         {
             throw new QuorumUnavailableException(
-                $"Node {node} did not reply to node {Id}. Check 'standby status' and retry.", RejectReason.NoQuorum, node);
+                $"Node {node} did not reply to node {Id}. Check 'standby status' and retry.",
+                RejectReason.NoQuorum,
+                node);
         }
         finally
         {
@@ -168,9 +180,11 @@ internal sealed class HostStandbyNode(
         }
 
         // If the node stops meanwhile, the other one times out.
-        async Task ServeAsync() => Send(
-            from,
-            new(packet.Round, IsReply: true, await agent.ServeNodeAsync(packet.Message, stopping).ConfigureAwait(false)));
+        async Task ServeAsync()
+        {
+            byte[] reply = await agent.ServeNodeAsync(packet.Message, stopping).ConfigureAwait(false);
+            Send(from, new(packet.Round, IsReply: true, reply));
+        }
     }
 
     private static ListedStore[] List(CatalogState state) =>

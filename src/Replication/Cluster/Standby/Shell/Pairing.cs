@@ -1,5 +1,6 @@
 using Replication.Geo;
 using Replication.Geo.State;
+using Replication.Primitives;
 
 namespace Replication.Cluster.Standby.Shell;
 
@@ -18,14 +19,15 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
             "");
         if (definition.Target?.ClusterId is { } expected && expected != Guid.Empty && expected != context.ClusterId)
         {
-            throw new LinkException(LinkError.WrongCluster, $"The target is {expected}, but this is {context.ClusterId}.");
+            throw new LinkException(
+                LinkError.WrongCluster, $"The target is {expected}, but this is {context.ClusterId}.");
         }
 
         if (record is { IsPaired: true, IsSource: true })
         {
             throw StandbyChecks.WrongState(
-                $"This cluster is the primary of {record.Peer}. Create the standby on the cluster that is to follow, or "
-                + "first run 'standby delete' here.");
+                $"This cluster is the primary of {record.Peer}. Create the standby on the cluster that is to follow, "
+                + "or first run 'standby delete' here.");
         }
 
         if (IsJoined(record, source) && record.Role == GeoRole.Standby && !definition.DiscardDivergentWrites
@@ -79,9 +81,11 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
     /// <summary>On the source: takes the sender as its standby, unless it has another.</summary>
     public async Task<StandbyMessage> AdmitAsync(StandbyMessage request, CancellationToken cancellationToken)
     {
-        StandbyDefinition definition = request.Definition is { Target: { } target } given && target.ClusterId == request.From
-            ? given
-            : throw new LinkException(LinkError.Invalid, "The request to join does not name its sender.");
+        if (request.Definition is not { Target: { } target } definition || target.ClusterId != request.From)
+        {
+            throw new LinkException(LinkError.Invalid, "The request to join does not name its sender.");
+        }
+
         StandbyChecks.Validate(definition);
         StandbyRecord record = context.Record;
         if (record.Role != GeoRole.Primary || (record.Pair == 0 && context.Settings is { IsPrimary: false }))
@@ -136,8 +140,8 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
         try
         {
             // A successor's lease must stay. Right after a renewal there can be none.
-            ArbiterClaim? owner = await arbiter.ClaimAsync(record.Terms, ArbiterStep.Renew, record.Epoch, cancellationToken)
-                .ConfigureAwait(false);
+            ArbiterClaim? owner = await arbiter
+                .ClaimAsync(record.Terms, ArbiterStep.Renew, record.Epoch, cancellationToken).ConfigureAwait(false);
             if (arbiter.IsOwn(owner, record.Epoch))
             {
                 owner = await arbiter.ClaimAsync(record.Terms, ArbiterStep.Remove, 0, cancellationToken)
@@ -212,7 +216,7 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
     }
 
     private static bool HasData(ClusterFacts cluster, StandbySettings settings) => cluster.Groups.Any(
-        group => !group.IsEmpty && !settings.Definition.Exclude.Contains(Primitives.PartitionName.StoreOf(group.Name)));
+        group => !group.IsEmpty && !settings.Definition.Exclude.Contains(PartitionName.StoreOf(group.Name)));
 
     private bool IsJoined(StandbyRecord record, PeerView source) =>
         StandbyRules.IsPeer(record, source.Reply) && source.Record.IsPaired
@@ -234,10 +238,13 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
                 + "If that standby is gone for good, add --replace.");
         }
 
+        // A failback must not take an older list of the source's stores for the whole.
+        contact.Keep(source);
         await context.ChangeAsync(
             record =>
             {
-                if (record.IsSource && record.IsPaired || (record.Role, record.Pair) != (before.Role, before.Pair)
+                if (record is { IsSource: true, IsPaired: true }
+                    || (record.Role, record.Pair) != (before.Role, before.Pair)
                     || (record.Pair == primary.Pair && record.Epoch > primary.Epoch))
                 {
                     throw StandbyChecks.Changed();
@@ -295,9 +302,10 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
         }
         catch (LinkException error)
         {
-            throw new LinkException(error.Error, record.Pair != 0 || hasData ? $"The clusters are not paired. {error.Message}"
-                : "This cluster is empty, and takes no writes until it reaches the other one. " + error.Message
-                    + (settings.IsPrimary ? " If both start for the first time, run 'standby create --first-start'." : ""));
+            string problem = record.Pair != 0 || hasData ? "The clusters are not paired."
+                : "This cluster is empty, and takes no writes until it reaches the other one."
+                    + (settings.IsPrimary ? " If this is the first start, run 'standby create --first-start'." : "");
+            throw new LinkException(error.Error, $"{problem} {error.Message}");
         }
 
         bool namesThis = other.Record.Peer is { } named
@@ -315,7 +323,8 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
             };
             await context.TrySetAsync(fenced, cancellationToken).ConfigureAwait(false);
         }
-        else if (other.Record is { Pair: not 0, Role: GeoRole.Primary } && (namesThis || !settings.IsPrimary || !hasData))
+        else if (other.Record is { Pair: not 0, Role: GeoRole.Primary }
+            && (namesThis || !settings.IsPrimary || !hasData))
         {
             // A standby that has been replaced or updated since keeps its terms.
             bool keepsTerms = other.Record.Peer is not null;
@@ -335,8 +344,8 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
             if (!hasData && (HasData(other.Facts, settings) || other.Facts.Names.Any(n => other.Facts.Find(n) is null)))
             {
                 throw StandbyChecks.WrongState(
-                    $"The settings name this empty cluster as the primary, but {peer} may have data. If it has, correct "
-                    + "Standby:Primary in both regions.");
+                    $"The settings name this empty cluster as the primary, but {peer} may have data. If it has, "
+                    + "correct Standby:Primary in both regions.");
             }
 
             await BecomePrimaryAsync(record, settings, cancellationToken).ConfigureAwait(false);

@@ -79,6 +79,14 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
             new(reply.Stores ?? before.Stores, before.Resolve(reply.Entries ?? [])));
     }
 
+    /// <summary>Makes a reply the <see cref="View"/>, unless that is newer. Returns the one before.</summary>
+    public PeerView? Keep(PeerView view)
+    {
+        PeerView? old = _last;
+        _last = old?.SentAt > view.SentAt ? old : view;
+        return old;
+    }
+
     /// <summary>Sends a heartbeat, and tells each of this node's managed links about its other end.</summary>
     public async Task<PeerView> BeatAsync(CancellationToken cancellationToken)
     {
@@ -88,8 +96,7 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
             PeerView view = await InspectAsync(record.Peer ?? throw StandbyChecks.NoPeer(), cancellationToken)
                 .ConfigureAwait(false);
             RequirePaired(context.Record, view.Reply);
-            PeerView? old = _last;
-            _last = old?.SentAt > view.SentAt ? old : view;
+            PeerView? old = Keep(view);
             Distribute(view);
             if (view.Record.Version != old?.Record.Version || view.Reply.StoresHash != old.Reply.StoresHash)
             {

@@ -124,7 +124,8 @@ internal sealed class StandbyAgent
                 case StandbyCall.Survey:
                     return (await _survey.ServeAsync(request, cancellationToken).ConfigureAwait(false)).Encode();
                 case StandbyCall.FindCopy:
-                    return (StandbyMessage.Reply with { Copy = _survey.FindCopy(request.Name, needsLeader: true) }).Encode();
+                    GeoStatus? copy = _survey.FindCopy(request.Name, needsLeader: true);
+                    return (StandbyMessage.Reply with { Copy = copy }).Encode();
                 default:
                     await _context.ReadAsync(cancellationToken).ConfigureAwait(false);
                     return (await DispatchAsync(request, cancellationToken).ConfigureAwait(false)).Encode();
@@ -154,7 +155,7 @@ internal sealed class StandbyAgent
             : isAllowed ? request
             : throw new LinkException(
                 LinkError.Denied,
-                $"{request.Call} needs an operator's certificate for cluster {own}, or that of the other cluster's node.");
+                $"{request.Call} needs an operator's certificate for cluster {own}, or a paired node's.");
     }
 
     private async Task<StandbyMessage> DispatchAsync(StandbyMessage request, CancellationToken cancellationToken)
@@ -190,7 +191,8 @@ internal sealed class StandbyAgent
         return _contact.Signed(reply);
     }
 
-    private async Task<StandbyMessage> OperateAsync(StandbyMessage request, StandbyRecord record, CancellationToken token)
+    private async Task<StandbyMessage> OperateAsync(
+        StandbyMessage request, StandbyRecord record, CancellationToken token)
     {
         switch (request)
         {

@@ -68,8 +68,8 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
             return attempt > 0 && record.Abandoned >= attempt
                     ? throw new LinkException(
                         LinkError.Unavailable,
-                        "The switchover is called off, and the primary resumes its writes. This standby did not catch up "
-                        + "in time, or could not reach the arbiter. Check 'standby status', and retry.")
+                        "The switchover is called off, and the primary resumes its writes. This standby did not "
+                        + "catch up in time, or could not reach the arbiter. Check 'standby status', and retry.")
                 : attempt == 0 && record.Claim is null
                     ? throw StandbyChecks.WrongState(
                         "The arbiter did not grant the failover. Check 'standby status' on both clusters, and retry.")
@@ -77,7 +77,7 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
                 : new(StandbyCall.AwaitPromotion) { Attempt = attempt };
         }
 
-        for (Instant end = context.Now + MaxGroupWait; ; await context.DelayAsync(Poll, cancellationToken).ConfigureAwait(false))
+        for (Instant end = context.Now + MaxGroupWait; ;)
         {
             ClusterFacts own = await survey.RunAsync(cancellationToken).ConfigureAwait(false);
             bool isServing = record.Terms.Arbiter is null
@@ -87,12 +87,15 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
             {
                 string[] unavailable =
                 [
-                    .. own.Groups.Where(group => group is { Link: not null, HasData: false }).Select(group => group.Name)
+                    .. own.Groups.Where(group => group is { Link: not null, HasData: false })
+                        .Select(group => group.Name)
                         .Union(record.Awaited.SelectMany(store => store.Groups)
                             .Where(name => own.Find(name) is null or { Link: null, IsEmpty: true })),
                 ];
                 return StandbyMessage.Reply with { Promotion = new(record.Epoch, record.Promotion?.Rpo, unavailable) };
             }
+
+            await context.DelayAsync(Poll, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -112,7 +115,7 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
             IEnumerable<GroupDivergence> reports =
                 from each in own.Groups
                 from report in each.Reports
-                where report.Id == each.FailbackReportId && each.Link is not null
+                where report.Id == each.FailbackReportId && report.Changes > 0 && each.Link is not null
                 select new GroupDivergence(each.Name, report);
             return record.Role == GeoRole.Standby
                 ? StandbyMessage.Reply with { Reports = [.. reports] }
@@ -125,7 +128,8 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
             ? throw new LinkException(
                 LinkError.Unavailable,
                 $"The failback goes on in the background, but makes no progress with {StandbyChecks.Quote(pending)}. "
-                + (own.Find(pending[0]) is { Reports.Length: >= LinkChecks.MaxReports } ? LinkChecks.TooManyReports().Message
+                + (own.Find(pending[0]) is { Reports.Length: >= LinkChecks.MaxReports }
+                    ? LinkChecks.TooManyReports().Message
                     : own.Find(pending[0])?.Problem ?? "It has no leader."))
             : new(StandbyCall.AwaitFailback) { Stalls = isStalled ? stalls + 1 : 0 };
     }
@@ -141,8 +145,8 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
             ({ IsSource: false }, { IsSource: false }) when !record.IsFollower =>
                 "Neither cluster is the primary. Run 'standby failover' on the one to keep.",
             ({ Role: GeoRole.Fenced }, _) =>
-                $"This cluster was replaced, and may have writes that {record.Peer} lacks. Run 'standby failback' here, "
-                + "which moves them into reports.",
+                $"This cluster was replaced, and may have writes that {record.Peer} lacks. Run 'standby failback' "
+                + "here, which moves them into reports.",
             ({ Role: GeoRole.Primary }, { Role: GeoRole.Fenced }) =>
                 $"{record.Peer} was replaced, and copies nothing. Run 'standby failback' there.",
             ({ Role: GeoRole.Primary }, { Role: GeoRole.Primary } other) when other.Epoch == record.Epoch =>

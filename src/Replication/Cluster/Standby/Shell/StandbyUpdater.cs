@@ -3,7 +3,8 @@ using Replication.Geo;
 namespace Replication.Cluster.Standby.Shell;
 
 /// <summary>Changes and ends a pair. It runs on the catalog's leader.</summary>
-internal sealed class StandbyUpdater(StandbyContext context, PeerContact contact, ArbiterClient arbiter, Pairing pairing)
+internal sealed class StandbyUpdater(
+    StandbyContext context, PeerContact contact, ArbiterClient arbiter, Pairing pairing)
 {
     public async Task UpdateAsync(StandbyRecord record, StandbyUpdate update, CancellationToken cancellationToken)
     {
@@ -59,7 +60,8 @@ internal sealed class StandbyUpdater(StandbyContext context, PeerContact contact
     }
 
     /// <summary>Ends the pair here, and returns a warning if the other cluster still has it.</summary>
-    public async Task<string?> DeleteAsync(StandbyRecord record, bool isPeerStopped, CancellationToken cancellationToken)
+    public async Task<string?> DeleteAsync(
+        StandbyRecord record, bool isPeerStopped, CancellationToken cancellationToken)
     {
         if (!record.IsPaired)
         {
@@ -78,7 +80,8 @@ internal sealed class StandbyUpdater(StandbyContext context, PeerContact contact
         }
 
         await context.ChangeAsync(now => now.IsPaired ? Deleted(now) : now, cancellationToken).ConfigureAwait(false);
-        return failure is not null ? $"{record.Peer} may still take this cluster for its peer. Run 'standby delete' there."
+        return failure is not null
+            ? $"{record.Peer} may still take this cluster for its peer. Run 'standby delete' there."
             : record.IsSource ? $"{record.Peer} keeps a read-only copy. To write it, run 'standby delete' there."
             : null;
     }
@@ -87,7 +90,8 @@ internal sealed class StandbyUpdater(StandbyContext context, PeerContact contact
     /// </summary>
     public async Task LeftAsync(StandbyMessage request, CancellationToken cancellationToken)
     {
-        if (context.Record is { IsSource: true, Terms.Arbiter: not null } record && StandbyRules.IsPeer(record, request))
+        if (context.Record is { IsSource: true, Terms.Arbiter: not null } record
+            && StandbyRules.IsPeer(record, request))
         {
             await pairing.ReleaseAsync(record, cancellationToken).ConfigureAwait(false);
         }
