@@ -51,9 +51,9 @@ internal enum ExitCode
     /// <summary>The revision or timestamp is no longer retained.</summary>
     Compacted = 15,
 
-    /// <summary>The doctor has findings.</summary>
+    /// <summary>The doctor has findings, or a standby differs from its primary.</summary>
     ProblemsFound = 16,
 
-    /// <summary>The doctor has no findings, but could not make every check.</summary>
+    /// <summary>The doctor or a comparison found nothing, but could not make every check.</summary>
     CheckIncomplete = 17,
 }

@@ -58,7 +58,7 @@ internal static class Tool
             KeyCommands.Increment(), TxnCommand.Create(), OutcomeCommand.Create(), WatchCommand.Create(),
             ExpiryCommands.Ttl(), ExpiryCommands.Expire(), ImportCommand.Create(), ExportCommand.Create(),
             CompactCommand.Create(), LeaseCommands.Create(), LockCommands.Lock(), LockCommands.Elect(),
-            LinkCommands.Create(), GatewayCommand.Create(), ExplainCommand.Create(),
+            StandbyCommands.Create(), LinkCommands.Create(), GatewayCommand.Create(), ExplainCommand.Create(),
             StoreCommands.Create(), ScalingCommands.Node(), ScalingCommands.Rebalance(),
             LogCommands.Create(), StatusCommand.Create(), TransferLeaderCommand.Create(), CertsCommand.Create(),
             TokenCommand.Create(), BootstrapCommand.Create(), .. NodeCommands.Create(),

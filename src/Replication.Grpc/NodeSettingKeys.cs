@@ -24,6 +24,9 @@ internal static class NodeSettingKeys
         .. Store,
         .. SettingKey.Of(typeof(BackupScheduleOptions).GetProperties(), "Host:Backup:")
             .Select(key => key with { Flat = $"Backup{key.Flat}" }),
+        .. SettingKey.Of(typeof(StandbyOptions).GetProperties(), "Host:Standby:")
+            .Select(key => key with { Flat = $"Standby{key.Flat}" }),
+        new("StandbyMaxLag", "Host:Standby:MaxLag", typeof(TimeSpan)),
         .. SettingKey.Of(typeof(GrpcTransportOptions).GetProperties(), "Transport:"),
         .. SettingKey.OfCertificates("Transport:"),
         SettingKey.Text("Policy", "Transport:Access:PolicyFile"),

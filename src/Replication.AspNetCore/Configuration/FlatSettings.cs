@@ -17,6 +17,9 @@ internal sealed class FlatSettings(IConfiguration section)
         "EtcdTokenLifetime", "BackupS3Endpoint", "BackupS3Region", "BackupS3SingleWriter",
     ];
 
+    private static readonly string[] Lists =
+        ["DefaultConsistency", "BackupKeep", "BackupGroups", "StandbyArbiter", "StandbyExclude"];
+
     private readonly SectionRewriter _copy = new(section);
 
     private string Scheme => _copy.Get("Transport:CertificateFiles:CertificatePath") is null ? "http" : "https";
@@ -25,7 +28,7 @@ internal sealed class FlatSettings(IConfiguration section)
     public void Read(ReplicationNodeOptions options)
     {
         options.IgnoredKeys.AddRange(ToolOnly.Select(_copy.Take).Where(key => key.Exists()).Select(key => key.Path));
-        _copy.Rewrite(NodeSettingKeys.All.ExceptBy(["DefaultConsistency", "BackupKeep", "BackupGroups"], k => k.Flat));
+        _copy.Rewrite(NodeSettingKeys.All.ExceptBy(Lists, key => key.Flat));
         MoveList("BackupKeep", "Host:Backup:Keep");
         MoveList("BackupGroups", "Host:Backup:Groups");
         MoveList("DefaultConsistency", "Host:StoreDefaults:DefaultConsistency");
@@ -34,6 +37,7 @@ internal sealed class FlatSettings(IConfiguration section)
         MoveAddresses("Peer", "Transport:PeerAddresses");
         MoveAddresses("Advertise", "Transport:AdvertisedAddresses");
         MoveRules();
+        MoveStandby();
         MoveOverrides();
         ClusterMember[] members = [.. PerNode(_copy.Take("Member"), text => SettingText.Member(text, Scheme))];
         IConfigurationSection priorities = _copy.Take("RegionPriorities");
@@ -49,11 +53,6 @@ internal sealed class FlatSettings(IConfiguration section)
         options.Members.Clear();
         Array.ForEach(members, options.Members.Add);
     }
-
-    private static string ListOf(IConfigurationSection key) => key.Value
-        ?? (key["0"] is null
-            ? throw new FormatException("one string or an array of strings is expected")
-            : string.Join(',', key.GetChildren().Select(item => item.Value)));
 
     // The key holds "1=a,2=b", an array of such texts, or an object by node id.
     private static IEnumerable<T> PerNode<T>(IConfigurationSection key, Func<string, T> parse)
@@ -87,10 +86,43 @@ internal sealed class FlatSettings(IConfiguration section)
     {
         MoveList("CommitRule", "Host:CommitRule");
         IConfigurationSection key = _copy.Take("GroupCommitRules");
-        foreach (var (group, rule) in Parse(key, _ => SettingText.GroupRules(key.Exists() ? ListOf(key) : "")))
+        foreach (var (group, rule) in Parse(key, _ => SettingText.GroupRules(ListOf(key))))
         {
             _copy.Set($"Host:GroupCommitRules:{group}", rule, key);
         }
+    }
+
+    private void MoveStandby()
+    {
+        const string Nested = "Host:Standby";
+        foreach (IConfigurationSection cluster in section.GetSection($"{Nested}:Clusters").GetChildren())
+        {
+            Join($"{Nested}:Clusters:{cluster.Key}", $"Clusters:{cluster.Key}", Addresses);
+        }
+
+        Join($"{Nested}:Arbiter", "Arbiter", Addresses);
+        Join("StandbyArbiter", "Arbiter", Addresses);
+        Join($"{Nested}:Exclude", "Exclude", Names);
+        Join("StandbyExclude", "Exclude", Names);
+        IConfigurationSection flat = _copy.Take("StandbyClusters");
+        foreach ((string name, string addresses) in Parse(flat, _ => SettingText.Clusters(ListOf(flat), Scheme)))
+        {
+            _copy.Set($"{Nested}:Clusters:{name}", addresses, flat);
+        }
+
+        // An unset variable in a template leaves an empty value.
+        void Join(string from, string to, Func<string, string> normalize)
+        {
+            IConfigurationSection key = _copy.Take(from);
+            if (Parse(key, _ => normalize(ListOf(key))) is { Length: > 0 } text)
+            {
+                _copy.Set($"{Nested}:{to}", text, key);
+            }
+        }
+
+        string Addresses(string text) => SettingText.Addresses(text, Scheme);
+
+        static string Names(string text) => string.Join(',', SettingText.Items(text));
     }
 
     private void MoveOverrides()

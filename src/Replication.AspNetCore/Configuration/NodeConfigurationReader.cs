@@ -23,6 +23,8 @@ internal static class NodeConfigurationReader
     [DynamicDependency(Bound, typeof(CopyRule))]
     [DynamicDependency(Bound, typeof(KeyValueLimits))]
     [DynamicDependency(Bound, typeof(BackupScheduleOptions))]
+    [DynamicDependency(Bound, typeof(StandbyOptions))]
+    [DynamicDependency(Bound, typeof(IDictionary<string, string>))]
     [DynamicDependency(Bound, typeof(KeyValueEngineOptions))]
     [DynamicDependency(Bound, typeof(KeyValueStoreOptions))]
     [DynamicDependency(Bound, typeof(IDictionary<string, CopyRule>))]

@@ -15,7 +15,7 @@ internal sealed record HelpTopic(string Title, string[] Common, string[] Rare)
         new("Check and change a cluster", ["status", "doctor", "node", "store"],
             ["members", "rebalance", "transfer-leader", "confirm-clock"]),
         new("Back up and move data", ["backup", "import", "export"], []),
-        new("Connect clusters", ["link"], ["gateway", "explain"]),
+        new("Connect clusters", ["standby", "link"], ["gateway", "explain"]),
         new("Secure", ["certs", "keys", "policy"], ["token", "audit", "etcd-password"]),
         new("Recover from damage", [], ["inspect", "repair", "recover", "override-stop", "recover-quorum", "salvage"]),
         new("Options", ["json", "version", "help", "help-all"], []),
@@ -47,6 +47,11 @@ internal sealed record HelpTopic(string Title, string[] Common, string[] Rare)
         [
             "backup-full-interval", "backup-offset", "backup-groups", "backup-compress", "backup-s3-endpoint",
             "backup-s3-region", "backup-s3-single-writer",
+        ]),
+        new("Standby cluster", ["standby-clusters", "standby-primary", "standby-arbiter"],
+        [
+            "standby-arbiter-store", "standby-lease-duration", "standby-max-lag", "standby-exclude",
+            "standby-forward-to-primary",
         ]),
         new("Memory and disk", ["memory-limit-bytes"],
         [

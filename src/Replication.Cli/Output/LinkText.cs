@@ -174,5 +174,5 @@ internal static class LinkText
         _ => "ok",
     };
 
-    private static string? NameOf(GeoRole? role) => role?.ToString().ToLowerInvariant();
+    public static string? NameOf(GeoRole? role) => role?.ToString().ToLowerInvariant();
 }

@@ -65,6 +65,9 @@ internal sealed class NestedSettings(Func<string, string> sourceOf)
         ["HOST", "GROUPCOMMITRULES"] =>
             [Custom(key.Path, key, s => CopyRuleSection.ReadAll(key, s.Host.GroupCommitRules))],
         ["HOST", "STOREOVERRIDES", _, _] => [Override(key)],
+        ["HOST", "STANDBY", "CLUSTERS", _] => [Flat("StandbyClusters", key, $"{key.Key}={List(key)}")],
+        ["HOST", "STANDBY", "ARBITER"] => [Flat("StandbyArbiter", key, List(key))],
+        ["HOST", "STANDBY", "EXCLUDE"] => [Flat("StandbyExclude", key, List(key))],
         ["TRANSPORT", "LISTEN"] => [Custom(key.Path, key, s =>
             s.Listen = GrpcTransportOptionsBinding.EndPoint(key, s.Listen ?? s.Network.Listen))],
         ["TRANSPORT", "PEERADDRESSES", string node] => [Flat("Peer", key, $"{node}={Text(key)}")],
@@ -129,6 +132,8 @@ internal sealed class NestedSettings(Func<string, string> sourceOf)
     private string Text(IConfigurationSection key) => Parse(key, text => string.IsNullOrWhiteSpace(text)
         ? throw new FormatException("a single, non-empty value is expected")
         : text.Trim());
+
+    private string List(IConfigurationSection key) => Parse(key, _ => SectionRewriter.ListOf(key));
 
     private T Parse<T>(IConfigurationSection key, Func<string, T> parse)
     {

@@ -15,7 +15,8 @@ internal sealed record Setting(string Name, string Form, string Description, Act
     public bool IsPerNode { get; init; }
 
     /// <summary>Gets whether the value is a comma-separated list, which a file may give as an array.</summary>
-    public bool IsList => Form is "NAMES" or "ADDRESSES" or "IDS" or "RULE" or "LEVELS" or "NAME=PRIORITY,...";
+    public bool IsList =>
+        Form is "NAMES" or "ADDRESSES" or "IDS" or "RULE" or "LEVELS" or "NAME=PRIORITY,..." or "NAME=ADDRESSES;...";
 
     /// <summary>Gets the option on the command line, for example <c>--heartbeat-interval</c>.</summary>
     public string Option { get; } = ToOption(Name);

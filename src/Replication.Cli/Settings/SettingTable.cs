@@ -148,6 +148,7 @@ internal static class SettingTable
             s.Host.KeyValue.BatchOperationsMax = Count(t)),
         .. StoreSettings.All,
         .. BackupSettings.All,
+        .. StandbySettings.All,
         new("VersionWindow", "DURATION", "ignored by the built-in engine (0s)", (s, t) =>
             s.Host.Engine.VersionWindow = Duration(t)),
         new("ValueCacheBytesMax", "SIZE", "cache of all groups; 0 derives it from the memory limit (0)", (s, t) =>

@@ -26,6 +26,14 @@ internal sealed class SectionRewriter(IConfiguration section)
         }
     }
 
+    /// <summary>Reads a comma-separated list or an array as one text. Text, as from an environment variable, replaces
+    /// the array in a file.</summary>
+    /// <exception cref="FormatException">The key holds an object.</exception>
+    public static string ListOf(IConfigurationSection key) => key.Value
+        ?? (key["0"] is null && key.Exists()
+            ? throw new FormatException("one string or an array of strings is expected")
+            : string.Join(',', key.GetChildren().Select(item => item.Value)));
+
     public void Rewrite(IEnumerable<SettingKey> keys)
     {
         foreach (SettingKey key in keys)

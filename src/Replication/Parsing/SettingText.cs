@@ -142,6 +142,19 @@ internal static partial class SettingText
                 : throw new FormatException("GROUP:RULE is expected, separated by semicolons")),
     ];
 
+    /// <summary>Splits <c>east=a:1,b:1;west=c:1</c>. A comma may stand for the semicolon.</summary>
+    public static (string Name, string Addresses)[] Clusters(string text, string defaultScheme) =>
+    [
+        .. ClusterSeparator().Split(text.Trim(' ', ';')).Where(part => part.Length > 0).Select(
+            part => part.Split('=', 2, StringSplitOptions.TrimEntries) is [{ Length: > 0 } name, { Length: > 0 } list]
+                ? (name, Addresses(list, defaultScheme))
+                : throw new FormatException("NAME=ADDRESSES is expected, such as east=e1:7001,e2:7001;west=w1:7001")),
+    ];
+
+    /// <summary>Checks a comma-separated list of addresses, and gives each a scheme.</summary>
+    public static string Addresses(string text, string defaultScheme) =>
+        string.Join(',', Items(text).Select(address => Address(address, defaultScheme).OriginalString));
+
     public static (string Store, string Name, string Value) StoreOverride(string text) =>
         text.Split([':', '='], 3, StringSplitOptions.TrimEntries) is [string store, string name, string value]
             ? (store, name, value)
@@ -168,17 +181,20 @@ internal static partial class SettingText
             ? value
             : throw new FormatException($"one of {string.Join(", ", Enum.GetNames<T>())} is expected");
 
-    public static IReadOnlyList<string> Names(string text)
-    {
-        string[] names = text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
-        return names.Length > 0 ? names : throw new FormatException("at least one name is expected");
-    }
+    public static IReadOnlyList<string> Names(string text) =>
+        Items(text) is [_, ..] names ? names : throw new FormatException("at least one name is expected");
+
+    public static string[] Items(string text) =>
+        text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
 
     public static string Path(string text) =>
         text.Length > 0 ? text : throw new FormatException("a path is expected");
 
     [GeneratedRegex(@"^(\[[^\]]+\]|[^:/@#\s]+):[0-9]+/?$")]
     private static partial Regex HostAndPort();
+
+    [GeneratedRegex(@"[,;](?=[^,;=]*=)")]
+    private static partial Regex ClusterSeparator();
 
     [GeneratedRegex(@"[,;\s]+(?=[0-9]+\s*=)(?<=\S[,;\s]+)")]
     private static partial Regex NodeSeparator();

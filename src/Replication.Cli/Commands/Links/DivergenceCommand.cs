@@ -4,7 +4,6 @@ using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Geo;
 using Replication.Parsing;
-using Replication.Storage.Files;
 using Replication.Transfer;
 
 namespace Replication.Cli.Commands;
@@ -38,11 +37,11 @@ internal static class DivergenceCommand
         }
 
         // A partition that does not respond must not pass for one that lost nothing.
-        Found[] reports =
+        KeptReport[] reports =
         [
             .. links.RequireAll(await links.GetStatusAsync()).SelectMany(
                 part => part.Status!.Reports,
-                (part, report) => new Found(
+                (part, report) => new KeptReport(
                     links.Partitions[part.Partition], report, part.Partition, part.Status!.Revision)),
         ];
         await (parsed.GetValue(Export) is { } file ? ExportAsync(context, reports, file) : ListAsync(context, reports));
@@ -60,7 +59,7 @@ internal static class DivergenceCommand
                 LinkError.NotFound, $"This cluster has no divergence report {id}. Ask the cluster that failed back.");
         }
 
-        Found[] found = Array.ConvertAll(reports, report => new Found(links, report, null, status.Revision));
+        KeptReport[] found = Array.ConvertAll(reports, report => new KeptReport(links, report, null, status.Revision));
         if (parsed.GetValue(Delete))
         {
             Confirmation.Require(parsed, id is null
@@ -71,7 +70,7 @@ internal static class DivergenceCommand
         {
             await (id is null
                 ? ListAsync(context, found)
-                : OutputPipe.WhileOpenAsync(stop => PrintAsync(context, links, reports[0], stop)));
+                : OutputPipe.WhileOpenAsync(stop => PrintAsync(context, found[0], stop)));
         }
 
         if (file is not null)
@@ -86,95 +85,28 @@ internal static class DivergenceCommand
         }
     }
 
-    private static async Task ExportAsync(ClientContext context, Found[] reports, string file)
+    private static async Task ExportAsync(ClientContext context, KeptReport[] reports, string file)
     {
-        long count = await Terminal.WithProgressAsync("Exporting", WriteAsync(reports, file));
+        long count = await Terminal.WithProgressAsync("Exporting", ReportFile.WriteAsync(reports, file, Export.Name));
         context.Print($"Changes exported to {file}: {count}.", new JsonObject { ["file"] = file, ["changes"] = count });
     }
 
-    private static async Task ListAsync(ClientContext context, Found[] reports)
+    private static async Task ListAsync(ClientContext context, KeptReport[] reports)
     {
         Array.ForEach(reports, found => context.Print(
             (found.Partition is int index ? $"Partition {index}: " : "") + LinkText.Summary(found.Report),
-            found.Label(LinkText.ToJson(found.Report))));
+            found.ToJson()));
         if (reports.Length == 0)
         {
             await Console.Error.WriteLineAsync("This cluster has no divergence reports. A failback creates them.");
         }
     }
 
-    private static async Task PrintAsync(
-        ClientContext context, GroupLinks links, DivergenceReport report, CancellationToken stop)
+    private static async Task PrintAsync(ClientContext context, KeptReport kept, CancellationToken stop)
     {
-        await foreach (DivergentChange change in Read(links, report, stop))
+        await foreach (DivergentChange change in kept.ReadAsync(stop))
         {
-            context.Print(LinkText.Row(change), ReportExport.ToJson(report.Id, change));
-        }
-    }
-
-    private static IAsyncEnumerable<DivergentChange> Read(
-        GroupLinks links, DivergenceReport report, CancellationToken stop)
-    {
-        if (!report.IsComplete)
-        {
-            Console.Error.WriteLine(LinkText.Summary(report));
-        }
-
-        return links.ReadDivergenceAsync(report.Id, stop);
-    }
-
-    // The file gets its name only when it is whole and flushed, because the report may be deleted next.
-    private static async Task<long> WriteAsync(Found[] reports, string file)
-    {
-        string partial = Path.GetFullPath(Path.Combine(file, "..", $"divergence-{Guid.NewGuid():N}.partial"));
-        long count = 0;
-        try
-        {
-            await using (FileStream output = Path.Exists(file)
-                ? throw new IOException("It already exists. Choose another name.")
-                : PrivateFiles.Create(partial))
-            {
-                foreach (Found found in reports)
-                {
-                    count += await ReportExport.WriteAsync(
-                        output, found.Report, found.Partition, found.Revision,
-                        Read(found.Links, found.Report, CancellationToken.None));
-                }
-            }
-
-            PhysicalFileSystem folder = new(Path.GetDirectoryName(partial)!);
-            using (IFile written = folder.Open(Path.GetFileName(partial), FileOpenMode.Existing))
-            {
-                written.Sync();
-            }
-
-            File.Move(partial, file);
-            folder.SyncDirectory("");
-            return count;
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            throw new NodeException(ExitCode.BadSetting, $"--export {file} cannot be written: {e.Message}", e);
-        }
-        finally
-        {
-            if (File.Exists(partial))
-            {
-                File.Delete(partial);
-            }
-        }
-    }
-
-    private sealed record Found(GroupLinks Links, DivergenceReport Report, int? Partition, long Revision)
-    {
-        public JsonObject Label(JsonObject json)
-        {
-            if (Partition is int index)
-            {
-                json.Insert(0, "partition", index);
-            }
-
-            return json;
+            context.Print(LinkText.Row(change), ReportExport.ToJson(kept.Report.Id, change));
         }
     }
 }

@@ -12,7 +12,7 @@ namespace Replication.Cli.Commands;
 /// <summary>The commands for links between clusters. Each acts on the cluster at <c>--endpoints</c>.</summary>
 internal static class LinkCommands
 {
-    private const string Unguarded =
+    public const string Unguarded =
         "With --primary-is-stopped, an arbiter that cannot be reached no longer prevents two primaries. Keep the old "
         + "primary stopped until it can reach this cluster.";
 
@@ -26,7 +26,7 @@ internal static class LinkCommands
             ? index
             : throw new FormatException("a number from 0 is expected"));
 
-    private static readonly Option<bool> Force =
+    public static readonly Option<bool> Force =
         CommandLine.Flag("--force", "take the arbiter's lease from a primary that still renews it");
 
     private static readonly Option<bool> PrimaryIsStopped = CommandLine.Flag(
@@ -95,10 +95,12 @@ internal static class LinkCommands
             }
             catch (LinkException e)
             {
-                ExitCode code = e.Error == LinkError.Invalid ? ExitCode.BadSetting : ExitCode.NotDone;
-                throw new NodeException(code, e.Message, e);
+                throw Failure(e);
             }
         });
+
+    public static NodeException Failure(LinkException error) =>
+        new(error.Error == LinkError.Invalid ? ExitCode.BadSetting : ExitCode.NotDone, error.Message, error);
 
     /// <summary>Names the selected group or partition in the output.</summary>
     public static string GroupOf(ClientContext context) =>

@@ -16,35 +16,21 @@ internal static class LinkCreateCommand
     public static readonly Option<Guid> SourceCluster = CommandLine.Option(
         "--source-cluster", "UUID", "the primary's cluster id (default: the one found)", SettingText.ClusterId);
 
-    public static readonly Option<TimeSpan?> MaxLag = CommandLine.Option<TimeSpan?>(
-        "--max-lag", "DURATION", "the highest lag at which the standby promotes itself, or 'none'",
-        text => text == "none" ? Timeout.InfiniteTimeSpan : Quantities.Duration(text));
-
-    private static readonly Option<IReadOnlyList<string>> Target =
+    public static readonly Option<IReadOnlyList<string>> Target =
         Addresses("--target", "where the primary reaches this cluster (default: its members' addresses)");
 
     private static readonly Option<string> Prefix = CommandLine.Option(
         "--prefix", "TEXT", "copy only the keys that start with this",
         text => text.Length > 0 ? text : throw new FormatException("omit it to copy all keys"));
 
-    private static readonly Option<IReadOnlyList<string>> Arbiter =
-        Addresses("--arbiter", "a third cluster, for automatic failover");
-
-    private static readonly Option<string> ArbiterStore =
-        CommandLine.Option("--arbiter-store", "NAME", "the arbiter's store (kv)", text => text);
-
-    private static readonly Option<TimeSpan?> ArbiterLease = CommandLine.Option<TimeSpan?>(
-        "--arbiter-lease", "DURATION", "the primary's lease at the arbiter (10s)", text => Quantities.Duration(text));
-
     private static readonly Option<bool> Discard =
         CommandLine.Flag("--yes", "link a group that has data; what the primary lacks moves into a report");
 
     public static Command Create() => LinkCommands.Define(
-        new("create", "Make this cluster's empty store or log a standby of another cluster, or merge with it.")
+        new Command("create", "Make this cluster's empty store or log a standby of another cluster, or merge with it.")
         {
-            LinkCommands.Name, Source, SourceCluster, Target, Prefix, Arbiter, ArbiterStore, ArbiterLease, MaxLag,
-            MergeCommands.Merge, MergeCommands.MaxAbsence, Discard,
-        },
+            LinkCommands.Name, Source, SourceCluster, Target, Prefix,
+        }.With([.. ArbiterOptions.All, MergeCommands.Merge, MergeCommands.MaxAbsence, Discard]),
         CreateAsync, CreatePartitionedAsync);
 
     // Any partition refuses an active-active link, and says why.
@@ -87,26 +73,19 @@ internal static class LinkCreateCommand
             return addresses;
         });
 
-    private static LinkDefinition DefinitionOf(ClientContext context)
+    public static ClusterAddress SourceOf(ClientContext context)
     {
-        ParseResult parsed = context.Arguments;
         ClusterAddress source = ClusterOf(context, Source)
             ?? throw new ArgumentException("--source is missing. Give the addresses of the primary's nodes.");
-        TimeSpan? maxLag = parsed.GetValue(MaxLag) is var lag && lag == Timeout.InfiniteTimeSpan ? null : lag;
-        return new(LinkCommands.NameOf(context), source with { ClusterId = parsed.GetValue(SourceCluster) })
+        return source with { ClusterId = context.Arguments.GetValue(SourceCluster) };
+    }
+
+    private static LinkDefinition DefinitionOf(ClientContext context) =>
+        new(LinkCommands.NameOf(context), SourceOf(context))
         {
             Target = ClusterOf(context, Target),
-            DiscardDivergentWrites = parsed.GetValue(Discard),
-            Prefix = Encoding.UTF8.GetBytes(parsed.GetValue(Prefix) ?? ""),
-            Arbiter = (ClusterOf(context, Arbiter), parsed.GetValue(ArbiterStore), parsed.GetValue(ArbiterLease)) switch
-            {
-                (null, null, null) when maxLag is null => null,
-                ({ } cluster, var store, var lease) => new(cluster, store ?? "kv", lease ?? TimeSpan.FromSeconds(10))
-                {
-                    MaxLag = maxLag,
-                },
-                _ => throw new ArgumentException("--arbiter-store, --arbiter-lease and --max-lag need --arbiter."),
-            },
+            DiscardDivergentWrites = context.Arguments.GetValue(Discard),
+            Prefix = Encoding.UTF8.GetBytes(context.Arguments.GetValue(Prefix) ?? ""),
+            Arbiter = ArbiterOptions.Read(context),
         };
-    }
 }

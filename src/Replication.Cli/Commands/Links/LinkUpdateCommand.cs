@@ -18,7 +18,7 @@ internal static class LinkUpdateCommand
     public static Command Create() => LinkCommands.Define(
         new("update", "Give this standby's link new addresses, or another primary.")
         {
-            LinkCommands.Name, Source, SourceCluster, Target, Arbiter, MaxLag, Confirmation.Yes,
+            LinkCommands.Name, Source, SourceCluster, Target, Arbiter, ArbiterOptions.MaxLag, Confirmation.Yes,
         },
         ExecuteAsync,
         (context, links) =>
@@ -33,7 +33,7 @@ internal static class LinkUpdateCommand
                 : cluster == Guid.Empty ? null : throw new ArgumentException("--source-cluster needs --source."),
             Target = ClusterOf(context, Target),
             Arbiter = ClusterOf(context, Arbiter),
-            MaxLag = context.Arguments.GetValue(MaxLag),
+            MaxLag = context.Arguments.GetValue(ArbiterOptions.MaxLag),
             DiscardDivergentWrites = context.Arguments.GetValue(Confirmation.Yes),
         };
     }

@@ -207,7 +207,8 @@ public sealed class SettingTests
             .Select(p => p.Name)
             .Except(["CertificateFiles", "IntermediateCertificates", "Access"])
             .Except(["KeyValue", "StoreDefaults", "Engine", "PeerAddresses", "AdvertisedAddresses", "Authorities"])
-            .Except(["Backup"])
+            .Except(["Backup", "Standby"])
+            .Concat(typeof(Hosting.StandbyOptions).GetProperties().Select(p => $"Standby{p.Name}"))
             .Concat(typeof(Backup.BackupScheduleOptions).GetProperties().Select(p => $"Backup{p.Name}"));
 
         Assert.All(options, o => Assert.Contains(o, known));

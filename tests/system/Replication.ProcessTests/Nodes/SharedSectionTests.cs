@@ -57,6 +57,33 @@ public sealed class SharedSectionTests : IDisposable
         Assert.Equivalent(app.Transport.CertificateFiles, tool.Certificates);
     }
 
+    [Theory]
+    [InlineData("""
+        'Host': { 'Standby': { 'Clusters': { 'East': 'e1:1,e2:1', 'west': ['w1:1'] }, 'Primary': 'East',
+          'Arbiter': ['n1:1', 'n2:1'], 'ArbiterStore': 'a', 'LeaseDuration': '5s', 'MaxLag': '1min',
+          'Exclude': ['cache', 'tmp'], 'ForwardToPrimary': 'yes' } }
+        """)]
+    [InlineData("""
+        'StandbyClusters': 'East=e1:1,e2:1;west=w1:1', 'StandbyPrimary': 'East', 'StandbyArbiter': 'n1:1, n2:1',
+        'StandbyArbiterStore': 'a', 'StandbyLeaseDuration': '5s', 'StandbyMaxLag': '1min',
+        'StandbyExclude': 'cache,tmp', 'StandbyForwardToPrimary': true
+        """)]
+    [InlineData("""
+        'StandbyClusters': ['East=e1:1,e2:1', 'west=w1:1'], 'StandbyArbiter': ['n1:1', 'n2:1'],
+        'StandbyExclude': ['cache', 'tmp'], 'Host': { 'Standby': { 'Primary': 'East', 'ArbiterStore': 'a',
+          'LeaseDuration': '00:00:05', 'MaxLag': '00:01:00', 'ForwardToPrimary': true } }
+        """)]
+    public void Both_read_the_standby_settings(string keys) => Assert.All(
+        [ByTool(Shop + keys).Host, ByNode(Shop + keys).Host],
+        host => Assert.Equal(
+            "[East, http://e1:1,http://e2:1] [west, http://w1:1] East http://n1:1,http://n2:1 "
+            + "a 00:00:05 00:01:00 cache,tmp True 00:00:00",
+            string.Join<object?>(' ', [
+                .. host.Standby.Clusters, host.Standby.Primary, host.Standby.Arbiter, host.Standby.ArbiterStore,
+                host.Standby.LeaseDuration, host.Standby.MaxLag, host.Standby.Exclude, host.Standby.ForwardToPrimary,
+                host.LeaseDuration,
+            ])));
+
     [Fact]
     public void An_empty_certificate_does_not_turn_on_tls() =>
         Assert.Null(ByNode(Shop + "'Certificate': ''").Transport.CertificateFiles);
@@ -97,6 +124,9 @@ public sealed class SharedSectionTests : IDisposable
     [InlineData("'WriteTimeout': 5", "has no unit")]
     [InlineData("'Host': { 'LogBytesMax': '64M' }", "Replication:Host:LogBytesMax")]
     [InlineData("'Transport': { 'Access': { 'PolicyFlie': 'a' } }", "PolicyFlie")]
+    [InlineData("'Host': { 'Standby': { 'Primray': 'a' } }", "Primray")]
+    [InlineData("'StandbyClusters': 'e1:7001'", "NAME=ADDRESSES is expected")]
+    [InlineData("'StandbyExclude': 'a', 'Host': { 'Standby': { 'Exclude': 'b' } }", "are the same setting")]
     [InlineData("'DataDirectroy': 'a'", "did you mean DataDirectory?")]
     [InlineData("'CommitRule': ''", "Replication:CommitRule")]
     public void Both_reject_a_mistake(string keys, string message)

@@ -1,0 +1,128 @@
+using Replication.Geo;
+using Replication.Primitives;
+
+namespace Replication.Cli.Output;
+
+/// <summary>Formats the status of a standby cluster for people.</summary>
+internal static class StandbyText
+{
+    private const int MaxRows = 20;
+
+    public static bool LacksCopy(GroupCopy group) => group.State is not (CopyState.Copied or CopyState.Excluded);
+
+    public static string NameOf(CopyState state) => state.ToString().ToLowerInvariant();
+
+    public static string NameOf(GroupKind kind) => kind switch
+    {
+        GroupKind.KeyValueStore => "store",
+        GroupKind.ReplicatedLog => "log",
+        _ => "machine",
+    };
+
+    public static string Summary(StandbyStatus status) => status.Peer is null
+        ? $"Cluster {status.ClusterId} has neither a standby nor a primary."
+        : $"Cluster {status.ClusterId}: {LinkText.NameOf(status.Role)}"
+            + (status.IsFollower ? " that cannot take over" : "") + (status.IsFailingBack ? ", failing back" : "")
+            + (status is { Role: GeoRole.Primary, AcceptsWrites: false } ? " that accepts no writes now" : "")
+            + $", epoch {status.Epoch}. Worst RPO: {LinkText.Duration(status.Rpo)}.";
+
+    /// <summary>Names every group without a copy and why, and whatever else needs attention.</summary>
+    public static IEnumerable<string> Findings(StandbyStatus status) =>
+    [
+        .. GroupNames.ByReason(
+            from copy in status.Groups
+            where LacksCopy(copy) || (copy.State == CopyState.Copied && copy.Problem is not null)
+            select (LabelOf(copy.State), copy.Name, copy.Problem ?? "")),
+        .. status.UnprotectedOutboxes.GroupBy(
+            outbox => PartitionName.StoreOf(outbox.Log), outbox => outbox.Store,
+            (log, stores) => $"Unprotected outbox: a failover can separate the writes of {GroupNames.Join(stores)} "
+                + $"from their events in {log}."),
+        .. status.Problems,
+    ];
+
+    /// <param name="status">The status.</param>
+    /// <param name="listsAll">Whether each group gets a row. Otherwise a store's partitions share one, and a large
+    /// cluster shows only the rows that are worst off.</param>
+    public static void Write(StandbyStatus status, bool listsAll)
+    {
+        WriteLines(Header(status));
+        var rows = status.Groups.GroupBy(group => listsAll ? group.Name : PartitionName.StoreOf(group.Name)).ToArray();
+        var shown = rows.OrderByDescending(row => row.Any(LacksCopy))
+            .ThenByDescending(row => row.Any(group => group is { State: CopyState.Copied, Problem: not null }))
+            .ThenByDescending(row => row.Max(group => group.Rpo))
+            .Take(listsAll ? rows.Length : MaxRows).ToHashSet();
+        if (rows.Length > 0)
+        {
+            Terminal.WriteTable(
+                ["Name", "Kind", "Groups", "State", "Lag", "RPO"], rows.Where(shown.Contains).Select(Row));
+        }
+
+        if (shown.Count < rows.Length)
+        {
+            Console.WriteLine($"These are the {shown.Count} of {rows.Length} that are worst off. --all lists each.");
+        }
+
+        WriteLines(Findings(status));
+        string[] excluded =
+            [.. status.Groups.Where(group => group.State == CopyState.Excluded).Select(group => group.Name)];
+        string[] withReports = [.. status.Groups.Where(group => group.Reports.Count > 0).Select(group => group.Name)];
+        excluded = [.. excluded, .. status.Excluded.Except(excluded.Select(PartitionName.StoreOf))];
+        WriteLines(excluded.Length == 0 ? [] : [$"Excluded: {GroupNames.Join(excluded)}."]);
+        WriteLines(withReports.Length == 0
+            ? []
+            : [$"Divergence reports: {GroupNames.Join(withReports)}. 'link divergence' prints and deletes them."]);
+    }
+
+    private static IEnumerable<string> Header(StandbyStatus status)
+    {
+        yield return Summary(status);
+        if (status.Peer is not null)
+        {
+            yield return $"Other cluster: {status.Peer}, " + (status.SinceContact is null
+                ? "no contact yet."
+                : $"{LinkText.NameOf(status.PeerRole) ?? "without a role"} at the last contact, "
+                    + $"{LinkText.Duration(status.SinceContact)} ago.");
+            yield return status.Arbiter is not { } arbiter
+                ? "Arbiter: none. A failover needs a command."
+                : $"Arbiter: {arbiter.Cluster}, store '{arbiter.Store}', lease "
+                    + LinkText.Duration(arbiter.LeaseDuration)
+                    + (arbiter.MaxLag is null ? "" : $", maximum lag {LinkText.Duration(arbiter.MaxLag)}")
+                    + $". Automatic failover is {(status.FailsOverAutomatically ? "on" : "off")}.";
+        }
+
+        yield return $"Groups: {(status.Groups.Count == 0 ? "none" : Counts(status.Groups))}.";
+    }
+
+    private static string[] Row(IGrouping<string, GroupCopy> row)
+    {
+        GroupCopy[] copied = [.. row.Where(group => group.State == CopyState.Copied)];
+        return
+        [
+            row.Key,
+            NameOf(row.First().Kind),
+            $"{row.Count()}",
+            row.All(group => group.State == row.First().State) ? NameOf(row.First().State) : Counts(row),
+            copied is [] ? "-" : copied.Any(group => group.Lag is null) ? "unknown" : $"{copied.Sum(g => g.Lag)}",
+            copied is [] ? "-" : LinkText.Duration(copied.Any(g => g.Rpo is null) ? null : copied.Max(g => g.Rpo)),
+        ];
+    }
+
+    private static string Counts(IEnumerable<GroupCopy> groups) => string.Join(
+        ", ", groups.CountBy(group => group.State).OrderBy(n => n.Key).Select(n => $"{n.Value} {NameOf(n.Key)}"));
+
+    private static string LabelOf(CopyState state) => state switch
+    {
+        CopyState.Copied => "Held up",
+        CopyState.Copying => "No complete copy yet",
+        CopyState.Unprotected => "No copy",
+        _ => "No known copy",
+    };
+
+    private static void WriteLines(IEnumerable<string> lines)
+    {
+        foreach (string line in lines)
+        {
+            Console.WriteLine(DataText.Printable(line));
+        }
+    }
+}
