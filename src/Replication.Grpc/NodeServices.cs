@@ -95,6 +95,7 @@ internal sealed class NodeServices : IAsyncDisposable
             .Add(history).Add(leases).Add(logs).Add(new StampedWriteService(_keyValue.Calls, leases, history, logs))
             .Add(new LinkService(_keyValue.Calls, AuthorizeChange))
             .Add(new LinkAdminService(new LinkService(_keyValue.Calls, AuthorizeChange)))
+            .Add(new StandbyAdminService(new LinkService(_keyValue.Calls, AuthorizeChange)))
             .Add(new CatalogService(() => _host?.Catalog, Errors, AuthorizeChange, Membership.Placement))
             .Add(new ImportService(_keyValue.Calls, _identity.ClusterId, needsOperator))
             .Add(new EnrollmentService(_identity, directory, waiting, AuthorizeChange))

@@ -83,7 +83,18 @@ internal sealed class LinkAdminService(LinkService exchange) : LinkAdmin.LinkAdm
             links.ReadConflictsAsync(request.AfterId, token).Select(item => LinkResponses.Of(item)),
             responseStream, token));
 
-    private static async Task SendAsync<T>(
+    public static RpcException Failure(LinkException error)
+    {
+        (StatusCode status, LinkErrorCode code) = CodesOf(error.Error);
+        return ErrorDetails.ToException(new CallFailure
+        {
+            Code = (int)status,
+            Message = string.Concat(error.Message.EnumerateRunes().Take(MaxMessageChars)),
+            Error = new() { LinkError = code },
+        });
+    }
+
+    public static async Task SendAsync<T>(
         IAsyncEnumerable<T> items, IServerStreamWriter<T> stream, CancellationToken token)
     {
         await foreach (T item in items.ConfigureAwait(false))
@@ -126,13 +137,7 @@ internal sealed class LinkAdminService(LinkService exchange) : LinkAdmin.LinkAdm
         }
         catch (LinkException e)
         {
-            (StatusCode status, LinkErrorCode code) = CodesOf(e.Error);
-            throw ErrorDetails.ToException(new CallFailure
-            {
-                Code = (int)status,
-                Message = string.Concat(e.Message.EnumerateRunes().Take(MaxMessageChars)),
-                Error = new() { LinkError = code },
-            });
+            throw Failure(e);
         }
     }
 }

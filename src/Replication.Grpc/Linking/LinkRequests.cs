@@ -36,6 +36,27 @@ internal static class LinkRequests
         };
     }
 
+    public static StandbyDefinition Read(CreateStandbyRequest request) => new(Read(request.Source ?? new()))
+    {
+        Target = Read(request.Target),
+        Arbiter = request.Arbiter is { } arbiter ? Read(arbiter) : null,
+        Exclude = [.. request.Exclude],
+        DiscardDivergentWrites = request.DiscardDivergentWrites,
+        ReplacesStandby = request.ReplacesStandby,
+    };
+
+    public static StandbyUpdate Read(UpdateStandbyRequest request) => new()
+    {
+        Peer = Read(request.Peer),
+        Arbiter = request.Arbiter is { } arbiter ? Read(arbiter) : null,
+        RemovesArbiter = request.RemovesArbiter,
+        Exclude = [.. request.Exclude],
+        Include = [.. request.Include],
+    };
+
+    public static string Read(StartEmptyRequest request) =>
+        request.Name.Length > 0 ? request.Name : throw Invalid("name is empty. Give a store or a log.");
+
     public static Guid ClusterIdOf(string text) =>
         Guid.TryParse(text, out Guid id) ? id : throw Invalid($"cluster_id must be a UUID, but is '{text}'.");
 

@@ -6,7 +6,7 @@ internal static class RemoteMethods
     private static readonly Dictionary<string, RemoteMethod> ByPath = Index(
     [
         .. KeyValueMethods.All, .. StoreMethods.All, .. LogMethods.All, .. StateMachineMethods.All,
-        .. MembershipMethods.All, .. ClusterMethods.All, .. LinkMethods.All,
+        .. MembershipMethods.All, .. ClusterMethods.All, .. LinkMethods.All, .. StandbyMethods.All,
     ]);
 
     public static RemoteMethod? Find(string path) => ByPath.TryGetValue(path, out RemoteMethod? found) ? found : null;

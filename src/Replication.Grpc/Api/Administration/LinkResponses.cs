@@ -101,7 +101,7 @@ internal static class LinkResponses
         IsTruncated = write.IsTruncated,
     };
 
-    private static DivergenceSummary Of(DivergenceReport report) => new()
+    public static DivergenceSummary Of(DivergenceReport report) => new()
     {
         Id = report.Id,
         Link = report.Link,
