@@ -1,21 +1,15 @@
-using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
-using Grpc.Net.Client;
-using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
+using static Replication.Grpc.Tests.Linking.AdminCalls;
 
 namespace Replication.Grpc.Tests.Linking;
 
 /// <summary>Operates links with generated stubs only, as a program in another language would.</summary>
-public sealed class LinkAdminTests : TwoSiteTest, IDisposable
+public sealed class LinkAdminTests : TwoSiteTest
 {
     private static readonly NamedLinkRequest Dr = new() { Group = "kv", Link = "dr" };
     private static readonly LinkStatusRequest Store = new() { Group = "kv" };
-
-    private readonly List<GrpcChannel> _channels = [];
-
-    public void Dispose() => _channels.ForEach(channel => channel.Dispose());
 
     [Fact]
     public async Task A_link_is_created_fails_over_fails_back_and_switches_over()
@@ -113,36 +107,12 @@ public sealed class LinkAdminTests : TwoSiteTest, IDisposable
             await application.GetStatusAsync(Store) is { Role: LinkRole.Standby, Links: [{ IsPaused: false }] });
     }
 
-    private static ClusterEndpoints EndpointsOf(Site site) =>
-        new() { Endpoints = { site.Address.ToString() }, ClusterId = $"{site.Id}" };
-
     private static async Task<LinkConflict?> FirstConflictAsync(LinkAdmin.LinkAdminClient links)
     {
         using var conflicts = links.ReadConflicts(new() { Group = "kv" });
         return await conflicts.ResponseStream.ReadAllAsync().SingleOrDefaultAsync();
     }
 
-    private static async Task FailsAsync<T>(StatusCode status, LinkErrorCode code, AsyncUnaryCall<T> call)
-    {
-        RpcException error = await Assert.ThrowsAsync<RpcException>(() => call.ResponseAsync);
-        Assert.Equal((status, code), (error.StatusCode, ErrorDetails.Find(error)!.LinkError));
-    }
-
-    private static Task<T> RetryAsync<T>(Func<AsyncUnaryCall<T>> call) => Wait.RetryAsync(
-        () => call().ResponseAsync, error => error is RpcException { StatusCode: StatusCode.Unavailable });
-
-    private LinkAdmin.LinkAdminClient Connect(Site site, X509Certificate2? certificate = null)
-    {
-        SslClientAuthenticationOptions tls = new()
-        {
-            ClientCertificates = [certificate ?? Authority.Issue([$"replication://{site.Id}/operator"])],
-            RemoteCertificateValidationCallback = (_, server, _, _) => server?.Issuer == Authority.Certificate.Subject,
-        };
-        _channels.Add(GrpcChannel.ForAddress(site.Address.Endpoints[0], new()
-        {
-            HttpHandler = new SocketsHttpHandler { SslOptions = tls, UseProxy = false },
-            DisposeHttpClient = true,
-        }));
-        return new(_channels[^1]);
-    }
+    private static LinkAdmin.LinkAdminClient Connect(Site site, X509Certificate2? certificate = null) =>
+        new(site.Dial(certificate));
 }

@@ -1,4 +1,6 @@
+using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
+using Grpc.Net.Client;
 using Replication.Geo;
 using Replication.Grpc.Tests.Remote;
 using Replication.Grpc.Tests.Security;
@@ -12,6 +14,7 @@ internal sealed class Site : IAsyncDisposable
 {
     private readonly TestAuthority _authority;
     private readonly ClusterMember[] _members;
+    private readonly List<GrpcChannel> _channels = [];
 
     public Site(TestAuthority authority, int nodes = 1)
     {
@@ -72,6 +75,22 @@ internal sealed class Site : IAsyncDisposable
         ConnectTimeout = Wait.Patience,
     };
 
+    /// <summary>Opens a channel for generated stubs, by default with the operator's certificate.</summary>
+    public GrpcChannel Dial(X509Certificate2? certificate = null)
+    {
+        SslClientAuthenticationOptions tls = new()
+        {
+            ClientCertificates = [certificate ?? _authority.Issue([$"replication://{Id}/operator"])],
+            RemoteCertificateValidationCallback = (_, server, _, _) => server?.Issuer == _authority.Certificate.Subject,
+        };
+        _channels.Add(GrpcChannel.ForAddress(Address.Endpoints[0], new()
+        {
+            HttpHandler = new SocketsHttpHandler { SslOptions = tls, UseProxy = false },
+            DisposeHttpClient = true,
+        }));
+        return _channels[^1];
+    }
+
     public async Task<Site> StartAsync()
     {
         await Nodes.StartNodesAsync([.. _members.Select(member => member.NodeId.Value)]);
@@ -92,6 +111,7 @@ internal sealed class Site : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         Client.Dispose();
+        _channels.ForEach(channel => channel.Dispose());
         await Nodes.DisposeAsync();
         await Task.WhenAll(Relays.Select(relay => relay.DisposeAsync().AsTask()));
     }
