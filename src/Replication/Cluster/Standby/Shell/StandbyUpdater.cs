@@ -76,7 +76,8 @@ internal sealed class StandbyUpdater(
             throw StandbyChecks.WrongState(
                 $"Both clusters could accept writes, because the other one cannot be told. {failure} "
                 + (record.IsSource ? "" : "Run 'standby failover --force' first. ")
-                + "If you have made sure that it is stopped, add --primary-is-stopped.");
+                + "If you have made sure that it is stopped, add "
+                + (record.IsSource ? "--standby-is-stopped." : "--primary-is-stopped."));
         }
 
         await context.ChangeAsync(now => now.IsPaired ? Deleted(now) : now, cancellationToken).ConfigureAwait(false);
