@@ -70,7 +70,7 @@ internal sealed class LinkService(GroupCalls calls, Func<ServerCallContext, (str
     public StandbyCluster StandbyOf(ServerCallContext context) => new(
         (message, token) =>
             new(RunAsync(host => host.StandbyServer.CallAsync(message, CallerOf(host, context), token))),
-        group => calls.Host!.StandbyHost!.Links(group));
+        group => OperatedLinksOf(calls.Host!.StandbyHost!, group, context));
 
     private static LinkResponse ResponseOf(ReplicaHost host, ReadOnlyMemory<byte> message) => new()
     {
@@ -106,6 +106,12 @@ internal sealed class LinkService(GroupCalls calls, Func<ServerCallContext, (str
             ReplicaHost host = calls.Find("", "standby cluster", WriteOutcome.Unspecified, h => h.StandbyHost);
             return await work(host).AsTask().ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         });
+
+    // The group may be on other nodes. The host reaches it with its own rights, which it lends only to an operator.
+    private GroupLinks OperatedLinksOf(ReplicaHost host, string group, ServerCallContext context) =>
+        CallerOf(host, context).IsOperator
+            ? host.Links(group)
+            : throw new LinkException(LinkError.Denied, "This needs an operator's certificate for this cluster.");
 
     private LinkCaller CallerOf(LinkRequest request, ServerCallContext context) =>
         CallerOf(context, node => calls.Host!.StatusOf(request.Group).Raft.Membership.Find(node) is not null);

@@ -70,6 +70,8 @@ public sealed class StandbyAdminTests : TwoSiteTest
             await FailsAsync(StatusCode.PermissionDenied, LinkErrorCode.Denied, caller.SwitchoverAsync(None));
             await FailsAsync(StatusCode.PermissionDenied, LinkErrorCode.Denied, caller.DeleteAsync(new()));
             await FailsAsync(StatusCode.PermissionDenied, LinkErrorCode.Denied, caller.ConfirmFirstStartAsync(None));
+            await FailsAsync(
+                StatusCode.PermissionDenied, LinkErrorCode.Denied, caller.StartEmptyAsync(new() { Name = "kv" }));
         }
 
         Assert.Equal(LinkRole.Standby, (await application.GetStatusAsync(None)).Role);
