@@ -39,6 +39,10 @@ public sealed class ManualProgramTests : Applications
     }
 
     [Fact]
+    public async Task The_program_with_a_standby_cluster_works() =>
+        Assert.Equal("paid", await StandbyProgram.RunAsync(await Task.WhenAll(StartSiteAsync(1), StartSiteAsync(2))));
+
+    [Fact]
     public async Task The_programs_with_several_sources_work()
     {
         string[] args = await Task.WhenAll(StartSiteAsync(1), StartSiteAsync(2));

@@ -9,6 +9,7 @@ public sealed class SteppedCodeTests
         "Replication.StateMachines", "Replication.Storage", "Replication.Groups", "Replication.Kv", "Replication.Log",
         "Replication.Geo.State", "Replication.Geo.Merging", "Replication.Cluster.Levels", "Replication.Cluster.Record",
         "Replication.Cluster.Nodes", "Replication.Cluster.Placement",
+        "Replication.Cluster.Standby",
     ];
 
     /// <summary>

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Replication.Backup.Format;
+using Replication.Cluster.Standby;
 using Replication.Geo.State;
 using Replication.Kv.Machine;
 
@@ -16,6 +17,10 @@ public sealed class StoredNameTests
         "Geo", "link-names.golden.txt",
         Describe(LinkJson.Default.Options, typeof(LinkCommand), typeof(LinkMessage))
             .Concat(NumbersOf(typeof(StoreCommandKind))));
+
+    [Fact]
+    public void Standby_records_and_messages_keep_their_names_and_numbers() => GoldenFile.AssertEqual(
+        "Geo", "standby-names.golden.txt", Describe(StandbyJson.Default.Options, typeof(StandbyMessage)));
 
     [Fact]
     public void Backup_manifests_keep_their_names() => GoldenFile.AssertEqual(

@@ -20,8 +20,8 @@ public sealed class TraitTests
     public void Link_calls_keep_their_senders()
     {
         Assert.Equal([1], Calls(traits => traits.Sender == LinkSender.Anyone));
-        Assert.Equal([0, .. Enumerable.Range(10, 15), 30, 31, 63], Calls(traits => traits.AllowsPeer));
-        Assert.Equal([30, 31, .. Enumerable.Range(40, 13), 60], Calls(traits => traits.IsAdministration));
+        Assert.Equal([0, .. Enumerable.Range(10, 15), 30, 31, 63, 72], Calls(traits => traits.AllowsPeer));
+        Assert.Equal([30, 31, .. Enumerable.Range(40, 13), 60, 70, 71], Calls(traits => traits.IsAdministration));
         Assert.Equal([20, 21, 22, 23, 24, 50, 51, 52], Calls(traits => traits.IsMesh));
         Assert.Equal([17, 18, 24], Calls(traits => traits.IsStream));
 

@@ -130,7 +130,8 @@ internal sealed record StandbyMessage(StandbyCall Call)
 
     public static StandbyMessage Decode(ReadOnlyMemory<byte> bytes) =>
         bytes.Span is [Version, ..]
-        && LinkJson.Unframe(bytes[1..], StandbyJson.Default.StandbyMessage, out _) is { IsWellFormed: true } message
+        && LinkJson.Unframe(bytes[1..], StandbyJson.Default.StandbyMessage, out _) is { } message
+        && message.IsWellFormed()
             ? message
             : throw new LinkException(
                 LinkError.Invalid, $"The standby message is malformed or not of version {Version}.");
@@ -143,11 +144,22 @@ internal sealed record StandbyMessage(StandbyCall Call)
 
     public byte[] Encode() => LinkJson.Frame([Version], this, StandbyJson.Default.StandbyMessage, []);
 
-    private bool IsWellFormed =>
-        this is { Nodes: null or { IsWellFormed: true }, Record: null or { Terms: { }, Excluded: { }, Gaps: { } } }
-        && Array.TrueForAll(Entries ?? [], entry => entry is { Facts: null or { State.Position.IsWellFormed: true } })
+    private static bool IsValid(ListedStore? store) =>
+        store is { Name.Length: > 0, Partitions: null or (> 0 and <= PartitionName.MaxCount) };
+
+    private static bool IsValid(StandbyRecord record) =>
+        record is { Epoch: > 0, Terms: { }, Excluded: { }, Gaps: { }, Awaited: { } }
+        && Array.TrueForAll(record.Excluded, name => name is not null)
+        && Array.TrueForAll(record.Gaps, gap => gap is { Reason: { } } && IsValid(gap.Store));
+
+    // The serializer lets missing properties and the elements of arrays be null.
+    private bool IsWellFormed() =>
+        Nodes is null or { IsWellFormed: true } && (Record is null || IsValid(Record))
+        && Array.TrueForAll(Stores ?? [], IsValid)
         && Array.TrueForAll(
-            Stores ?? [], store => store is { Name: { }, Partitions: null or (> 0 and <= PartitionName.MaxCount) });
+            Entries ?? [],
+            entry => entry is { Facts: null }
+                or { Facts: { Name: { }, Peers: { }, Reports: { }, State.Position.IsWellFormed: true } });
 }
 
 /// <summary>The JSON of the standby record and its messages. <c>StoredNameTests</c> pins the names.</summary>
