@@ -32,6 +32,11 @@ public sealed class ClusterArbiterTests : RegionsTest
         West.IsUnreachable = East.IsUnreachable = false;
         Assert.Empty(await East.FailBackAsync());
         await West.ReportsAsync(status => status.FailsOverAutomatically);
+
+        // It works again in the other direction.
+        await West.PutCopiedAsync("second");
+        await West.StopAsync();
+        await PassesAsync(async () => Assert.Equal("1", await East.Store().GetStringAsync("second")));
     }
 
     [Theory]
@@ -48,6 +53,34 @@ public sealed class ClusterArbiterTests : RegionsTest
         await (isArbiter ? West : North).StopAsync();
         await UntilAsync(() => !East.Host.StandbyAgent.AcceptsWrites);
         await Assert.ThrowsAsync<NotPrimaryException>(() => East.Store().PutAsync("k", "2"));
+    }
+
+    [Fact]
+    public async Task A_standby_that_is_cut_off_leaves_a_primary_that_the_arbiter_sees()
+    {
+        await PairAsync(Lease);
+
+        West.IsUnreachable = East.IsUnreachable = true;
+        await Task.Delay(2 * Lease);
+
+        await East.Store().PutAsync("k", "1");
+        Assert.Equal(GeoRole.Standby, West.Host.StandbyAgent.Record!.Role);
+    }
+
+    [Fact]
+    public async Task A_standby_that_would_lose_too_much_waits_for_an_operator()
+    {
+        await PairAsync(Lease);
+        await West.Standby.UpdateAsync(new() { Arbiter = new(North.Address, "kv", Lease) { MaxLag = 2 * Lease } });
+        await West.ReportsAsync(status => status.FailsOverAutomatically);
+        await West.Host.Links("kv").PauseAsync("standby");
+        await East.Store().PutAsync("lost", "1");
+        await West.ReportsAsync(status => status.Rpo > 2 * Lease);
+
+        await East.StopAsync();
+
+        await West.ReportsAsync(s => s.Problems.Any(p => p.Contains("accept the loss", StringComparison.Ordinal)));
+        Assert.True((await West.Standby.FailoverAsync()).Rpo > 2 * Lease);
     }
 
     [Fact]

@@ -1,5 +1,7 @@
 using Replication.Errors;
 using Replication.Geo;
+using Replication.Geo.Shell;
+using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
@@ -32,6 +34,47 @@ public sealed class CoverageTests : RegionsTest
         List<GroupComparison> compared = await West.Standby.VerifyAsync().ToListAsync();
         Assert.All(compared, group => Assert.Null(group.Problem));
         Assert.Equal(23, compared.Sum(group => group.Items));
+    }
+
+    [Fact]
+    public async Task A_comparison_finds_a_copy_that_differs_beyond_its_first_page()
+    {
+        await PairAsync();
+        for (int key = 0; key < 10; key++)
+        {
+            await East.Store().PutAsync($"big{key}", new string('x', 1_000_000));
+        }
+
+        await East.PutCopiedAsync("last");
+        await West.Host.Links("kv").PauseAsync("standby");
+        LinkedReplica copy = West.Host.FindLinks("kv")!.Replica;
+        LinkPosition next = copy.Position with { Revision = copy.Position.Revision + 1 };
+        ShippedChange wrong = new(next.Revision, new(next.Closed + 1), "z"u8.ToArray(), "wrong"u8.ToArray(), false);
+        LinkCommand damage = new(LinkStep.Apply, copy.State.Version)
+        {
+            Position = next,
+            Payload = ShippedChange.Encode([wrong with { CreateRevision = next.Revision, ChangeCount = 1 }]),
+        };
+        Assert.True(copy.TookEffect(await copy.ProposeAsync(damage)));
+        await East.Store().PutAsync("z", "right");
+
+        List<GroupComparison> compared = await East.Standby.VerifyAsync().ToListAsync();
+
+        Assert.Equal([("events", false), ("kv", true)], compared.Select(group => (group.Group, group.Differs)));
+        Assert.InRange(compared[1].Items, 4, 10);
+    }
+
+    [Fact]
+    public async Task A_group_whose_stream_has_ended_is_copied_again_with_its_next_write()
+    {
+        await PairAsync();
+        await East.PutCopiedAsync("k");
+        LinkServer source = East.Host.FindLinks("kv")!.Server;
+        await UntilAsync(() => !source.IsShipping);
+
+        await East.Store().PutAsync("later", "1");
+
+        await UntilAsync(async () => await West.ReadCopyAsync("later") == "1");
     }
 
     [Fact]

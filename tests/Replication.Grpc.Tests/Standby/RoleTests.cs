@@ -6,6 +6,7 @@ using Replication.Geo;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
+using Replication.Storage.Files;
 
 namespace Replication.Grpc.Tests.Standby;
 
@@ -195,6 +196,25 @@ public sealed class RoleTests : RegionsTest
 
         Assert.Empty(await East.FailBackAsync());
         await West.PutCopiedAsync("again");
+    }
+
+    [Fact]
+    public async Task A_primary_that_returns_from_old_disk_images_destroys_no_copy()
+    {
+        await PairAsync();
+        await East.PutCopiedAsync("old");
+        InMemoryFileSystem image = East.Nodes.DiskOf(1).CrashClone();
+        await East.PutCopiedAsync("new");
+        await East.StopAsync();
+
+        East.Nodes.Disks[1] = image;
+        await East.StartAsync();
+        await East.Store().PutAsync("other", "1");
+
+        await West.ReportsAsync(status => Find(status, "kv").State == CopyState.Unprotected);
+        await West.Standby.FailoverAsync();
+        Assert.Equal("1", await West.Store().GetStringAsync("new"));
+        Assert.Equal(1, Assert.Single(await East.FailBackAsync()).Report.Changes);
     }
 
     private void Configure(ReplicaHostDefinition node)

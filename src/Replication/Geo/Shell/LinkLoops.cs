@@ -82,7 +82,7 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
 
         // The node's heartbeat stands in for the probes of a managed link.
         links = links.Where(link => !link.IsManaged || replica.Environment.Cluster.Role is { IsFollower: true });
-        if (!links.Any())
+        if (state.ManagedLink is not null && !links.Any())
         {
             return WarningInterval;
         }
