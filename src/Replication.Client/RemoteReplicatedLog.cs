@@ -28,7 +28,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
     {
         _producers = producers;
         (Name, _caller, _link) = (name, caller, durability.Link ?? "");
-        (_calls, _durability) = (new(name, caller), durability.ToApi());
+        (_calls, _durability) = (new(name, caller, durability), durability.ToApi());
         _acknowledgement = durability.Link is null ? durability.Rule.ToApi() : TxnConversions.GeoGuard;
     }
 
@@ -68,6 +68,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
             Request = request.ToApi(),
             Acknowledgement = _acknowledgement,
             GeoLink = _link,
+            Fallback = _durability?.Fallback,
         };
         return _calls.WriteAsync(LogMethods.Append, message, cancellationToken);
     }
@@ -107,6 +108,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
             Request = request.ToApi(),
             Acknowledgement = _acknowledgement,
             GeoLink = _link,
+            Fallback = _durability?.Fallback,
         };
         return _calls.WriteAsync(LogMethods.Trim, message, cancellationToken);
     }

@@ -188,6 +188,15 @@ internal sealed class ClientContext
 
     public void Print(string text, JsonObject json) => Console.WriteLine(IsJson ? json.ToJsonString() : text);
 
+    /// <summary>Tells that a write fell back, which plain output would not show.</summary>
+    public void ReportDurability(WriteDurability requested, WriteDurability reached)
+    {
+        if (!IsJson && requested.Fallback == reached)
+        {
+            Console.Error.WriteLine($"Reached only the durability '{reached}'.");
+        }
+    }
+
     /// <summary>Tells of a fallback, which plain output would not show.</summary>
     public void ReportLevel(ReadConsistency requested, ReadLevel served)
     {

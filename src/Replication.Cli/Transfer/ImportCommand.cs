@@ -45,9 +45,7 @@ internal static class ImportCommand
     private static readonly Option<bool> AllowUnproven = CommandLine.Flag(
         "--allow-unproven", "import a divergence report that is incomplete, from 0.4, or beyond the target's history");
 
-    private static readonly Option<WriteDurability> Durability = CommandLine.Option(
-        "--durability", "LEVEL", "quorum (default), all, regions:N, regions:NAME,NAME or geo:LINK",
-        WriteDurability.Parse);
+    private static readonly Option<WriteDurability> Durability = LogOptions.ExactDurability;
 
     private static readonly Option<string> Format = CommandLine.Option(
         "--format", "FORMAT", "json or csv (default: detected)",

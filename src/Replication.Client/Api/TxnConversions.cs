@@ -31,19 +31,39 @@ internal static class TxnConversions
             .Then(request.Then.Map(ToStore)).Else(request.Otherwise.Map(ToStore));
 
     public static DurabilityLevel? ToApi(this WriteDurability durability) =>
-        durability.Link is { } link ? new() { GeoLink = link, Copies = GeoGuard }
+        durability.Link is { } link ? new()
+        {
+            GeoLink = link,
+            Copies = GeoGuard,
+            Fallback = durability.Fallback is { } fallback ? fallback.ToApi() ?? new() : null,
+        }
         : durability.Rule is null ? null
         : durability == WriteDurability.All ? new() { All = true }
         : new() { Copies = durability.Rule.ToApi() };
 
     public static WriteDurability ToStore(this DurabilityLevel? level) => level switch
     {
-        { GeoLink.Length: > 0 } => !level.All && GeoGuard.Equals(level.Copies ?? GeoGuard)
-            ? WriteDurability.GeoAcked(level.GeoLink)
-            : throw new ArgumentException("The durability sets geo_link and another level. Set only one."),
+        { GeoLink.Length: > 0 } when level.All || !GeoGuard.Equals(level.Copies ?? GeoGuard) =>
+            throw new ArgumentException("The durability sets geo_link and another level. Set only one."),
+        { GeoLink.Length: > 0, Fallback: null } => WriteDurability.GeoAcked(level.GeoLink),
+        { GeoLink.Length: > 0, Fallback: { GeoLink: "", Fallback: null } } =>
+            WriteDurability.GeoAcked(level.GeoLink).WithFallback(level.Fallback.ToStore()),
+        { Fallback: not null } => throw new ArgumentException(
+            "The durability has a fallback that it cannot use. Set geo_link, and one fallback without a link."),
         { All: true } => WriteDurability.All,
         _ => new(level?.Copies.ToStore()),
     };
+
+    /// <summary>Notes whether an executed write reached only its fallback.</summary>
+    public static ResponseHeader Reaching(this ResponseHeader header, WriteDurability level, DurabilityLevel? fallback)
+    {
+        header.UsedFallback = fallback is not null && level.Link is null;
+        return header;
+    }
+
+    /// <summary>Gets the level that an executed write reached. An older node neither falls back nor says so.</summary>
+    public static WriteDurability Reached(this ResponseHeader header, WriteDurability requested) =>
+        header.UsedFallback ? requested.Fallback ?? default : requested.WithoutFallback;
 
     public static TxnOpResult ToApi(TxnOperationResult result) => new()
     {

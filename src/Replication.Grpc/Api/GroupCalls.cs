@@ -57,16 +57,17 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
 
     /// <summary>Rejects a GeoAcked write whose link does not exist. The write would notice that only after a wait,
     /// when its failure counts as indeterminate.</summary>
-    public async ValueTask RequireLinkAsync(string group, string? link, CancellationToken cancellationToken)
+    public async ValueTask RequireLinkAsync(string group, DurabilityLevel? level, CancellationToken cancellationToken)
     {
         try
         {
-            if (link is { Length: > 0 } && Host?.FindLinks(group) is { } links)
+            if (level is { GeoLink: { Length: > 0 } link } && Host?.FindLinks(group) is { } links)
             {
                 Caller?.RequireVisible(group, "Write");
 
                 // The error quotes the name, and a status must fit in the response headers.
-                await links.FindAsync(link.Length <= 64 ? link : link[..64] + "...", cancellationToken)
+                var named = WriteDurability.GeoAcked(link.Length <= 64 ? link : link[..64] + "...");
+                await links.FindAsync(level.Fallback is null ? named : named.WithFallback(default), cancellationToken)
                     .ConfigureAwait(false);
             }
         }

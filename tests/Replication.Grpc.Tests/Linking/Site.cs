@@ -27,7 +27,7 @@ internal sealed class Site : IAsyncDisposable
             Define = definition =>
             {
                 definition.ReplicatedLogs.Add("log");
-                definition.Options.WriteTimeout = Wait.Patience;
+                definition.Options.WriteTimeout = WriteTimeout;
             },
             ConfigureTransport = (node, options) =>
             {
@@ -45,6 +45,8 @@ internal sealed class Site : IAsyncDisposable
     public Guid Id { get; } = Guid.NewGuid();
 
     public TimeSpan StopGrace { get; init; }
+
+    public TimeSpan WriteTimeout { get; init; } = Wait.Patience;
 
     public Action<Site, GrpcTransportOptions>? Configure { get; init; }
 

@@ -64,6 +64,7 @@ internal static class LogAppendCommand
 
         KeyCommands.RequireCommitted(result.Outcome, result.Reason);
         JsonObject json = new() { ["outcome"] = "committed", ["position"] = result.Position };
+        json.Reaching(context, result.Durability);
         if (context.HasChosenPartition() && PartitionName.TryParse(log.Name, out PartitionName partition))
         {
             json["partition"] = partition.Index;

@@ -51,7 +51,7 @@ internal static class LogCommands
         ClientContext.Define(
             new("retention", "Show or change when a log trims itself. Limits that you omit stay.")
             {
-                LogOptions.Name, MaxAge, MaxBytes, WaitUpTo, Off, Confirmation.Yes, LogOptions.Durability,
+                LogOptions.Name, MaxAge, MaxBytes, WaitUpTo, Off, Confirmation.Yes, LogOptions.ExactDurability,
                 PartitionOptions.Number, PartitionOptions.Key,
             },
             RetentionAsync, hasStore: false),
@@ -145,7 +145,8 @@ internal static class LogCommands
             KeyCommands.RequireCommitted(result.Outcome, result.Reason);
             context.Print(
                 $"{part.Label}The log now starts at position {result.Position}.",
-                new JsonObject { ["outcome"] = "committed", ["firstPosition"] = result.Position }.In(part.Partition));
+                new JsonObject { ["outcome"] = "committed", ["firstPosition"] = result.Position }.In(part.Partition)
+                    .Reaching(context, result.Durability));
         }
     }
 

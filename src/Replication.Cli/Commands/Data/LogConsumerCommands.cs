@@ -23,14 +23,14 @@ internal static class LogConsumerCommands
         ClientContext.Define(
             new("reset", "Choose the record that a consumer gets next.")
             {
-                LogOptions.Name, Name, LogOptions.From, LogOptions.Since, LogOptions.Durability,
+                LogOptions.Name, Name, LogOptions.From, LogOptions.Since, LogOptions.ExactDurability,
                 PartitionOptions.Number, PartitionOptions.Key,
             },
             ResetAsync, hasStore: false),
         ClientContext.Define(
             new("delete", "Delete a consumer. Stop its instances first, or they create it again.")
             {
-                LogOptions.Name, Name, LogOptions.Durability, PartitionOptions.Number, PartitionOptions.Key,
+                LogOptions.Name, Name, LogOptions.ExactDurability, PartitionOptions.Number, PartitionOptions.Key,
             },
             DeleteAsync, hasStore: false),
     };

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using Replication.Cli.Settings;
 using Replication.Grpc;
 using Replication.Kv;
@@ -20,8 +21,14 @@ internal static class LogOptions
         text => LogText.Since(text, DateTimeOffset.UtcNow));
 
     public static Option<WriteDurability> Durability { get; } = CommandLine.Option(
-        "--durability", "LEVEL", "quorum (default), all, regions:N, regions:NAME,NAME or geo:LINK",
+        "--durability", "LEVEL", "quorum (default), all, regions:N, regions:NAME,NAME or geo:LINK[,FALLBACK]",
         WriteDurability.Parse);
+
+    /// <summary>Gets the option for commands that do not learn which durability they reached.</summary>
+    public static Option<WriteDurability> ExactDurability { get; } = CommandLine.Option(
+        "--durability", "LEVEL", "quorum (default), all, regions:N, regions:NAME,NAME or geo:LINK",
+        text => WriteDurability.Parse(text) is { Fallback: null } level ? level : throw new FormatException(
+            $"'{text}' has a fallback, but this command could not tell whether it was used. Give one level."));
 
     public static Option<ReadConsistency?> Consistency { get; } = CommandLine.Option<ReadConsistency?>(
         "--consistency", "LEVEL", "linearizable (default), lease, bounded:2s or prefix; a standby serves the last two",
@@ -37,14 +44,14 @@ internal static class LogOptions
     /// <summary>Connects first, because a rejected write does not say why no node could be reached.</summary>
     public static async Task<RemoteReplicatedLog> OpenLogAsync(this ClientContext context) =>
         context.Client.ReplicatedLog(await context.ChooseGroupAsync(context.Arguments.GetRequiredValue(Name)))
-            .WithDurability(context.Arguments.GetValue(Durability));
+            .WithDurability(DurabilityOf(context));
 
     /// <summary>Opens a partitioned log; null if the log is ordinary or the user chose a partition.</summary>
     public static async Task<PartitionedLog?> OpenWholeLogAsync(this ClientContext context) =>
         context.HasChosenPartition()
             ? null
             : (await context.OpenPartitionedLogAsync(context.Arguments.GetRequiredValue(Name)))
-                ?.WithDurability(context.Arguments.GetValue(Durability));
+                ?.WithDurability(DurabilityOf(context));
 
     /// <summary>Opens all partitions with their numbers, or else the one log or partition without a number.</summary>
     /// <param name="context">The command.</param>
@@ -62,6 +69,21 @@ internal static class LogOptions
         PartitionCalls.EachAsync(
             parts, (part, stop) => part.Log.GetInfoAsync(context.Arguments.GetValue(Consistency) ?? default, stop),
             default);
+
+    /// <summary>Adds the durability that a write reached to its output, if the command gave a fallback.</summary>
+    public static JsonObject Reaching(this JsonObject json, ClientContext context, WriteDurability reached)
+    {
+        if (DurabilityOf(context) is { Fallback: not null } requested)
+        {
+            context.ReportDurability(requested, reached);
+            json["durability"] = $"{reached}";
+        }
+
+        return json;
+    }
+
+    private static WriteDurability DurabilityOf(ClientContext context) => context.Arguments.GetValue(
+        context.Arguments.CommandResult.Command.Options.Contains(ExactDurability) ? ExactDurability : Durability);
 }
 
 /// <summary>A log, with its number if a command works on all partitions.</summary>

@@ -51,6 +51,7 @@ internal static class RangeDeletion
         try
         {
             JsonObject json = [];
+            WriteDurability? lowest = null;
             SessionTokens session = context.Session;
             foreach (IKeyValueStore store in stores)
             {
@@ -58,11 +59,15 @@ internal static class RangeDeletion
                     await store.RunDeleteStepsAsync(range, StoreWriter.OptionsOf(context), progress, default);
                 deleted += count;
                 progress.Report(0);
-                json = ResultJson.Of(last, session);
+
+                // A step that the standby has confirmed covers the earlier ones of its partition.
+                lowest = lowest is { Link: null } ? lowest : last.Durability;
+                json = ResultJson.Of(last with { Durability = lowest.Value }, session);
                 session = session.With(last.Position);
             }
 
             progress.Clear();
+            StoreWriter.ReportDurability(context, lowest.GetValueOrDefault());
             if (stores.Length > 1)
             {
                 json.Remove("revision");

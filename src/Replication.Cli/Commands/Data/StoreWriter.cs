@@ -9,8 +9,8 @@ namespace Replication.Cli.Commands;
 internal static class StoreWriter
 {
     private static readonly Option<Durability> Level = CommandLine.Option(
-        "--durability", "LEVEL", "quorum (default), all, regions:N, regions:NAME,NAME, geo:LINK or tentative",
-        ParseDurability);
+        "--durability", "LEVEL",
+        "quorum (default), all, regions:N, regions:NAME,NAME, geo:LINK[,FALLBACK] or tentative", ParseDurability);
 
     public static Command WithDurability(this Command command) => command.With(Level, StoreOptions.Session);
 
@@ -33,6 +33,7 @@ internal static class StoreWriter
             "Writing",
             options == default ? store.WriteAsync(batch).AsTask() : store.CommitBatchAsync(batch, options).AsTask());
         KeyCommands.RequireCommitted(result.Outcome, result.Reason);
+        ReportDurability(context, result.Durability);
         context.Print("OK", ResultJson.Of(result, context.Session));
     }
 
@@ -70,8 +71,12 @@ internal static class StoreWriter
         TransactionResult result =
             await context.Client.WaitAsync("Writing", store.CommitAsync(transaction, OptionsOf(context)).AsTask());
         KeyCommands.RequireCommitted(result.Outcome, result.Reason);
+        ReportDurability(context, result.Durability);
         return result;
     }
+
+    public static void ReportDurability(ClientContext context, WriteDurability reached) =>
+        context.ReportDurability(context.Arguments.GetValue(Level).Copies, reached);
 
     public static bool IsTentative(ClientContext context) => context.Arguments.GetValue(Level).IsTentative;
 

@@ -10,7 +10,7 @@ namespace Replication.Grpc.Remote;
 
 /// <summary>Makes the unary calls of one log, and turns failures into the outcomes and exceptions of the embedded log.
 /// </summary>
-internal sealed class LogCalls(string name, RemoteCaller caller)
+internal sealed class LogCalls(string name, RemoteCaller caller, WriteDurability durability = default)
 {
     public async ValueTask<TResponse> ReadAsync<TRequest, TResponse>(
         IRemoteMethod<TRequest, TResponse> method, TRequest request, ReadConsistency level, LogStart start,
@@ -64,6 +64,7 @@ internal sealed class LogCalls(string name, RemoteCaller caller)
             Leader = RemoteOutcomes.LeaderOf(response.Header),
             Id = response.Header.Applied.ToLogId(),
             DataCopies = response.DataCopies,
+            Durability = response.ConditionFailed ? durability : response.Header.Reached(durability),
             Position = response.Position,
             HistoryId = response.HistoryId,
             KeptThrough = response.KeptThrough,

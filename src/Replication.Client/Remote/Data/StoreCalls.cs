@@ -101,7 +101,7 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
             Succeeded = response.Succeeded,
             Results = response.Results.Map(TxnConversions.ToStore),
             Position = response.Header.Position,
-            Durability = options.Durability,
+            Durability = response.Header.Reached(options.Durability),
             DataCopies = response.DataCopies,
             Node = new(response.Header.NodeId),
             Leader = RemoteOutcomes.LeaderOf(response.Header),
@@ -128,7 +128,7 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
         KeyValueWriteResult written = result.Response is { } response
             ? RemoteOutcomes.ToStore(response, request.Batch.Operations.Count)
             : WriteFailure(result, token);
-        return written with { Durability = options.Durability };
+        return written with { Durability = result.Response?.Header.Reached(options.Durability) ?? options.Durability };
     }
 
     public Exception ReadFailure<TResponse>(in RemoteResult<TResponse> result, CancellationToken token)

@@ -169,7 +169,7 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
     public async ValueTask<WriteResponse> CommitBatchAsync(CommitBatchRequest request, CancellationToken token)
     {
         BatchRequest batch = request.Batch ?? new();
-        await Calls.RequireLinkAsync(batch.Group, request.Durability?.GeoLink, token).ConfigureAwait(false);
+        await Calls.RequireLinkAsync(batch.Group, request.Durability, token).ConfigureAwait(false);
         KeyValueWriteResult result = await Calls.WriteStoreAsync(batch.Group, store =>
         {
             CommitOptions options = new()
@@ -181,7 +181,9 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
             };
             return store.CommitBatchAsync(BatchOf(batch), options, token);
         }).ConfigureAwait(false);
-        return ResponseOf(batch.Group, result, FormOf(batch), batch.Request);
+        WriteResponse response = ResponseOf(batch.Group, result, FormOf(batch), batch.Request);
+        response.Header.Reaching(result.Durability, request.Durability?.Fallback);
+        return response;
     }
 
     private static ResultForm FormOf(BatchRequest request) => request.TrimResults ? ResultForm.Trimmed : ResultForm.All;

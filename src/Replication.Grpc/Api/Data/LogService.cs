@@ -14,7 +14,7 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
     private const double MaxWaitMs = 60_000;
 
     public override Task<LogWriteResponse> Append(LogAppendRequest request, ServerCallContext context) => WriteAsync(
-        request.Group, request.Request, request.Acknowledgement, request.GeoLink, context,
+        request.Group, request.Request, request.Acknowledgement, request.GeoLink, request.Fallback, context,
         log => log.CheckRecord(request.Value.Memory),
         log => log.AppendAsync(request.Value.Memory, context.RequestOf(request.Request), context.ShortWorkToken()));
 
@@ -34,11 +34,11 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
             group, WriteOutcome.Rejected,
             () => log.AppendBatchAsync(records, condition, context.RequestOf(request.Request), token))
             .ConfigureAwait(false);
-        return ResponseOf(group, result);
+        return ResponseOf(group, result, request.Durability?.Fallback);
     }
 
     public override Task<LogWriteResponse> Trim(LogTrimRequest request, ServerCallContext context) => WriteAsync(
-        request.Group, request.Request, request.Acknowledgement, request.GeoLink, context,
+        request.Group, request.Request, request.Acknowledgement, request.GeoLink, request.Fallback, context,
         _ => CheckPosition(request.Before),
         log => log.TrimAsync(request.Before, context.RequestOf(request.Request), context.ShortWorkToken()));
 
@@ -138,7 +138,7 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
         if (level is not null)
         {
             calls.Validate(group, WriteOutcome.Rejected, () => log = log.WithDurability(level.ToStore()));
-            await calls.RequireLinkAsync(group, level.GeoLink, token).ConfigureAwait(false);
+            await calls.RequireLinkAsync(group, level, token).ConfigureAwait(false);
         }
 
         return log;
@@ -212,8 +212,8 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
         });
 
     private async Task<LogWriteResponse> WriteAsync(
-        string group, RequestId? request, CopyRule? acknowledgement, string link, ServerCallContext context,
-        Action<ReplicatedLog> check, Func<ReplicatedLog, ValueTask<LogAppendResult>> write)
+        string group, RequestId? request, CopyRule? acknowledgement, string link, DurabilityLevel? fallback,
+        ServerCallContext context, Action<ReplicatedLog> check, Func<ReplicatedLog, ValueTask<LogAppendResult>> write)
     {
         ReplicatedLog log = Find(group, WriteOutcome.Rejected);
         if (calls.ValidateWrite(group, request, acknowledgement, () => check(log)) is { } rule)
@@ -221,21 +221,22 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
             log = log.WithAcknowledgement(rule);
         }
 
-        if (link.Length > 0)
+        if (link.Length > 0 || fallback is not null)
         {
-            DurabilityLevel level = new() { GeoLink = link, Copies = acknowledgement };
+            DurabilityLevel level = new() { GeoLink = link, Copies = acknowledgement, Fallback = fallback };
             calls.Validate(group, WriteOutcome.Rejected, () => log = log.WithDurability(level.ToStore()));
-            await calls.RequireLinkAsync(group, link, context.ShortWorkToken()).ConfigureAwait(false);
+            await calls.RequireLinkAsync(group, level, context.ShortWorkToken()).ConfigureAwait(false);
         }
 
         LogAppendResult result =
             await calls.RunAsync(group, WriteOutcome.Rejected, () => write(log)).ConfigureAwait(false);
-        return ResponseOf(group, result);
+        return ResponseOf(group, result, fallback);
     }
 
-    private LogWriteResponse ResponseOf(string group, LogAppendResult result) => new()
+    private LogWriteResponse ResponseOf(string group, LogAppendResult result, DurabilityLevel? fallback) => new()
     {
-        Header = calls.ConfirmWrite(group, result.Outcome, result.Reason, result.Id, result.Leader),
+        Header = calls.ConfirmWrite(group, result.Outcome, result.Reason, result.Id, result.Leader)
+            .Reaching(result.Durability, fallback),
         Position = result.Position,
         DataCopies = result.DataCopies,
         ConditionFailed = result.Outcome == Primitives.WriteOutcome.ConditionFailed,

@@ -10,14 +10,14 @@ internal sealed class TransactionApi(GroupCalls calls)
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<TxnResponse> CommitAsync(TxnRequest request, CancellationToken token)
     {
-        await calls.RequireLinkAsync(request.Group, request.Durability?.GeoLink, token).ConfigureAwait(false);
+        await calls.RequireLinkAsync(request.Group, request.Durability, token).ConfigureAwait(false);
         TransactionResult result = await calls
             .WriteStoreAsync(request.Group, store => store.CommitAsync(request.ToStore(), OptionsOf(request), token))
             .ConfigureAwait(false);
         return new TxnResponse
         {
             Header = calls.ConfirmWrite(request.Group, result.Outcome, result.Reason, default, result.Leader)
-                .At(result.Position),
+                .At(result.Position).Reaching(result.Durability, request.Durability?.Fallback),
             Succeeded = result.Succeeded,
             Results = { result.Results.Map(TxnConversions.ToApi) },
             DataCopies = result.DataCopies,

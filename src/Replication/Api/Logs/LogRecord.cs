@@ -1,4 +1,5 @@
 using System.Collections.ObjectModel;
+using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
@@ -52,6 +53,9 @@ public readonly record struct LogAppendResult
     /// <summary>Gets on how many nodes that may lead the entry was known to be durable when it was answered, if
     /// committed; 0 if the node that answered did not lead any more.</summary>
     public int DataCopies { get; init; }
+
+    /// <inheritdoc cref="TransactionResult.Durability"/>
+    public WriteDurability Durability { get; init; }
 
     /// <summary>Gets the record's position if committed; for a trim the first position kept.</summary>
     public long Position { get; init; }

@@ -30,7 +30,7 @@ public sealed record TransactionResult
     /// <summary>Gets a token with which a session read sees this transaction.</summary>
     public SessionToken SessionToken => SessionToken.At(Position);
 
-    /// <summary>Gets the requested durability. The outcome is Committed only if it was achieved.</summary>
+    /// <summary>Gets the durability that a committed write reached: the requested level or its fallback.</summary>
     public WriteDurability Durability { get; init; }
 
     /// <inheritdoc cref="KeyValueWriteResult.DataCopies"/>

@@ -12,7 +12,7 @@ namespace Replication.Geo.Shell;
 /// Nothing runs until the group has a link.</summary>
 internal sealed class LinkedGroup
 {
-    private readonly ConcurrentDictionary<long, Confirmations> _confirmations = new(concurrencyLevel: 1, capacity: 0);
+    private readonly ConcurrentDictionary<long, Waits> _waits = new(concurrencyLevel: 1, capacity: 0);
     private readonly LinkedReplica _replica;
     private readonly LinkContacts _contacts;
     private readonly LinkLoops _loops;
@@ -182,15 +182,34 @@ internal sealed class LinkedGroup
     /// <summary>Finds the link that a GeoAcked write names.</summary>
     /// <exception cref="ArgumentException">There is none.</exception>
     public async ValueTask<Link> FindAsync(string name, CancellationToken cancellationToken) =>
-        Find(_replica.State, name) ?? Find(await _replica.CatchUpAsync(cancellationToken).ConfigureAwait(false), name)
+        await TryFindAsync(name, cancellationToken).ConfigureAwait(false)
         ?? throw new ArgumentException($"'{_replica.Group.Name}' has no link '{name}' to acknowledge the write.");
 
-    /// <inheritdoc cref="Confirmations.RefusesToCopyAsync"/>
-    public ValueTask<bool> RefusesToCopyAsync(Link link) => ConfirmationsOf(link).RefusesToCopyAsync(link);
+    /// <summary>Finds the link of a GeoAcked write; null if there is none and the write falls back.</summary>
+    /// <exception cref="ArgumentException">There is none, and the write needs it.</exception>
+    public async ValueTask<Link?> FindAsync(WriteDurability durability, CancellationToken cancellationToken) =>
+        durability.IsLinkOptional
+            ? await TryFindAsync(durability.Link!, cancellationToken).ConfigureAwait(false)
+            : await FindAsync(durability.Link!, cancellationToken).ConfigureAwait(false);
 
-    /// <inheritdoc cref="Confirmations.WaitAsync"/>
-    public ValueTask<bool> ConfirmAsync(Link link, StorePosition position, CancellationToken cancellationToken) =>
-        ConfirmationsOf(link).WaitAsync(link, position, cancellationToken);
+    /// <summary>Tells whether a write must not be proposed, because it could not reach its durability.</summary>
+    public ValueTask<bool> RejectsAsync(Link? link, WriteDurability durability) =>
+        link is null || durability.Fallback is not null ? new(false) : WaitsOf(link).Full.RefusesToCopyAsync(link);
+
+    /// <summary>Waits for the other cluster's copy of a committed write. Never throws.</summary>
+    /// <returns>The durability reached; null if that is unknown.</returns>
+    public async ValueTask<WriteDurability?> ConfirmAsync(
+        Link? link, WriteDurability durability, StorePosition position, CancellationToken cancellationToken)
+    {
+        bool isConfirmed = link is not null && (durability.Fallback is null
+            ? await WaitsOf(link).Full.WaitAsync(link, position, cancellationToken).ConfigureAwait(false)
+            : await WaitsOf(link).Brief.WaitAsync(link, position, cancellationToken).ConfigureAwait(false));
+
+        // A cluster that has been replaced meanwhile knows that the write may be lost.
+        return isConfirmed ? durability.WithoutFallback
+            : _replica.State.Role is GeoRole.Primary or GeoRole.Draining ? durability.Fallback
+            : null;
+    }
 
     private static Link? Find(GeoState state, string name) =>
         (name == Link.ManagedName ? state.ManagedLink : null) ?? state.Find(name);
@@ -212,6 +231,14 @@ internal sealed class LinkedGroup
         }
     }
 
-    private Confirmations ConfirmationsOf(Link link) => _confirmations.GetOrAdd(
-        link.Id, static (_, group) => new(group._replica, group._contacts, group._stop), this);
+    private async ValueTask<Link?> TryFindAsync(string name, CancellationToken cancellationToken) =>
+        Find(_replica.State, name) ?? Find(await _replica.CatchUpAsync(cancellationToken).ConfigureAwait(false), name);
+
+    private Waits WaitsOf(Link link) => _waits.GetOrAdd(link.Id, static (_, group) =>
+    {
+        Confirmations full = new(group._replica, group._contacts, group._stop);
+        return new(full, new(group._replica, group._contacts, full));
+    }, this);
+
+    private sealed record Waits(Confirmations Full, FallbackWait Brief);
 }

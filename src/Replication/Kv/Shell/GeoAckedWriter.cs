@@ -5,7 +5,8 @@ using Replication.Primitives;
 
 namespace Replication.Kv.Shell;
 
-/// <summary>Commits a write here, and acknowledges it once a linked cluster has committed it too.</summary>
+/// <summary>Commits a write here, and acknowledges it once a linked cluster has committed it too, or at its
+/// fallback.</summary>
 internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
 {
     public async ValueTask<TransactionResult> CommitAsync(
@@ -17,15 +18,15 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
             .Select(operation => operation.Query is null
                 ? KeyRange.Key(operation.Key.ToArray())
                 : operation.Copy().Query!.Range);
-        Link link = await FindAsync(options, [.. written], cancellationToken).ConfigureAwait(false);
-        if (await replica.Links!.RefusesToCopyAsync(link).ConfigureAwait(false))
+        Link? link = await FindAsync(options, [.. written], cancellationToken).ConfigureAwait(false);
+        if (await replica.Links!.RejectsAsync(link, options.Durability).ConfigureAwait(false))
         {
             return new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.CopyRuleUnmet, Results = [] };
         }
 
         TransactionResult result = await writer.CommitAsync(command, options, cancellationToken).ConfigureAwait(false);
-        return await ConfirmAsync(link, result.Position, cancellationToken).ConfigureAwait(false)
-            ? result
+        return await ConfirmAsync(link, options, result.Position, cancellationToken).ConfigureAwait(false) is { } level
+            ? result with { Durability = level }
             : result with { Outcome = WriteOutcome.Indeterminate, Succeeded = false, Results = [] };
     }
 
@@ -35,30 +36,38 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
         IEnumerable<KeyRange> written = batch.Operations
             .Where(operation => operation.Kind is >= KeyValueOperationKind.Put and <= KeyValueOperationKind.Append)
             .Select(operation => KeyRange.Key(operation.Key.ToArray()));
-        Link link = await FindAsync(options, [.. written], cancellationToken).ConfigureAwait(false);
-        if (await replica.Links!.RefusesToCopyAsync(link).ConfigureAwait(false))
+        Link? link = await FindAsync(options, [.. written], cancellationToken).ConfigureAwait(false);
+        if (await replica.Links!.RejectsAsync(link, options.Durability).ConfigureAwait(false))
         {
             return new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.CopyRuleUnmet, Operations = [] };
         }
 
         var result = await writer.CommitBatchAsync(command, options, cancellationToken).ConfigureAwait(false);
-        return await ConfirmAsync(link, result.Position, cancellationToken).ConfigureAwait(false)
-            ? result
+        return await ConfirmAsync(link, options, result.Position, cancellationToken).ConfigureAwait(false) is { } level
+            ? result with { Durability = level }
             : result with { Outcome = WriteOutcome.Indeterminate, Operations = [] };
     }
 
     // The ranges must be copies, because the caller may reuse its buffers while this waits.
-    private async ValueTask<Link> FindAsync(
+    private async ValueTask<Link?> FindAsync(
         CommitOptions options, KeyRange[] written, CancellationToken cancellationToken)
     {
-        Link link = await (replica.Links ?? throw replica.NoRevisions())
-            .FindAsync(options.Durability.Link!, cancellationToken).ConfigureAwait(false);
+        Link? link = await (replica.Links ?? throw replica.NoRevisions())
+            .FindAsync(options.Durability, cancellationToken).ConfigureAwait(false);
+        if (link is null)
+        {
+            return null;
+        }
+
         return written.All(range => range.IsWithin(KeyRange.Prefix(link.Prefix))) ? link : throw new ArgumentException(
             $"Link '{link.Name}' copies only the prefix '{Encoding.UTF8.GetString(link.Prefix)}', so it cannot "
             + "acknowledge a write to other keys. Nothing was written.");
     }
 
     // A write without a position was not committed, and keeps its outcome.
-    private ValueTask<bool> ConfirmAsync(Link link, StorePosition position, CancellationToken cancellationToken) =>
-        position == default ? new(true) : replica.Links!.ConfirmAsync(link, position, cancellationToken);
+    private ValueTask<WriteDurability?> ConfirmAsync(
+        Link? link, CommitOptions options, StorePosition position, CancellationToken cancellationToken) =>
+        position == default
+            ? new(options.Durability)
+            : replica.Links!.ConfirmAsync(link, options.Durability, position, cancellationToken);
 }

@@ -55,8 +55,8 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
     public ValueTask<LogAppendResult> WriteAsync(
         byte[] payload, WriteStamp? stamp, bool isBatch, WriteDurability durability,
         CancellationToken cancellationToken) =>
-        durability.Link is null && !MustWait(isBatch)
-            ? group.WriteAsync(payload, stamp, durability.Rule, ResultOf, cancellationToken)
+        durability is { Link: null, Rule: null } && !MustWait(isBatch)
+            ? group.WriteAsync(payload, stamp, null, ResultOf, cancellationToken)
             : ResultAsync(ProposeAsync(payload, stamp, isBatch ? "a batch" : null, durability, cancellationToken));
 
     public async ValueTask<LogReply> ExecuteAsync(
@@ -124,19 +124,20 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
     private async ValueTask<LogReply> ProposeNowAsync(
         byte[] payload, WriteStamp? stamp, WriteDurability durability, CancellationToken cancellationToken)
     {
-        Link? link = durability.Link is { } name
-            ? await links!.FindAsync(name, cancellationToken).ConfigureAwait(false)
-            : null;
-        if (link is not null && await links!.RefusesToCopyAsync(link).ConfigureAwait(false))
+        bool isGeoAcked = durability.Link is not null;
+        Link? link = isGeoAcked ? await links!.FindAsync(durability, cancellationToken).ConfigureAwait(false) : null;
+        if (isGeoAcked && await links!.RejectsAsync(link, durability).ConfigureAwait(false))
         {
             return new() { Result = new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.CopyRuleUnmet } };
         }
 
         LogReply reply = await group.WriteAsync<LogReply>(payload, stamp, durability.Rule, ReplyOf, cancellationToken)
             .ConfigureAwait(false);
-        return link is null || reply.Result.Outcome != WriteOutcome.Committed
-            || await links!.ConfirmAsync(link, reply.Reached, cancellationToken).ConfigureAwait(false)
-            ? reply
+        WriteDurability? reached = isGeoAcked && reply.Result.Outcome == WriteOutcome.Committed
+            ? await links!.ConfirmAsync(link, durability, reply.Reached, cancellationToken).ConfigureAwait(false)
+            : durability;
+        return reached is { } level
+            ? reply with { Result = reply.Result with { Durability = level } }
             : new()
             {
                 Result = reply.Result with { Outcome = WriteOutcome.Indeterminate, Position = 0, DataCopies = 0 },

@@ -59,7 +59,7 @@ public sealed class ParserPropertyTests
 
     [Fact]
     public void A_durability_round_trips_or_fails_with_a_format_error() => Assert.All(
-        Accepted(WriteDurability.Parse, "quorum", "all", "regions:2", "regions:east,west"),
+        Accepted(WriteDurability.Parse, "quorum", "all", "regions:2", "regions:east,west", "geo:dr,all"),
         level => Assert.Equal(level, WriteDurability.Parse($"{level}")));
 
     [Fact]

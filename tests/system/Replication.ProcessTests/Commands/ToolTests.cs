@@ -79,6 +79,10 @@ public sealed class ToolTests : ToolTestBase
         Assert.Equal((2, "read"), ((int)record["position"]!, (string?)record["value"]));
         await FailAsync(11, "Use --from 2", "log", "read", "events", "--from", "1");
         await FailAsync(2, "no link 'dr'", "log", "append", "events", "a", "--durability", "geo:dr");
+        string[] lowered = ["--durability", "geo:standby,quorum"];
+        Assert.Contains("only the durability 'quorum'", (await RunAsync(["put", "a", "1", .. lowered])).Error);
+        Assert.Equal("quorum", (string?)(await JsonAsync(["log", "append", "events", "a", .. lowered]))["durability"]);
+        await FailAsync(2, "has a fallback", ["log", "retention", "events", "--off", .. lowered]);
         await FailAsync(2, "'kv' is a group of another kind", "log", "append", "kv", "a");
     });
 
