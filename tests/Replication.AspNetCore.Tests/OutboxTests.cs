@@ -238,7 +238,7 @@ public sealed class OutboxTests : Applications
     {
         using OutboxRelay relay = new(log, null);
         using CancellationTokenSource limit = new(Patience);
-        await relay.MoveBatchAsync(store, new(OutboxRows.RangeOf(log.Name)), limit.Token);
+        await relay.MoveBatchAsync(store, limit.Token);
     }
 
     private async Task<(IKeyValueStore, IReplicatedLog, JsonCollection<int>)> OpenAsync(string settings = "")
@@ -257,7 +257,7 @@ public sealed class OutboxTests : Applications
             RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken)
         {
             KeyValuePage page = await base.ReadRangeAsync(query, consistency, cancellationToken);
-            await afterRead();
+            await (SentMark.IsMark(query.Range.From.Span) ? Task.CompletedTask : afterRead());
             return page;
         }
     }

@@ -96,6 +96,7 @@ internal static class LogConversions
         LastPosition = info.LastPosition,
         SizeBytes = info.SizeBytes,
         HistoryId = info.HistoryId,
+        Standby = info.StandbyPosition is long position ? new() { Position = position } : null,
         Retention = info.Retention.ToApi(),
         Consumers =
         {
@@ -116,6 +117,7 @@ internal static class LogConversions
         LastPosition = info.LastPosition,
         SizeBytes = info.SizeBytes,
         HistoryId = info.HistoryId,
+        StandbyPosition = info.Standby?.Position,
         Retention = info.Retention.ToLog(),
         Consumers = info.Consumers.Map(consumer => new LogConsumerInfo
         {

@@ -48,6 +48,7 @@ internal sealed class ControlPlane : IAsyncDisposable
             Standby.CatalogChanged();
         };
         runtime.Links.FindCopyAsync = Standby.Agent.FindCopyAsync;
+        runtime.Links.MayCopyStore = Standby.Agent.MayCopyStore;
         runtime.MembersObserver = _placing.MembersChanged;
         runtime.Router.Observer = host.Definition.Options.SelfHealing == SelfHealingMode.Off ? null : _placing.Heard;
         runtime.Router.CatalogReceived = Agent.Received;

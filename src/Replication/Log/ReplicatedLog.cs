@@ -51,7 +51,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         _recordBytesMax = recordBytesMax;
         _sessionTimeout = GroupSessions.CheckedTimeout(sessionTimeout);
         _writer = new LogWriter(group, machine, links, gate);
-        _inspector = new LogInspector(group, machine);
+        _inspector = new LogInspector(group, machine, links);
         _links = links;
         Barrier = new LogReadBarrier(group, machine, links);
         group.AwaitCommitsWhile(() => _published.HasWaiters);

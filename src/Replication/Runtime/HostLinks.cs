@@ -31,6 +31,9 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
     public Func<string, CancellationToken, Task<GeoStatus?>> FindCopyAsync { get; set; } =
         (_, _) => Task.FromResult<GeoStatus?>(null);
 
+    /// <inheritdoc cref="LinkEnvironment.MayCopyStore"/>
+    public Func<string, bool> MayCopyStore { get; set; } = _ => false;
+
     public LinkEnvironment NewEnvironment() =>
         new(parts.Options.ClusterId, parts.LinkTransport, Random.Shared.NextInt64(), logger)
         {
@@ -39,6 +42,7 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
             EarlierNodes = () => parts.Directory.Members.Select(member => member.Address).Union(RemovedNodes()),
             Cluster = Guard,
             FindCopyAsync = (group, token) => FindCopyAsync(group, token),
+            MayCopyStore = group => MayCopyStore(group),
             Limits = parts.Options.KeyValue,
             Sending = parts.Memory.LinkSending,
             Receiving = parts.Memory.LinkReceiving,

@@ -240,7 +240,7 @@ public sealed class FailoverImportTests : IAsyncLifetime, IAsyncDisposable
         static async Task RelayAsync(Site site)
         {
             using OutboxRelay relay = new(site.Log(), null);
-            await relay.MoveBatchAsync(site.Store, new(OutboxRows.RangeOf(LogSites.Name)), default);
+            await relay.MoveBatchAsync(site.Store, default);
         }
     }
 

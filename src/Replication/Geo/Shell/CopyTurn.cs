@@ -66,9 +66,15 @@ internal sealed class CopyTurn(LinkedReplica replica, LinkReservation memory, Li
     public Task WaitAsync(CancellationToken token)
     {
         long refused = _refusedBytes;
+        Release();
+        return refused > 0 ? arriving.WaitAsync(refused, token) : memory.WaitAsync(Bytes, token);
+    }
+
+    /// <summary>Gives up the turn and all memory, after the stream has closed.</summary>
+    public void Release()
+    {
         End();
         arriving.Dispose();
-        return refused > 0 ? arriving.WaitAsync(refused, token) : memory.WaitAsync(Bytes, token);
     }
 
     private void End()

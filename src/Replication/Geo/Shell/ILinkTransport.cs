@@ -54,6 +54,10 @@ internal sealed record LinkEnvironment(Guid ClusterId, ILinkTransport? Transport
     public Func<string, CancellationToken, Task<GeoStatus?>> FindCopyAsync { get; init; } =
         (_, _) => Task.FromResult<GeoStatus?>(null);
 
+    /// <summary>Gets what tells whether a group is a key-value store that this cluster has or awaits, and can copy.
+    /// </summary>
+    public Func<string, bool> MayCopyStore { get; init; } = _ => false;
+
     public KeyValueLimits Limits { get; init; } = new();
 
     public LinkBudget Sending { get; init; } = LinkBudget.Unlimited;

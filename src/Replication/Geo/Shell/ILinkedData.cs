@@ -34,6 +34,9 @@ internal interface ILinkedData
     /// <summary>Names the store whose outbox relay wrote a log's last record; null if none did.</summary>
     string? FindOutboxStore(EngineSnapshot state) => null;
 
+    /// <summary>Lists the writes whose outbox events are among a log's shipped records; null for a store.</summary>
+    List<OutboxWrite>? FindOutboxWrites(ReadOnlyMemory<byte> payload) => null;
+
     /// <summary>Lists the final state of what changed after a revision, for when the changes are gone. The staging key
     /// space holds the new primary's data.</summary>
     IEnumerable<ShippedChange> ReadDifferences(EngineSnapshot state, long after);

@@ -45,6 +45,7 @@ internal sealed class LinkContacts(LinkedReplica replica)
         IsPaused = link.IsPaused,
         IsUpgraded = head.Has(Feature.ExtendedLinks),
         IsFailingBack = head.Geo.Role == GeoRole.Fenced ? head.Geo.IsFailingBack : null,
+        HasStopped = link.IsManaged && head.Geo is { IsFailingBack: false, StoppedAfter: not null },
         Problem = Errors.Of(link, LinkJob.Copy),
         Limits = replica.Environment.Limits,
         Attempt = head.Geo.Attempt,

@@ -18,6 +18,7 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
 
     private readonly AutomaticFailover _failover = new(replica, contacts, arbiter, new(replica, contacts, arbiter));
     private readonly Switchover _switchover = new(replica, contacts, arbiter);
+    private readonly OutboxGate _outbox = new(replica, contacts);
     private (GeoRole, long) _logged;
     private Instant _warnAt;
 
@@ -109,7 +110,7 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
 
     private async Task<TimeSpan> CopyAsync(GeoState state, CancellationToken stop)
     {
-        LinkPuller puller = new(replica, contacts, () => contacts.Errors.Clear(state.Source, LinkJob.Copy));
+        LinkPuller puller = new(replica, contacts, _outbox, () => contacts.Errors.Clear(state.Source, LinkJob.Copy));
         if (state.ManagedLink is { } link && (state.SourceName ?? link.Name) == link.Name)
         {
             bool isDue = puller.HasWork && (state.SourceName is null

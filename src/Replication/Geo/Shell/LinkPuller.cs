@@ -5,7 +5,7 @@ using Replication.Storage.Engine;
 namespace Replication.Geo.Shell;
 
 /// <summary>The standby's side of a link, on its leader. Each round continues from the replicated progress.</summary>
-internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, Action progressed)
+internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, OutboxGate outbox, Action progressed)
 {
     /// <summary>Gets whether a round would do anything.</summary>
     public bool HasWork => replica.IsLeader && (Copies(replica.State) || HasLeftovers);
@@ -48,6 +48,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
         LinkPosition cursor = CursorOf(head);
         (PeerState source, long cut) =
             await contacts.CompareAsync(link, cursor, cancellationToken).ConfigureAwait(false);
+        outbox.Begin(source.Position);
         try
         {
             if (IsCurrent(head))
@@ -114,7 +115,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
         else if (hasDiverged || head.Geo.IsFailingBack || head.Progress is not { IsSeeded: true, Seed: null }
             || !await TryFollowAsync(head, link, pipeline, turn, cancellationToken).ConfigureAwait(false))
         {
-            await StageAsync(link, pipeline, turn, cancellationToken).ConfigureAwait(false);
+            await StageAsync(head, link, pipeline, turn, cancellationToken).ConfigureAwait(false);
             await SwitchAsync(head, link, pipeline, cancellationToken).ConfigureAwait(false);
         }
     }
@@ -143,6 +144,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
             LinkMessage request = new(LinkCall.StreamChanges, link.Name) { Position = cursor };
             var batches =
                 contacts.StreamAsync(link, request, size => turn.TryAdmit(size, pipeline.Bytes), cancellationToken);
+            (LinkMessage Batch, OutboxGate.Arrival Arrival)? held = null;
             await foreach (var bytes in batches.ConfigureAwait(false))
             {
                 if (!IsCurrent(head))
@@ -152,17 +154,13 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
 
                 LinkMessage batch = LinkMessage.DecodeReply(bytes);
                 contacts.Peers.Heard(link);
-                if (batch.Position is { } through)
+                if (await outbox.TryPassAsync(link, batch.Payload, cancellationToken).ConfigureAwait(false) is { } late)
                 {
-                    await pipeline.SendAsync(
-                        pipeline.Command(LinkStep.Apply) with { Position = through, Payload = batch.Payload },
-                        pipeline.Progress with { Closed = through.Closed }).ConfigureAwait(false);
-                }
-                else
-                {
-                    await pipeline.DrainAsync().ConfigureAwait(false);
+                    held = (batch, late);
+                    break;
                 }
 
+                await ApplyAsync(batch).ConfigureAwait(false);
                 if (batch.Position is null || replica.Head!.Progress.Stamp != head.Progress.Stamp)
                 {
                     progressed();
@@ -174,15 +172,38 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
                 }
             }
 
+            if (held is var (last, arrival)
+                && await WaitForWritesAsync(head, arrival, pipeline, turn, cancellationToken).ConfigureAwait(false))
+            {
+                await ApplyAsync(last).ConfigureAwait(false);
+                await pipeline.DrainAsync().ConfigureAwait(false);
+            }
+
             return true;
         }
         catch (LinkException error) when (error.Error == LinkError.Compacted)
         {
             return false;
         }
+
+        ValueTask ApplyAsync(LinkMessage batch) => batch.Position is not { } through
+            ? pipeline.DrainAsync()
+            : pipeline.SendAsync(
+                pipeline.Command(LinkStep.Apply) with { Position = through, Payload = batch.Payload },
+                pipeline.Progress with { Closed = through.Closed });
     }
 
-    private async Task StageAsync(Link link, CopyPipeline pipeline, CopyTurn turn, CancellationToken cancellationToken)
+    // The stream is closed by now. Unread, or with the turn, it could block the store that it waits for.
+    private async Task<bool> WaitForWritesAsync(
+        GroupHead head, OutboxGate.Arrival arrival, CopyPipeline pipeline, CopyTurn turn, CancellationToken token)
+    {
+        await pipeline.DrainAsync().ConfigureAwait(false);
+        turn.Release();
+        return await outbox.WaitAsync(arrival, () => IsCurrent(head), token).ConfigureAwait(false);
+    }
+
+    private async Task StageAsync(
+        GroupHead head, Link link, CopyPipeline pipeline, CopyTurn turn, CancellationToken cancellationToken)
     {
         if (!turn.TryContinue())
         {
@@ -195,15 +216,20 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
             long stamp = pipeline.Progress.Stamp;
             LinkMessage request = new(LinkCall.StreamSnapshot, link.Name) { Seed = pipeline.Progress.Seed };
             var pages = contacts.StreamAsync(link, request, _ => true, cancellationToken);
+            (LinkMessage Page, OutboxGate.Arrival Arrival)? held = null;
             await foreach (var bytes in pages.ConfigureAwait(false))
             {
                 LinkMessage page = LinkMessage.DecodeReply(bytes);
                 bool hasAdvanced =
                     page.Seed?.Next is { } next && !next.AsSpan().SequenceEqual(pipeline.Progress.Seed?.Next);
                 contacts.Peers.Heard(link);
-                await pipeline.SendAsync(
-                    pipeline.Command(LinkStep.Stage) with { Payload = page.Payload },
-                    pipeline.Progress with { Seed = page.Seed }).ConfigureAwait(false);
+                if (await outbox.TryPassAsync(link, page.Payload, cancellationToken).ConfigureAwait(false) is { } late)
+                {
+                    held = (page, late);
+                    break;
+                }
+
+                await SendAsync(page).ConfigureAwait(false);
                 if (replica.Head!.Progress.Stamp != stamp)
                 {
                     progressed();
@@ -216,6 +242,12 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
                 }
             }
 
+            if (held is var (last, arrival)
+                && await WaitForWritesAsync(head, arrival, pipeline, turn, cancellationToken).ConfigureAwait(false))
+            {
+                await SendAsync(last).ConfigureAwait(false);
+            }
+
             await pipeline.DrainAsync().ConfigureAwait(false);
         }
         catch (LinkException error) when (error.Error == LinkError.Compacted)
@@ -225,6 +257,10 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
             await pipeline.DrainAsync().ConfigureAwait(false);
             throw;
         }
+
+        ValueTask SendAsync(LinkMessage page) => pipeline.SendAsync(
+            pipeline.Command(LinkStep.Stage) with { Payload = page.Payload },
+            pipeline.Progress with { Seed = page.Seed });
     }
 
     private async Task SwitchAsync(

@@ -72,6 +72,24 @@ internal sealed class PeerWatch(LinkedReplica replica, RecoveryPoint recoveryPoi
         }
     }
 
+    /// <inheritdoc cref="Log.LogInfo.StandbyPosition"/>
+    public long? CopiedThrough(GroupHead head)
+    {
+        if (head.Geo is not { Role: GeoRole.Primary or GeoRole.Draining, ManagedLink: { } link })
+        {
+            return null;
+        }
+
+        // A former primary counts as unknown. After its failback, a store can catch up long before its log.
+        return LastStateOf(link) switch
+        {
+            { HasStopped: true } => null,
+            { Role: GeoRole.Standby, Position: var at } when head.Check(at.Point) == StoreError.None
+                && HistorySegments.Agrees(head.Segments, at.Revision, at.SegmentId) => at.Revision,
+            _ => 0,
+        };
+    }
+
     public LinkStatus StatusOf(Link link, GroupHead head)
     {
         Contact? last = _contacts.GetValueOrDefault(link.Id);

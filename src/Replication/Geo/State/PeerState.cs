@@ -42,6 +42,12 @@ internal sealed record PeerState(
     [JsonPropertyName("IsFailingBack")]
     public bool? IsFailingBack { get; init; }
 
+    /// <summary>Gets whether the copy of a managed link has stopped, because its source lacks writes that it has.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("HasStopped")]
+    public bool HasStopped { get; init; }
+
     /// <summary>Gets why a standby's leader cannot copy.</summary>
     [JsonPropertyName("Problem")]
     public string? Problem { get; init; }

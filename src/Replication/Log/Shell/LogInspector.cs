@@ -1,4 +1,5 @@
 using Replication.Cluster.Levels;
+using Replication.Geo.Shell;
 using Replication.Groups.Shell;
 using Replication.Log.Links;
 using Replication.Log.Machine;
@@ -8,7 +9,7 @@ using Replication.Storage.Engine.Snapshots;
 namespace Replication.Log.Shell;
 
 /// <summary>Describes the published state of a log. Thread-safe.</summary>
-internal sealed class LogInspector(GroupClient group, LogStateMachine machine)
+internal sealed class LogInspector(GroupClient group, LogStateMachine machine, LinkedGroup? links)
 {
     private volatile Measured? _measured;
 
@@ -60,6 +61,7 @@ internal sealed class LogInspector(GroupClient group, LogStateMachine machine)
         LastPosition = bounds.Next - 1,
         SizeBytes = bytes,
         HistoryId = head?.HistoryId ?? 0,
+        StandbyPosition = head?.Geo.ManagedLink is null ? null : links?.Contacts.Peers.CopiedThrough(head),
         Retention = head?.Settings.Retention ?? default,
         Consumers = head is { Settings.Consumers.Length: > 0 } ? ConsumersOf(head) : [],
     };

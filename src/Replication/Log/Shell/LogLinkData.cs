@@ -46,6 +46,25 @@ internal sealed class LogLinkData(GroupClient group, LogStateMachine machine, Fo
             ? start
             : LogKeys.OfRecord(position);
 
+    public string? FindOutboxStore(EngineSnapshot state) =>
+        state.Metadata is LogHead head && head.Revision >= head.Bounds.First && head.HeadersThrough >= head.Revision
+            ? OriginOf(Records(state, head.Revision, head.Bounds.Next).FirstOrDefault())?.Store
+            : null;
+
+    public List<OutboxWrite> FindOutboxWrites(ReadOnlyMemory<byte> payload)
+    {
+        List<OutboxWrite> writes = [];
+        foreach (ShippedChange record in OutboxOrigin.MayBeIn(payload.Span) ? ShippedChange.Decode(payload) ?? [] : [])
+        {
+            if (OriginOf(record) is { } origin)
+            {
+                writes.Add(new(origin.Store, origin.Revision, record.Revision));
+            }
+        }
+
+        return writes;
+    }
+
     public IEnumerable<ShippedChange> ReadDifferences(EngineSnapshot state, long after) =>
         Records(state, Math.Max(after + 1, BoundsOf(state).First), BoundsOf(state).Next);
 
@@ -71,6 +90,11 @@ internal sealed class LogLinkData(GroupClient group, LogStateMachine machine, Fo
         long link, ArbiterClaim claim, CancellationToken cancellationToken) =>
         throw new LinkException(
             LinkError.Incompatible, $"The arbiter '{group.Name}' is a log. Name a key-value store.");
+
+    private static OutboxOrigin? OriginOf(ShippedChange record) =>
+        record.HeaderBytes > 0 && record.HeaderBytes <= record.Value.Length
+            ? OutboxOrigin.TryRead(record.Value.Span[..(int)record.HeaderBytes])
+            : null;
 
     private static LogBounds BoundsOf(EngineSnapshot state) => ((LogHead)state.Metadata!).Bounds;
 

@@ -10,21 +10,20 @@ using Replication.Sessions;
 namespace Replication.Patterns.Collections;
 
 /// <summary>Moves events from the partitions of a store to a log.</summary>
-/// <remarks>Every batch starts at the oldest stored event, is appended atomically, and is deleted only afterwards. So
-/// events first appear in commit order, however many relays run. A relay also notes the end of the log before it reads
-/// a batch, and appends only there, so one that was paused cannot repeat old events after its successor's.
-/// Only <see cref="HeldEvents"/> are overtaken, by the events of other items.</remarks>
-internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger) : IDisposable
+/// <remarks>Every batch starts at the oldest event of its queue, is appended atomically, and leaves the queue only
+/// afterwards. So events first appear in commit order, however many relays run. A relay also notes the end of the log
+/// before it reads a batch, and appends only there, so one that was paused cannot repeat old events after its
+/// successor's. Only <see cref="HeldEvents"/> are overtaken, by the events of other items.</remarks>
+internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger, TimeProvider? time = null) : IDisposable
 {
     private const int MaxBatchEvents = 1000;
     private const int AttemptsAtEnd = 3;
 
     // Shorter than the pause that costs a hosted relay its lock.
     private static readonly TimeSpan BatchLifetime = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan HoldTime = TimeSpan.FromMinutes(1);
     private static readonly RetrySchedule Pauses = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(10));
 
-    private readonly KeyRange _range = OutboxRows.RangeOf(log.Name);
+    private readonly ILogger _logger = logger ?? NullLogger.Instance;
 
     // Partitions append in turn, or they would fail each other's conditions.
     private readonly SemaphoreSlim _turn = new(1);
@@ -35,9 +34,19 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger) :
     public Task RunAsync(PartitionedStore store, CancellationToken stop) =>
         Task.WhenAll(store.Partitions.Select(partition => RunAsync(partition, stop)));
 
+    /// <summary>Moves the oldest batch of one partition.</summary>
+    public Task MoveBatchAsync(IKeyValueStore store, CancellationToken stop)
+    {
+        OutboxQueue queue = new(store, log);
+        return MoveBatchAsync(queue, SentOf(queue), stop);
+    }
+
+    private SentEvents SentOf(OutboxQueue queue) => new(queue, log, _logger, time ?? TimeProvider.System);
+
     private async Task RunAsync(IKeyValueStore store, CancellationToken stop)
     {
-        HeldEvents held = new(_range);
+        OutboxQueue queue = new(store, log);
+        SentEvents sent = SentOf(queue);
         while (true)
         {
             await RepeatAsync(store.Name, StepAsync, stop).ConfigureAwait(false);
@@ -45,53 +54,46 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger) :
 
         async Task StepAsync()
         {
-            // The log's limit may have been raised, or a row deleted.
-            held = held.Age >= HoldTime ? new(_range) : held;
-            await WaitForEventsAsync(store, held, stop).ConfigureAwait(false);
-            await MoveBatchAsync(store, held, stop).ConfigureAwait(false);
+            if (sent.DueIn == TimeSpan.Zero)
+            {
+                await sent.ReleaseAsync(stop).ConfigureAwait(false);
+            }
+
+            if (await queue.WaitAsync(sent.DueIn, stop).ConfigureAwait(false))
+            {
+                await MoveBatchAsync(queue, sent, stop).ConfigureAwait(false);
+            }
         }
     }
 
-    public async Task MoveBatchAsync(IKeyValueStore store, HeldEvents held, CancellationToken stop)
+    private async Task MoveBatchAsync(OutboxQueue queue, SentEvents sent, CancellationToken stop)
     {
-        KeyValueItem[]? rows = null;
+        Appended? batch = null;
+        LogInfo end = new();
         await _turn.WaitAsync(stop).ConfigureAwait(false);
         try
         {
-            for (int attempt = 0; rows is null && attempt < AttemptsAtEnd; attempt++)
+            for (int attempt = 0; batch is null && attempt < AttemptsAtEnd; attempt++)
             {
-                LogInfo end = await log.GetInfoAsync(ReadConsistency.Linearizable, stop).ConfigureAwait(false);
+                end = await log.GetInfoAsync(ReadConsistency.Linearizable, stop).ConfigureAwait(false);
+                queue.Observe(end);
                 LogAppendCondition atEnd =
                     new() { ExpectedPosition = end.LastPosition + 1, ExpectedHistoryId = end.HistoryId };
-                rows = await TryAppendAsync(store, held, atEnd, default, stop).ConfigureAwait(false);
+                batch = await TryAppendAsync(queue, atEnd, default, stop).ConfigureAwait(false);
             }
 
-            rows ??= await AppendAmongOthersAsync(store, held, stop).ConfigureAwait(false);
+            batch ??= await AppendAmongOthersAsync(queue, end, stop).ConfigureAwait(false);
         }
         finally
         {
             _turn.Release();
         }
 
-        if (rows is { Length: > 0 })
+        if (batch is { Rows.Length: > 0 })
         {
             // Starting over would append the batch again, for as long as the store refuses writes.
-            await RepeatAsync(store.Name, () => DeleteAsync(store, rows, stop), stop).ConfigureAwait(false);
-        }
-    }
-
-    private static async Task DeleteAsync(IKeyValueStore store, KeyValueItem[] rows, CancellationToken stop)
-    {
-        try
-        {
-            var deletes = new KeyValueTransaction().Then(Array.ConvertAll(rows, row => TxnOperation.Delete(row.Key)));
-            (await store.CommitAsync(deletes, default, stop).ConfigureAwait(false)).EnsureCommitted();
-        }
-        catch (ArgumentException) when (rows.Length > 1)
-        {
-            // The store's limits on a batch are below the defaults.
-            await DeleteAsync(store, rows[..(rows.Length / 2)], stop).ConfigureAwait(false);
-            await DeleteAsync(store, rows[(rows.Length / 2)..], stop).ConfigureAwait(false);
+            await RepeatAsync(queue.Store.Name, () => sent.AddAsync(batch.Rows, end, batch.Result, stop), stop)
+                .ConfigureAwait(false);
         }
     }
 
@@ -118,50 +120,26 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger) :
             catch (Exception error) when (error is not ObjectDisposedException)
             {
                 stop.ThrowIfCancellationRequested();
-                Interrupted(logger ?? NullLogger.Instance, store, log.Name, error.Message);
+                Interrupted(_logger, store, log.Name, error.Message);
             }
 
             await Task.Delay(Pauses.DelayOf(failures), stop).ConfigureAwait(false);
         }
     }
 
-    private static async Task WaitForEventsAsync(IKeyValueStore store, HeldEvents held, CancellationToken stop)
-    {
-        KeyValuePage first = await store
-            .ReadRangeAsync(new(held.Rest) { Limit = 1, KeysOnly = true }, ReadConsistency.Linearizable, stop)
-            .ConfigureAwait(false);
-        if (first.Items.Count > 0)
-        {
-            return;
-        }
-
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        end.CancelAfter(held.Age is null ? Timeout.InfiniteTimeSpan : HoldTime);
-        try
-        {
-            ChangeQuery query = new(held.Rest) { RequireLeader = true };
-            await store.WatchAsync(query.ContinueAfter(first.Position), end.Token)
-                .AnyAsync(batch => batch.Changes.Count > 0, end.Token).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (end.IsCancellationRequested && !stop.IsCancellationRequested)
-        {
-            // The held events are due for another attempt.
-        }
-    }
-
     // Other writers can move the end forever. A session that expires then keeps a paused relay's batch out instead.
-    private async Task<KeyValueItem[]?> AppendAmongOthersAsync(
-        IKeyValueStore store, HeldEvents held, CancellationToken stop)
+    private async Task<Appended?> AppendAmongOthersAsync(OutboxQueue queue, LogInfo end, CancellationToken stop)
     {
         ClientSession session = await log.OpenSessionAsync(BatchLifetime, stop).ConfigureAwait(false);
-        return await TryAppendAsync(store, held, default, session.Next(), stop).ConfigureAwait(false);
+        LogAppendCondition inHistory = new() { ExpectedHistoryId = end.HistoryId };
+        return await TryAppendAsync(queue, inHistory, session.Next(), stop).ConfigureAwait(false);
     }
 
     // A batch ends before an event to hold. That is passed over only once it is the oldest.
     private List<(KeyValueItem Row, LogMessage Record)> TakeBatch(string store, KeyValuePage page, HeldEvents held)
     {
         List<(KeyValueItem, LogMessage)> batch = [];
-        long bytes = 0;
+        long bytes = OutboxOrigin.MaxBytes;
         foreach (KeyValueItem row in page.Items)
         {
             LogMessage? record = OutboxRows.TryDecode(row);
@@ -178,7 +156,7 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger) :
 
             if (problem is not null)
             {
-                Held(logger ?? NullLogger.Instance, store, log.Name, Encoding.UTF8.GetString(row.Key.Span), problem);
+                Held(_logger, store, log.Name, Encoding.UTF8.GetString(row.Key.Span), problem);
             }
 
             if (isHeld)
@@ -209,24 +187,24 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger) :
         }
     }
 
-    /// <summary>Appends the oldest events, and returns their rows; null if the condition failed.</summary>
-    private async Task<KeyValueItem[]?> TryAppendAsync(
-        IKeyValueStore store, HeldEvents held, LogAppendCondition condition, RequestId request, CancellationToken stop)
+    /// <summary>Appends the oldest events; null if the condition failed.</summary>
+    private async Task<Appended?> TryAppendAsync(
+        OutboxQueue queue, LogAppendCondition condition, RequestId request, CancellationToken stop)
     {
-        KeyValuePage page = await store
-            .ReadRangeAsync(new(held.Rest) { Limit = MaxBatchEvents }, ReadConsistency.Linearizable, stop)
-            .ConfigureAwait(false);
-        List<(KeyValueItem Row, LogMessage Record)> batch = TakeBatch(store.Name, page, held);
+        string store = queue.Store.Name;
+        KeyValuePage page = await queue.ReadAsync(MaxBatchEvents, keysOnly: false, stop).ConfigureAwait(false);
+        List<(KeyValueItem Row, LogMessage Record)> batch = TakeBatch(store, page, queue.Held);
         if (batch.Count == 0)
         {
-            return [];
+            return new([], default);
         }
 
+        List<LogMessage> records = batch.ConvertAll(each => each.Record);
+        records[^1] = new OutboxOrigin(store, batch.Max(each => each.Row.ModRevision)).AddTo(records[^1]);
         LogAppendResult result;
         try
         {
-            result = await log.AppendBatchAsync(batch.ConvertAll(each => each.Record), condition, request, stop)
-                .ConfigureAwait(false);
+            result = await log.AppendBatchAsync(records, condition, request, stop).ConfigureAwait(false);
         }
         catch (ArgumentException)
         {
@@ -238,8 +216,8 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger) :
                 throw;
             }
 
-            held.RefusedBytes = largest;
-            return [];
+            queue.Held.RefusedBytes = largest;
+            return new([], default);
         }
 
         if (result.Outcome == WriteOutcome.ConditionFailed)
@@ -250,13 +228,14 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger) :
         if (result.Outcome == WriteOutcome.Indeterminate)
         {
             // While a standby or voter that the durability needs is down, each attempt would store the batch again.
-            await RepeatAsync(store.Name, WriteNothingAsync, stop).ConfigureAwait(false);
+            await RepeatAsync(store, WriteNothingAsync, stop).ConfigureAwait(false);
         }
 
-        result.EnsureCommitted();
-        return [.. batch.Select(each => each.Row)];
+        return new([.. batch.Select(each => each.Row)], result.EnsureCommitted());
 
         async Task WriteNothingAsync() =>
             (await log.TrimAsync(before: 1, default, stop).ConfigureAwait(false)).EnsureCommitted();
     }
+
+    private sealed record Appended(KeyValueItem[] Rows, LogAppendResult Result);
 }

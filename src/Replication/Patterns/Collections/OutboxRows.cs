@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Collections.Concurrent;
+using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
@@ -25,9 +26,12 @@ internal static class OutboxRows
 
     public static KeyRange RangeOf(string log) => KeyRange.Prefix(PrefixOf(log));
 
+    /// <summary>Gets what precedes the revision in the keys that a store writes.</summary>
+    public static string StartOf(string store, string log) => $"{PrefixOf(log)}{{{TagOf(store)}}}/";
+
     public static TxnOperation[] PutsOf(string store, string log, byte[][] rows)
     {
-        string start = $"{PrefixOf(log)}{{{TagOf(store)}}}/";
+        string start = StartOf(store, log);
         string write = $"{start}~0000000000000000/{Guid.NewGuid():N}";
         return
         [
@@ -44,6 +48,33 @@ internal static class OutboxRows
             ? tagEnd + 2
             : 0;
 
+    /// <summary>Gets the revision in a key; null if it has none.</summary>
+    public static long? RevisionOf(ReadOnlySpan<byte> key) => StampOffsetOf(key) is > 0 and int offset
+        && long.TryParse(key.Slice(offset + 1, 16), NumberStyles.AllowHexSpecifier, null, out long revision)
+            ? revision
+            : null;
+
+    /// <summary>Deletes rows, in as many transactions as the store's limits need.</summary>
+    public static async Task DeleteAsync(IKeyValueStore store, KeyValueItem[] rows, CancellationToken stop)
+    {
+        if (rows is [])
+        {
+            return;
+        }
+
+        try
+        {
+            var deletes = new KeyValueTransaction().Then(Array.ConvertAll(rows, row => TxnOperation.Delete(row.Key)));
+            (await store.CommitAsync(deletes, default, stop).ConfigureAwait(false)).EnsureCommitted();
+        }
+        catch (ArgumentException) when (rows.Length > 1)
+        {
+            // The store's limits on a batch are below the defaults.
+            await DeleteAsync(store, rows[..(rows.Length / 2)], stop).ConfigureAwait(false);
+            await DeleteAsync(store, rows[(rows.Length / 2)..], stop).ConfigureAwait(false);
+        }
+    }
+
     /// <summary>Gets the name of the log from the key of a row.</summary>
     public static string LogOf(ReadOnlySpan<byte> key) =>
         Uri.UnescapeDataString(Encoding.UTF8.GetString(key).Split('/')[1]);
@@ -58,7 +89,9 @@ internal static class OutboxRows
             [OutboxEvent.TypeHeader] = outboxEvent.Type,
             [OutboxEvent.KeyHeader] = key,
         };
-        if (HeaderCodec.Check(headers, out _) is { } problem)
+        int limit = HeaderCodec.MaxTextBytes - OutboxOrigin.MaxBytes;
+        string? invalid = HeaderCodec.Check(headers, out long bytes);
+        if ((bytes > limit ? $"{bytes} bytes of headers; the limit is {limit}" : invalid) is { } problem)
         {
             throw new ArgumentException($"The event has {problem}. Shorten its type or the item's id.");
         }

@@ -2,6 +2,7 @@ using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Groups.Shell;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Standby.Shell;
@@ -82,6 +83,16 @@ internal sealed class StandbyAgent
     /// <inheritdoc cref="LinkEnvironment.FindCopyAsync"/>
     public Task<GeoStatus?> FindCopyAsync(string group, CancellationToken cancellationToken) =>
         _survey.FindCopyAsync(group, cancellationToken);
+
+    /// <inheritdoc cref="LinkEnvironment.MayCopyStore"/>
+    public bool MayCopyStore(string group)
+    {
+        // A node that has not read the record yet must not rule a copy out.
+        string name = PartitionName.StoreOf(group);
+        return Record is not { } record || (!Array.Exists(record.Gaps, gap => gap.Store.Name == name)
+            && _context.Node.Stores.Concat(record.Awaited).Any(store =>
+                store.Name == name && store.Kind == GroupKind.KeyValueStore && store.Groups.Contains(group)));
+    }
 
     /// <summary>Handles a message from a client or another cluster.</summary>
     /// <remarks>A <see cref="LinkException"/> becomes a reply. Other exceptions concern this node, and the transport
