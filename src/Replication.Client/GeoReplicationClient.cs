@@ -43,7 +43,7 @@ public sealed class GeoReplicationClient : IDisposable
     /// <summary>Gets a store by name, without contacting a cluster.</summary>
     public IKeyValueStore KeyValueStore(string group)
     {
-        PrimaryCaller<IKeyValueStore> caller = new(TrackerOf(group), primary => primary.Store);
+        PrimaryCaller<IKeyValueStore> caller = CallerOf<IKeyValueStore>(group, cluster => cluster.KeyValueStore(group));
 
         // The view sends single writes as batches, whose results list their operations.
         return new ConfiguredStore(new InvokedStore(group, caller));
@@ -51,7 +51,7 @@ public sealed class GeoReplicationClient : IDisposable
 
     /// <summary>Gets a log by name, without contacting a cluster.</summary>
     public IReplicatedLog ReplicatedLog(string group) => new InvokedLog(
-        group, new PrimaryCaller<IReplicatedLog>(TrackerOf(group), primary => primary.Log), Clusters[0].Producers);
+        group, CallerOf<IReplicatedLog>(group, cluster => cluster.ReplicatedLog(group)), Clusters[0].Producers);
 
     /// <summary>Opens a partitioned store through either cluster. Each partition follows its own primary.</summary>
     /// <exception cref="ArgumentException">Neither cluster has a partitioned group of this name.</exception>
@@ -73,7 +73,8 @@ public sealed class GeoReplicationClient : IDisposable
     /// <exception cref="NotPrimaryException">No cluster is known to be the primary.</exception>
     /// <exception cref="QuorumUnavailableException">Neither cluster responded.</exception>
     public async Task<ReplicationClient> GetPrimaryAsync(string group, CancellationToken cancellationToken = default) =>
-        (await TrackerOf(group).FindAsync(_time.GetTimestamp(), cancellationToken).ConfigureAwait(false)).Client;
+        Clusters[
+            (await TrackerOf(group).FindAsync(_time.GetTimestamp(), cancellationToken).ConfigureAwait(false)).Index];
 
     /// <inheritdoc cref="ReplicationClient.Dispose"/>
     public void Dispose()
@@ -124,6 +125,13 @@ public sealed class GeoReplicationClient : IDisposable
 
             return count;
         }
+    }
+
+    private PrimaryCaller<THandle> CallerOf<THandle>(string group, Func<ReplicationClient, THandle> open)
+    {
+        PrimaryTracker tracker = TrackerOf(group);
+        THandle[] handles = [.. Clusters.Select(open)];
+        return new(tracker, primary => handles[primary.Index]);
     }
 
     private PrimaryTracker TrackerOf(string group)

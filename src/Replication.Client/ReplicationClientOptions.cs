@@ -116,6 +116,10 @@ public sealed class ReplicationClientOptions
         set => UnboundCertificateKey ??= ReplicationClientOptionsBinding.FindText(value);
     }
 
+    /// <summary>Gets the credentials of the node that this client acts for. They replace the certificates here.
+    /// </summary>
+    internal Security.TlsSettings? NodeTls { get; init; }
+
     /// <summary>Gets why a configured endpoint could not be bound; null if all were.</summary>
     internal string? EndpointsError { get; private set; }
 

@@ -333,6 +333,10 @@ public sealed class GrpcTransport
         _loggers.Dispose();
     }
 
+    /// <summary>Creates a client for another cluster, with this node's certificate. The caller disposes it.</summary>
+    internal ReplicationClient Connect(ClusterAddress cluster, TimeSpan callTimeout) =>
+        _linkRoutes.CreateClient(cluster, callTimeout);
+
     internal Task WhenConnectedTo(NodeId peer) => LinkTo(peer).WhenUp;
 
     internal PeerLink LinkTo(NodeId peer) => _links.Find(peer)!;

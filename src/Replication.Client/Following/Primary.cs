@@ -6,28 +6,22 @@ namespace Replication.Grpc.Following;
 
 /// <summary>A cluster, for one epoch in which it is a group's primary.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "Calls may still use the tokens, and the only timer fires once.")]
-internal sealed class Primary(ReplicationClient client, int index, GeoStatus status, string group, TimeProvider time)
+internal sealed class Primary(int index, Guid cluster, long epoch, TimeProvider time)
 {
     // A session id is a log index, which the other cluster may have given to another client. The ids that callers see
     // therefore name the cluster and the epoch in their upper 15 bits.
     private const int TagShift = 48;
     private const int Tags = (1 << 14) - 1;
 
-    private readonly long _tag =
-        ((((((uint)status.ClusterId.GetHashCode() + status.Epoch) % Tags) + 1) * 2) + index) << TagShift;
+    private readonly long _tag = ((((((uint)cluster.GetHashCode() + epoch) % Tags) + 1) * 2) + index) << TagShift;
 
     private readonly CancellationTokenSource _replaced = new();
     private readonly CancellationTokenSource _abandoned = new(Timeout.InfiniteTimeSpan, time);
 
-    public ReplicationClient Client { get; } = client;
-
+    /// <summary>Gets which of the two clusters it is: 0 or 1.</summary>
     public int Index { get; } = index;
 
-    public long Epoch { get; } = status.Epoch;
-
-    public RemoteKeyValueStore Store { get; } = client.KeyValueStore(group);
-
-    public RemoteReplicatedLog Log { get; } = client.ReplicatedLog(group);
+    public long Epoch { get; } = epoch;
 
     /// <summary>Gets a token that fires when the cluster is no longer the primary.</summary>
     public CancellationToken Replaced => _replaced.Token;

@@ -10,7 +10,8 @@ namespace Replication.Grpc.Following;
 /// <summary>Makes calls at a group's primary, and repeats those that were certainly not executed.</summary>
 /// <remarks>A remote write that may have been executed ends as Indeterminate, even if it was canceled or a later
 /// attempt was refused. It never throws the exceptions that are retried here.</remarks>
-internal sealed class PrimaryCaller<THandle>(PrimaryTracker tracker, Func<Primary, THandle> handleOf) : Invoker<THandle>
+internal sealed class PrimaryCaller<THandle>(IPrimaryTracker tracker, Func<Primary, THandle> handleOf)
+    : Invoker<THandle>
 {
     public override ValueTask<T> CallAsync<T>(
         Func<THandle, CancellationToken, ValueTask<T>> call, CancellationToken token) =>
@@ -64,10 +65,13 @@ internal sealed class PrimaryCaller<THandle>(PrimaryTracker tracker, Func<Primar
     public override void Validate(KeyValueBatch batch)
     {
         ArgumentNullException.ThrowIfNull(batch);
-        if (batch.Operations.Any(operation => operation.Kind == KeyValueOperationKind.RequireVersion))
+
+        // The highest version matches in neither cluster. An import uses it to test a size limit.
+        if (batch.Operations.Any(
+            operation => operation is { Kind: KeyValueOperationKind.RequireVersion, Version.Value: < long.MaxValue }))
         {
             throw new ArgumentException(
-                "A Version is a log index of one cluster, so a client for two clusters cannot compare it. Use "
+                "A Version is a log index of one cluster, so a store that follows the primary cannot compare it. Use "
                 + "RequireValue, or TxnCondition.ModRevision with the read's session token.", nameof(batch));
         }
     }

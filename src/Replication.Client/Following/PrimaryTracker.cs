@@ -7,7 +7,7 @@ namespace Replication.Grpc.Following;
 
 /// <summary>Polls both clusters for their roles in one group, from the first call on. Thread-safe.</summary>
 /// <remarks>An isolated old primary keeps accepting writes, so waiting for a refusal would not be enough.</remarks>
-internal sealed class PrimaryTracker : IDisposable
+internal sealed class PrimaryTracker : IPrimaryTracker, IDisposable
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
@@ -25,7 +25,7 @@ internal sealed class PrimaryTracker : IDisposable
         string group, IEnumerable<ReplicationClient> clients, ReplicationClientOptions options, TimeProvider time)
     {
         (_group, _options, Time) = (group, options, time);
-        _clusters = [.. clients.Select(client => new Cluster(client, client.Links(group), new(time)))];
+        _clusters = [.. clients.Select(client => new Cluster(client.Links(group), new(time)))];
         _timer = time.CreateTimer(_ => Poll(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
@@ -39,7 +39,6 @@ internal sealed class PrimaryTracker : IDisposable
 
     public bool HasTime(long start) => !_isDisposed && Time.GetElapsedTime(start) < CallTimeout;
 
-    /// <summary>Gets the primary, or waits for one as long as a call that began at a timestamp may.</summary>
     public async ValueTask<Primary> FindAsync(long start, CancellationToken token)
     {
         Primary? primary;
@@ -141,7 +140,9 @@ internal sealed class PrimaryTracker : IDisposable
 
         if (index != old?.Index || (old is not null && old.Epoch != _clusters[old.Index].Status!.Epoch))
         {
-            _primary = index is int i ? new(_clusters[i].Client, i, _clusters[i].Status!, _group, Time) : null;
+            _primary = index is int i && _clusters[i].Status is { } status
+                ? new(i, status.ClusterId, status.Epoch, Time)
+                : null;
 
             // Canceling a write makes it indeterminate, so a cluster that still responds gets time to finish.
             TimeSpan grace = _options.AttemptTimeout + PollInterval;
@@ -158,7 +159,7 @@ internal sealed class PrimaryTracker : IDisposable
             : new QuorumUnavailableException(message, RejectReason.NoQuorum, default);
     }
 
-    private sealed record Cluster(ReplicationClient Client, GroupLinks Links, LastEvent Responded)
+    private sealed record Cluster(GroupLinks Links, LastEvent Responded)
     {
         public Task Poll { get; set; } = Task.CompletedTask;
 

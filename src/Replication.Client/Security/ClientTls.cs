@@ -17,7 +17,7 @@ internal sealed class ClientTls
         (_options, _time) = (options, time);
         TlsCredentials configured = new(options.Certificate, options.IntermediateCertificates, options.Authorities);
         _source = new CertificateSource(configured, options.CertificateFiles, Validate, logger);
-        _tls = new TlsSettings(() => _source.Current, time, logger);
+        _tls = options.NodeTls ?? new TlsSettings(() => _source.Current, time, logger);
     }
 
     /// <summary>Performs the handshake. The result owns the connection; a failure closes it.</summary>

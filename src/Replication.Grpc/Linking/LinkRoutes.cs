@@ -33,6 +33,29 @@ internal sealed class LinkRoutes(GrpcTransportOptions options, TlsSettings tls, 
         }
     }
 
+    /// <summary>Creates a client that dials another cluster as a link does. The caller disposes it.</summary>
+    /// <exception cref="LinkException">This node may not dial one of the endpoints.</exception>
+    public ReplicationClient CreateClient(ClusterAddress cluster, TimeSpan callTimeout)
+    {
+        RequireDialable(cluster);
+        ReplicationClientOptions settings = new()
+        {
+            // The members' own addresses may be private to their region.
+            DiscoverMembers = false,
+            AllowPlaintextBeyondLoopback = options.AllowPlaintextBeyondLoopback,
+            ConnectTimeout = TimeSpan.FromSeconds(Math.Clamp(options.ConnectTimeout.TotalSeconds, 2, 60)),
+            CallTimeout = TimeSpan.FromSeconds(Math.Clamp(callTimeout.TotalSeconds, 0.01, 600)),
+            ClusterId = cluster.ClusterId,
+            NodeTls = tls,
+        };
+        foreach (Uri endpoint in cluster.Endpoints)
+        {
+            settings.Endpoints.Add(endpoint);
+        }
+
+        return new(settings, loggers: null, time);
+    }
+
     public void Dispose()
     {
         lock (_lock)
@@ -51,12 +74,17 @@ internal sealed class LinkRoutes(GrpcTransportOptions options, TlsSettings tls, 
         }
     }
 
-    private LinkEndpoint[] Connect(ClusterAddress cluster)
+    private void RequireDialable(ClusterAddress cluster)
     {
         if (cluster.Endpoints.Select(RefusalOf).FirstOrDefault(text => text is not null) is { } refusal)
         {
             throw new LinkException(LinkError.Invalid, refusal);
         }
+    }
+
+    private LinkEndpoint[] Connect(ClusterAddress cluster)
+    {
+        RequireDialable(cluster);
 
         // A server may wait a second before it responds.
         TimeSpan silence = TimeSpan.FromSeconds(Math.Max(options.ConnectTimeout.TotalSeconds, 2) + 1);

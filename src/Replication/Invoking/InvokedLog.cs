@@ -15,8 +15,12 @@ internal sealed class InvokedLog(
 
     public ProducerSet? Producers => producers;
 
+    /// <summary>Gets what runs subscriptions and the reads that a standby can serve; null for the same invoker.
+    /// </summary>
+    public Invoker<IReplicatedLog>? WeakReads { get; init; }
+
     public IReplicatedLog WithDurability(WriteDurability durability) =>
-        new InvokedLog(group, invoker, producers, durability);
+        new InvokedLog(group, invoker, producers, durability) { WeakReads = WeakReads };
 
     public ValueTask<LogAppendResult> AppendAsync(
         ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken) => invoker.SendAsync(
@@ -50,11 +54,11 @@ internal sealed class InvokedLog(
         StreamAsync(ReaderPosition.After(cursor), consistency: null, cancellationToken);
 
     public ValueTask<LogInfo> GetInfoAsync(ReadConsistency consistency, CancellationToken cancellationToken) =>
-        invoker.CallAsync((at, end) => at.GetInfoAsync(consistency, end), cancellationToken);
+        ReaderOf(consistency).CallAsync((at, end) => at.GetInfoAsync(consistency, end), cancellationToken);
 
     public ValueTask<LogCursor> SeekAsync(
         LogStart start, ReadConsistency consistency, CancellationToken cancellationToken) =>
-        invoker.CallAsync((at, end) => at.SeekAsync(start, consistency, end), cancellationToken);
+        ReaderOf(consistency).CallAsync((at, end) => at.SeekAsync(start, consistency, end), cancellationToken);
 
     public ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken) =>
         invoker.ExecuteAsync((at, end) => Durable(at).SetRetentionAsync(retention, end), cancellationToken);
@@ -89,12 +93,19 @@ internal sealed class InvokedLog(
 
     private IReplicatedLog Durable(IReplicatedLog log) => level == default ? log : log.WithDurability(level);
 
+    // A log serves a session read linearizably.
+    private Invoker<IReplicatedLog> ReaderOf(ReadConsistency? consistency) =>
+        consistency?.Level is ReadLevel.Linearizable or ReadLevel.LeaseLinearizable or ReadLevel.Session
+            ? invoker
+            : WeakReads ?? invoker;
+
     private async IAsyncEnumerable<LogRecord> StreamAsync(
         ReaderPosition position, ReadConsistency? consistency, [EnumeratorCancellation] CancellationToken token)
     {
-        IAsyncEnumerable<LogRecord> records = invoker.Direct is { } direct
+        Invoker<IReplicatedLog> reader = ReaderOf(consistency);
+        IAsyncEnumerable<LogRecord> records = reader.Direct is { } direct
             ? position.OpenAsync(direct(), consistency, token)
-            : invoker.StreamAsync((at, end) => position.OpenAsync(at, consistency, end), consistency is null, token);
+            : reader.StreamAsync((at, end) => position.OpenAsync(at, consistency, end), consistency is null, token);
         await foreach (LogRecord record in records.ConfigureAwait(false))
         {
             position = position.Advance(1, record.Cursor);

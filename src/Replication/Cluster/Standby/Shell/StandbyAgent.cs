@@ -1,6 +1,7 @@
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
+using Replication.Geo.State;
 using Replication.Groups.Shell;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -48,6 +49,9 @@ internal sealed class StandbyAgent
     /// <summary>Gets the record that this node acts on; null if there is none.</summary>
     public StandbyRecord? Record => _context.Record is { Version: > 0 } record ? record : null;
 
+    /// <inheritdoc cref="ClusterGuard.Role"/>
+    public ClusterRole? Role => _context.Environment.Cluster.Role;
+
     /// <inheritdoc cref="StandbyContext.Changed"/>
     public PublishSignal Changed => _context.Changed;
 
@@ -57,6 +61,9 @@ internal sealed class StandbyAgent
     public bool AcceptsWrites => _reporter.AcceptsWrites;
 
     public bool PeerAcceptsForwarding => _contact.View is { Reply.AcceptsForwarding: true };
+
+    /// <summary>Gets the time since the last answered heartbeat was sent; null if there was none.</summary>
+    public TimeSpan? SincePeerContact => _context.Now - _contact.View?.SentAt;
 
     /// <summary>Gets the status of about a second ago, without I/O. Only the catalog's leader of a pair has one.
     /// </summary>
