@@ -12,6 +12,8 @@ var node = builder.Services.AddReplicationNode(builder.Configuration.GetSection(
 builder.Services.AddJsonCollection<Order>(store: "orders", prefix: "orders/", outbox: "events");
 // end
 
+node.AddPrimaryHealthCheck();
+
 // This stands for a later version of the service, which needs one more store.
 if (builder.Configuration["ExtraStore"] is { } extra)
 {
@@ -38,7 +40,7 @@ var api = app.MapGroup("/orders").AddEndpointFilter(async (context, next) =>
     {
         return Results.Problem(error.Message, statusCode: StatusCodes.Status400BadRequest);
     }
-    catch (Exception error) when (error is WriteFailedException or QuorumUnavailableException)
+    catch (Exception error) when (error is WriteFailedException or QuorumUnavailableException or NotPrimaryException)
     {
         return Results.Problem(error.Message, statusCode: StatusCodes.Status503ServiceUnavailable);
     }
@@ -65,6 +67,7 @@ app.MapGet("/events", (IReplicatedLog events) => events.ReadAsync(1).Select(reco
 // snippet: health
 app.MapHealthChecks("/health/live", new() { Predicate = check => check.Tags.Contains("live") });
 app.MapHealthChecks("/health/ready", new() { Predicate = check => check.Tags.Contains("ready") });
+app.MapHealthChecks("/health/primary", new() { Predicate = check => check.Tags.Contains("primary") });
 // end
 
 // snippet: dashboard

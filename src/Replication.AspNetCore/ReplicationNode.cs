@@ -1,12 +1,15 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Errors;
+using Replication.Geo;
+using Replication.Geo.State;
 using Replication.Grpc;
 using Replication.Grpc.Dashboard;
 using Replication.Hosting;
 using Replication.Lifetime;
 using Replication.Log.Producing.Shell;
 using Replication.Primitives;
+using Replication.Standby;
 
 namespace Replication;
 
@@ -19,11 +22,13 @@ public sealed class ReplicationNode
 
     private readonly TaskCompletionSource<ReplicaHost> _host = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly LeadershipWatch _leadership = new(TimeProvider.System);
-    private readonly TimeSpan _startWait;
     private GrpcTransport? _transport;
 
-    internal ReplicationNode(TimeSpan startWait, ILoggerFactory? loggers) =>
-        (_startWait, Producers) = (startWait, new(loggers?.CreateLogger("Replication") ?? NullLogger.Instance));
+    internal ReplicationNode(ReplicaHostOptions options, ILoggerFactory? loggers)
+    {
+        (Options, Producers) = (options, new(loggers?.CreateLogger("Replication") ?? NullLogger.Instance));
+        Route = options.Standby.ForwardToPrimary ? new(this, options.WriteTimeout) : null;
+    }
 
     /// <summary>Gets whether the node has started. An empty node starts when it is bootstrapped or added.</summary>
     public bool IsStarted => _host.Task.IsCompletedSuccessfully;
@@ -35,11 +40,22 @@ public sealed class ReplicationNode
     /// <summary>Gets the error that stopped the node, or null.</summary>
     public Exception? Fault => IsStarted ? Host.Fault : _host.Task.Exception?.InnerException;
 
+    internal ReplicaHostOptions Options { get; }
+
+    /// <summary>Gets where the injected handles send writes; null if they never leave this cluster.</summary>
+    internal PrimaryRoute? Route { get; }
+
     /// <summary>Gets the producers of the injected logs, which may accept records before there is a host.</summary>
     internal ProducerSet Producers { get; }
 
     /// <summary>Gets or sets how long a conversion of the data directory delays the application's start.</summary>
     internal TimeSpan ConversionWait { get; set; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>Gets whether the cluster's role and lease allow writes. It says nothing about quorums.</summary>
+    internal bool AcceptsWrites => IsStarted && Host.StandbyAgent.AcceptsWrites;
+
+    /// <summary>Gets the cluster's role; null while it has neither a standby nor a primary.</summary>
+    internal ClusterRole? Role => IsStarted ? Host.StandbyAgent.Role : null;
 
     /// <summary>Waits until the node has started. Its groups may not have leaders yet.</summary>
     /// <param name="cancellationToken">Stops the wait.</param>
@@ -87,13 +103,22 @@ public sealed class ReplicationNode
     {
         try
         {
-            return await _host.Task.WaitAsync(_startWait, cancellationToken).ConfigureAwait(false);
+            return await _host.Task.WaitAsync(Options.ReadTimeout, cancellationToken).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {
             throw new QuorumUnavailableException(NotStarted, RejectReason.NoQuorum, leader: default);
         }
     }
+
+    /// <summary>Tells whether both clusters write a group: it is excluded, or has an active-active link.</summary>
+    internal bool IsExcluded(string group) => Role is { } role
+        && (role.Excluded.Contains(PartitionName.StoreOf(group))
+            || Host.FindGroup(group)?.Store is { MergesKeys: true });
+
+    /// <inheritdoc cref="GrpcTransport.Connect"/>
+    internal ReplicationClient Connect(ClusterAddress cluster, TimeSpan callTimeout) =>
+        _transport!.Connect(cluster, callTimeout);
 
     internal Task<bool> IsReadyAsync() =>
         _leadership.IsStopped ? Task.FromResult(false) : _transport!.Services.IsReadyAsync();

@@ -1,8 +1,10 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Replication.Hosting;
 using Replication.Kv;
+using Replication.Standby;
 using Replication.StateMachines;
 using Replication.Stores;
 
@@ -62,16 +64,16 @@ public sealed class ReplicationNodeBuilder
     /// <summary>Makes a store of the cluster's catalog injectable, wherever it is placed. Does not create it.</summary>
     public ReplicationNodeBuilder AddCatalogStore(string name)
     {
-        Services.AddStore(name, provider => NodeInvoker.Store(provider.GetRequiredService<ReplicationNode>(), name));
-        return this;
+        Services.AddStore(name, provider => NodeHandles.Store(provider.GetRequiredService<ReplicationNode>(), name));
+        return AddTurns<IKeyValueStore>(name);
     }
 
     /// <summary>Makes a log of the cluster's catalog injectable, wherever it is placed. Does not create it.</summary>
     public ReplicationNodeBuilder AddCatalogLog(string name)
     {
         Services.AddNamed<IReplicatedLog>(
-            name, provider => NodeInvoker.Log(provider.GetRequiredService<ReplicationNode>(), name));
-        return this;
+            name, provider => NodeHandles.Log(provider.GetRequiredService<ReplicationNode>(), name));
+        return AddTurns<IReplicatedLog>(name);
     }
 
     /// <summary>Adds a state machine, injectable as <see cref="ReplicatedStateMachine{TMachine}"/> once the node has
@@ -92,6 +94,22 @@ public sealed class ReplicationNodeBuilder
     public ReplicationNodeBuilder AddStateMachineType(string type, Func<IServiceProvider, string, IStateMachine> create)
     {
         _groups.AddStateMachineType(type, create);
+        return this;
+    }
+
+    /// <summary>Adds a health check tagged <c>primary</c>, which is healthy while the node is ready and its cluster
+    /// accepts writes. A node whose settings name a standby has it anyway.</summary>
+    /// <returns>This builder.</returns>
+    public ReplicationNodeBuilder AddPrimaryHealthCheck()
+    {
+        Services.Configure<HealthCheckServiceOptions>(PrimaryHealthCheck.AddTo);
+        return this;
+    }
+
+    private ReplicationNodeBuilder AddTurns<THandle>(string name)
+    {
+        Services.AddKeyedSingleton(
+            WorkTurns.KeyOf<THandle>(name), (provider, _) => provider.GetRequiredService<IWorkTurns>());
         return this;
     }
 }

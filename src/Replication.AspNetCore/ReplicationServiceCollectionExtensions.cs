@@ -2,6 +2,7 @@ using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -10,6 +11,7 @@ using Replication.Faster;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Lifetime;
+using Replication.Standby;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Stores;
@@ -20,7 +22,7 @@ namespace Replication;
 public static class ReplicationServiceCollectionExtensions
 {
     /// <summary>Adds a durable node that starts and stops with the application, and health checks tagged <c>live</c>
-    /// and <c>ready</c>.</summary>
+    /// and <c>ready</c>. If the settings name a standby, it also adds one tagged <c>primary</c>.</summary>
     /// <param name="services">The services.</param>
     /// <param name="configuration">The section with the <see cref="ReplicationNodeOptions"/>, validated when the
     /// application starts. It may be empty in the Development environment, for a single node.</param>
@@ -42,18 +44,25 @@ public static class ReplicationServiceCollectionExtensions
                 NodeDefaults.Apply(options, environment, (configuration as IConfigurationSection)?.Path));
         services.TryAddSingleton(TimeProvider.System);
         services.AddSingleton(provider => new ReplicationNode(
-            OptionsOf(provider).Host.ReadTimeout, provider.GetService<ILoggerFactory>()));
+            OptionsOf(provider).Host, provider.GetService<ILoggerFactory>()));
         services.AddSingleton(provider => provider.GetRequiredService<ReplicationNode>().Host);
-        services.AddSingleton<PartitionedLogOpener>(provider => async (name, token) =>
-            await (await provider.GetRequiredService<ReplicationNode>().GetHostAsync(token).ConfigureAwait(false))
-                .OpenPartitionedLogAsync(name, token).ConfigureAwait(false));
-        services.AddSingleton<PartitionedStoreOpener>(provider => async (name, token) =>
-            await (await provider.GetRequiredService<ReplicationNode>().GetHostAsync(token).ConfigureAwait(false))
-                .OpenPartitionedStoreAsync(name, token).ConfigureAwait(false));
+        services.AddSingleton<PartitionedLogOpener>(provider => (name, token) =>
+            NodeHandles.OpenLogAsync(provider.GetRequiredService<ReplicationNode>(), name, token));
+        services.AddSingleton<PartitionedStoreOpener>(provider => (name, token) =>
+            NodeHandles.OpenStoreAsync(provider.GetRequiredService<ReplicationNode>(), name, token));
+        services.AddSingleton<IWorkTurns, NodeTurns>();
         services.AddHostedService<NodeLifetime>();
         services.AddHealthChecks()
             .AddTypeActivatedCheck<NodeHealthCheck>("replication-live", null, tags: ["live"], args: false)
             .AddTypeActivatedCheck<NodeHealthCheck>("replication-ready", null, tags: ["ready"], args: true);
+        services.AddOptions<HealthCheckServiceOptions>().Configure<IServiceProvider>((checks, provider) =>
+        {
+            // An endpoint without a filter runs every check, and must not start to fail on a standby unasked.
+            if (OptionsOf(provider).Host.Standby.IsEnabled)
+            {
+                PrimaryHealthCheck.AddTo(checks);
+            }
+        });
         return new ReplicationNodeBuilder(new ReplicationBuilder(services)
             .UseStorage(
                 provider => OptionsOf(provider).IsInMemory

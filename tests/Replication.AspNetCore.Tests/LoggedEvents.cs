@@ -6,7 +6,10 @@ namespace Replication.AspNetCore.Tests;
 /// <summary>Keeps what applications log.</summary>
 internal sealed class LoggedEvents : ILoggerProvider, ILogger
 {
-    private readonly ConcurrentQueue<(int Id, string Text)> _events = [];
+    private readonly ConcurrentQueue<(int Id, LogLevel Level, string Text)> _events = [];
+
+    public (int Id, string Text)[] Problems =>
+        [.. _events.Where(entry => entry.Level >= LogLevel.Warning).Select(entry => (entry.Id, entry.Text))];
 
     public string[] With(int id) => [.. _events.Where(entry => entry.Id == id).Select(entry => entry.Text)];
 
@@ -19,7 +22,8 @@ internal sealed class LoggedEvents : ILoggerProvider, ILogger
 
     public void Log<TState>(
         LogLevel logLevel, EventId eventId, TState state, Exception? exception,
-        Func<TState, Exception?, string> formatter) => _events.Enqueue((eventId.Id, formatter(state, exception)));
+        Func<TState, Exception?, string> formatter) =>
+        _events.Enqueue((eventId.Id, logLevel, formatter(state, exception)));
 
     public void Dispose()
     {

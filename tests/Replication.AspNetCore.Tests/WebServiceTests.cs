@@ -27,6 +27,8 @@ public sealed class WebServiceTests
         await Wait.UntilAsync(async () => (await http.GetStringAsync("/events")).Contains("canceled"));
         Assert.Matches("placed.*changed.*shipped.*canceled", await http.GetStringAsync("/events"));
 
+        Assert.Equal("Healthy", await Wait.RetryAsync(() => http.GetStringAsync("/health/primary"), _ => true));
+
         async Task<string?> ExpectAsync(HttpStatusCode status, string method, string path, string? etag = null)
         {
             using HttpRequestMessage request = new(new(method), $"/orders{path}");

@@ -1,6 +1,8 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Replication.Standby;
+using Replication.Stores;
 
 namespace Replication.Configuration;
 
@@ -10,11 +12,16 @@ internal sealed class StoreConfigurationLifetime(
 {
     public Task StartAsync(CancellationToken cancellationToken)
     {
+        IKeyValueStore store = services.GetRequiredKeyedService<IKeyValueStore>(storeName);
+        ReplicationNode? node = services.GetService<ReplicationNode>();
+
+        // A standby follows its copy, so that its start does not depend on the other region.
+        bool forwards = node?.Route is not null && WorkTurns.Of<IKeyValueStore>(services, store.Name) is NodeTurns;
         source.Connect(
-            services.GetRequiredKeyedService<IKeyValueStore>(storeName), services.GetService<ILoggerFactory>());
+            forwards ? NodeHandles.LocalStore(node!, store.Name) : store, services.GetService<ILoggerFactory>());
 
         // A node that waits for bootstrap has no settings yet, and must answer health probes meanwhile.
-        bool skipWait = source.IsOptional && services.GetService<ReplicationNode>() is { IsStarted: false };
+        bool skipWait = source.IsOptional && node is { IsStarted: false };
         return source.Provider!.StartAsync(!skipWait, cancellationToken);
     }
 

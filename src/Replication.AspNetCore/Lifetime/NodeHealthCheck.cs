@@ -6,12 +6,16 @@ namespace Replication.Lifetime;
 internal sealed class NodeHealthCheck(ReplicationNode node, IEnumerable<SingletonJobService> jobs, bool isReadiness)
     : IHealthCheck
 {
+    private const string Undecided =
+        "This empty cluster does not know yet whether it is the primary. Run 'replication standby status'.";
+
     public async Task<HealthCheckResult> CheckHealthAsync(
         HealthCheckContext context, CancellationToken cancellationToken = default)
     {
         string? problem = node.Fault is not null ? "The node has failed and needs a restart."
             : !isReadiness ? null
             : !node.IsStarted ? ReplicationNode.NotStarted
+            : node is { Role: { Role: null }, AcceptsWrites: false } ? Undecided
             : await node.IsReadyAsync().WaitAsync(cancellationToken).ConfigureAwait(false)
                 ? await FindAwaitedSeedAsync(cancellationToken).ConfigureAwait(false)
             : "The node cannot serve current data. Its log gives the reason.";

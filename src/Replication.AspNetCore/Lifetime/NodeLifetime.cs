@@ -199,6 +199,7 @@ internal sealed class NodeLifetime(
         await _waiting.ConfigureAwait(false);
         _stopping.Dispose();
         await node.Producers.StopAsync().ConfigureAwait(false);
+        node.Route?.Dispose();
         if (_host is not null)
         {
             await _host.DisposeAsync().ConfigureAwait(false);

@@ -54,8 +54,9 @@ internal sealed class SessionMiddleware(
     private static StoreError? CodeOf(ReplicationException error, StoreSession session) => error switch
     {
         KeyValueStoreException refused when refused.Error == session.Refusal?.Error => refused.Error,
-        QuorumUnavailableException or KeyValueStoreException { Error: StoreError.SessionNotReady }
-            when session.WasUnavailable => StoreError.SessionNotReady,
+        QuorumUnavailableException or NotPrimaryException
+            or KeyValueStoreException { Error: StoreError.SessionNotReady } when session.WasUnavailable =>
+            StoreError.SessionNotReady,
         _ => null,
     };
 

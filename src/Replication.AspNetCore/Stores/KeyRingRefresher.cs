@@ -6,9 +6,11 @@ using Microsoft.Extensions.Options;
 namespace Replication.Stores;
 
 /// <summary>Makes the framework read the keys again when a link has replaced them with the primary's.</summary>
-/// <remarks>It would otherwise use the discarded keys for up to a day, and refuse the primary's cookies.</remarks>
+/// <remarks>It would otherwise use the discarded keys for up to a day, and refuse the primary's cookies. A standby
+/// cannot create keys, so this also has a primary create and rotate them, even if it gets no requests.</remarks>
 internal sealed class KeyRingRefresher(
-    IOptions<KeyManagementOptions> options, IKeyManager keys, IDataProtectionProvider protection) : BackgroundService
+    IOptions<KeyManagementOptions> options, IKeyManager keys, IDataProtectionProvider protection,
+    ReplicationNode? node = null) : BackgroundService
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
@@ -28,7 +30,11 @@ internal sealed class KeyRingRefresher(
                 {
                     // The first caller after an expiry still gets the old keys, and starts the refresh.
                     manager.Expire();
-                    protection.CreateProtector(nameof(KeyRingRefresher)).Protect([]);
+                    UseKeys();
+                }
+                else if (node is { Role.Peer: not null, AcceptsWrites: true })
+                {
+                    UseKeys();
                 }
             }
             catch (Exception) when (!stoppingToken.IsCancellationRequested)
@@ -37,4 +43,6 @@ internal sealed class KeyRingRefresher(
             }
         }
     }
+
+    private void UseKeys() => protection.CreateProtector(nameof(KeyRingRefresher)).Protect([]);
 }

@@ -19,14 +19,3 @@ internal sealed class NodeInvoker<THandle>(ReplicationNode node, Func<ReplicaHos
             ? _node.WaitForStartAsync(token)
             : _node.GetHostAsync(token).AsTask();
 }
-
-/// <summary>Creates the injected handles of a node.</summary>
-internal static class NodeInvoker
-{
-    public static IKeyValueStore Store(ReplicationNode node, string name) =>
-        new InvokedStore(name, new NodeInvoker<IKeyValueStore>(node, host => host.OpenStore(name)));
-
-    public static IReplicatedLog Log(ReplicationNode node, string name) => new InvokedLog(
-        name, new NodeInvoker<IReplicatedLog>(node, host => host.OpenLog(name)) { SubscriptionsWait = true },
-        node.Producers);
-}

@@ -7,15 +7,15 @@ namespace Replication;
 
 /// <summary>Resolves a collection at the start, so that a wrong name fails early, and hosts its relay.</summary>
 /// <remarks>Collections with the same store and log share an outbox, and so its lock.</remarks>
-internal sealed class JsonCollectionService<T>(JsonCollection<T> collection, ILogger logger) : BackgroundService
+internal sealed class JsonCollectionService<T>(JsonCollection<T> collection, IWorkTurns turns, ILogger logger)
+    : BackgroundService
 {
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
-    {
-        if (collection.Outbox is not { } log)
-        {
-            return;
-        }
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) => collection.Outbox is { } log
+        ? turns.RunAsync(collection.Keys.StoreName, turn => RelayAsync(log, turn), stoppingToken)
+        : Task.CompletedTask;
 
+    private async Task RelayAsync(IReplicatedLog log, CancellationToken stoppingToken)
+    {
         // A partitioned store may be created after the service starts.
         PartitionedStore? store = null;
         using OutboxRelay relay = new(log, logger);

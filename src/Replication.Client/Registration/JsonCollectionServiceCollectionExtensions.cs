@@ -55,6 +55,7 @@ public static class JsonCollectionServiceCollectionExtensions
             });
         return services.AddSingleton<IHostedService>(provider => new JsonCollectionService<T>(
             provider.GetRequiredKeyedService<JsonCollection<T>>(prefix),
+            partitioned ? WorkTurns.OfPartitions(provider) : WorkTurns.Of<IKeyValueStore>(provider, store),
             provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Outbox") ?? NullLogger.Instance));
     }
 

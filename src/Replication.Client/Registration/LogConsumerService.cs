@@ -11,10 +11,15 @@ internal delegate Task ConsumerRun(Func<LogRecord, CancellationToken, ValueTask>
 /// <summary>Runs a consumer with scoped handlers, and restarts it after a failure.</summary>
 /// <remarks>A failure must not stop the host: each embedded node would take over and stop in turn.</remarks>
 internal sealed class LogConsumerService<THandler>(
-    IServiceProvider services, string log, string name, LogConsumerOptions options, ConsumerRun run) : BackgroundService
+    IServiceProvider services, string log, string name, LogConsumerOptions options, IWorkTurns turns, ConsumerRun run)
+    : BackgroundService
     where THandler : class, ILogHandler
 {
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    // A consumer that stops before a switchover commits its position, so the other region repeats no record.
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
+        turns.RunAsync(log, ConsumeAsync, stoppingToken);
+
+    private async Task ConsumeAsync(CancellationToken stoppingToken)
     {
         while (!stoppingToken.IsCancellationRequested)
         {
@@ -28,6 +33,10 @@ internal sealed class LogConsumerService<THandler>(
                 }
 
                 await run(HandleAsync, stoppingToken).ConfigureAwait(false);
+                return;
+            }
+            catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
+            {
                 return;
             }
             catch (Exception error)

@@ -36,7 +36,8 @@ public static class LogConsumerServiceCollectionExtensions
             IReplicatedLog source = Find(provider, log);
             LogConsumerOptions options = Register(provider, source.Name, name, configure, deadLetterLog);
             return new LogConsumerService<THandler>(
-                provider, source.Name, name, options, source.CreateConsumer(name, options).RunAsync);
+                provider, source.Name, name, options, WorkTurns.Of<IReplicatedLog>(provider, source.Name),
+                source.CreateConsumer(name, options).RunAsync);
         });
     }
 
@@ -68,7 +69,8 @@ public static class LogConsumerServiceCollectionExtensions
                     $"AddPartitionedLogConsumer cannot tell which cluster has log '{log}'. Register either a node or a "
                     + "client, or call PartitionedLog.CreateConsumer yourself.");
             LogConsumerOptions options = Register(provider, log, name, configure, deadLetterLog).ValidatedCopy();
-            return new LogConsumerService<THandler>(provider, log, name, options, async (handler, stop) =>
+            IWorkTurns turns = WorkTurns.OfPartitions(provider);
+            return new LogConsumerService<THandler>(provider, log, name, options, turns, async (handler, stop) =>
                 await (await open(log, stop).ConfigureAwait(false)).CreateConsumer(name, options)
                     .RunAsync((_, record, token) => handler(record, token), stop).ConfigureAwait(false));
         });

@@ -20,11 +20,14 @@ internal sealed class SingletonJobService(
     /// <summary>Gets whether the store records the first success, after which no instance runs the work.</summary>
     public bool RunsOnce { get; init; }
 
+    public IWorkTurns Turns { get; init; } = WorkTurns.Always;
+
     public string Name => name;
 
     private string DoneKey => $"{LibraryKeys.Seeded}/{name}";
 
-    protected override Task ExecuteAsync(CancellationToken stoppingToken) => RunAsync(stoppingToken);
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
+        Turns.RunAsync(store.Name, RunAsync, stoppingToken);
 
     public async Task RunAsync(CancellationToken stoppingToken)
     {
@@ -60,7 +63,7 @@ internal sealed class SingletonJobService(
     {
         try
         {
-            return RunsOnce && ExecuteTask is not { IsCompleted: true }
+            return RunsOnce && ExecuteTask is not { IsCompleted: true } && !Turns.IsStandby(store.Name)
                 && !await HasMarkAsync(token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is ReplicationException or ArgumentException)

@@ -47,11 +47,16 @@ public static class SingletonJobServiceCollectionExtensions
         }
 
         services.TryAddScoped<TJob>();
-        services.AddKeyedSingleton(name, (provider, _) => new SingletonJobService(
-            Find(services, provider, store, name), name, (held, token) => RunAsync<TJob>(provider, held, token),
-            provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Jobs") ?? NullLogger.Instance)
+        services.AddKeyedSingleton(name, (provider, _) =>
         {
-            RunsOnce = runsOnce,
+            IKeyValueStore locks = Find(services, provider, store, name);
+            return new SingletonJobService(
+                locks, name, (held, token) => RunAsync<TJob>(provider, held, token),
+                provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Jobs") ?? NullLogger.Instance)
+            {
+                RunsOnce = runsOnce,
+                Turns = WorkTurns.Of<IKeyValueStore>(provider, locks.Name),
+            };
         });
         services.AddSingleton(provider => provider.GetRequiredKeyedService<SingletonJobService>(name));
         return services.AddSingleton<IHostedService>(

@@ -1,0 +1,33 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Replication.Lifetime;
+
+namespace Replication.Standby;
+
+/// <summary>Tells a load balancer which region writes: the node is ready, and its cluster is the primary.</summary>
+internal sealed class PrimaryHealthCheck(ReplicationNode node, IEnumerable<SingletonJobService> jobs) : IHealthCheck
+{
+    private const string Name = "replication-primary";
+
+    private readonly NodeHealthCheck _readiness = new(node, jobs, isReadiness: true);
+
+    /// <summary>Adds the check, unless it is there.</summary>
+    public static void AddTo(HealthCheckServiceOptions options)
+    {
+        if (options.Registrations.All(known => known.Name != Name))
+        {
+            options.Registrations.Add(new(Name, Create, failureStatus: null, tags: ["primary"]));
+        }
+
+        static PrimaryHealthCheck Create(IServiceProvider provider) =>
+            new(provider.GetRequiredService<ReplicationNode>(), provider.GetServices<SingletonJobService>());
+    }
+
+    public Task<HealthCheckResult> CheckHealthAsync(
+        HealthCheckContext context, CancellationToken cancellationToken = default) =>
+        node is { IsStarted: true, AcceptsWrites: false }
+            ? Task.FromResult(new HealthCheckResult(
+                context.Registration.FailureStatus,
+                "This cluster does not accept writes now. 'replication standby status' gives its role."))
+            : _readiness.CheckHealthAsync(context, cancellationToken);
+}
