@@ -55,6 +55,7 @@ public static class ReplicationServiceCollectionExtensions
         services.AddHealthChecks()
             .AddTypeActivatedCheck<NodeHealthCheck>("replication-live", null, tags: ["live"], args: false)
             .AddTypeActivatedCheck<NodeHealthCheck>("replication-ready", null, tags: ["ready"], args: true);
+        QuietHealthChecks.AddTo(services);
         services.AddOptions<HealthCheckServiceOptions>().Configure<IServiceProvider>((checks, provider) =>
         {
             // An endpoint without a filter runs every check, and must not start to fail on a standby unasked.

@@ -7,7 +7,10 @@ namespace Replication.Standby;
 /// <summary>Tells a load balancer which region writes: the node is ready, and its cluster is the primary.</summary>
 internal sealed class PrimaryHealthCheck(ReplicationNode node, IEnumerable<SingletonJobService> jobs) : IHealthCheck
 {
-    private const string Name = "replication-primary";
+    public const string Name = "replication-primary";
+
+    public const string Refusal =
+        "This cluster does not accept writes now. 'replication standby status' gives its role.";
 
     private readonly NodeHealthCheck _readiness = new(node, jobs, isReadiness: true);
 
@@ -23,11 +26,10 @@ internal sealed class PrimaryHealthCheck(ReplicationNode node, IEnumerable<Singl
             new(provider.GetRequiredService<ReplicationNode>(), provider.GetServices<SingletonJobService>());
     }
 
+    public static bool Refuses(ReplicationNode node) => node is { IsStarted: true, AcceptsWrites: false };
+
     public Task<HealthCheckResult> CheckHealthAsync(
-        HealthCheckContext context, CancellationToken cancellationToken = default) =>
-        node is { IsStarted: true, AcceptsWrites: false }
-            ? Task.FromResult(new HealthCheckResult(
-                context.Registration.FailureStatus,
-                "This cluster does not accept writes now. 'replication standby status' gives its role."))
-            : _readiness.CheckHealthAsync(context, cancellationToken);
+        HealthCheckContext context, CancellationToken cancellationToken = default) => Refuses(node)
+        ? Task.FromResult(new HealthCheckResult(context.Registration.FailureStatus, Refusal))
+        : _readiness.CheckHealthAsync(context, cancellationToken);
 }

@@ -39,9 +39,11 @@ public sealed class HandoverTests : Regions
         Assert.Equal(["east mailed 1", "west mailed 2"], Seen.Where(line => line.Contains("mailed")));
         Assert.Single(Seen, "east reports");
 
-        // The warnings of an empty node, of a port without a policy and of plain keys are expected.
-        Assert.All(new[] { east, west }, app => Assert.DoesNotContain(
-            Get<LoggedEvents>(app).Problems, problem => problem.Id is (>= 3739 and <= 3791) or (>= 4030 and <= 4033)));
+        // These are the failures of relays and jobs. A consumer may warn once while its log takes the new role.
+        Assert.DoesNotContain(
+            Get<LoggedEvents>(east).Problems.Concat(Get<LoggedEvents>(west).Problems),
+            problem => problem.Id is 3746 or 3790 or 4031 or 4032);
+        Assert.DoesNotContain(Get<LoggedEvents>(east).Problems, problem => problem.Text.Contains("accept writes"));
     }
 
     [Fact]
