@@ -1,9 +1,7 @@
 using Replication.Geo;
 using Replication.Geo.Shell;
-using Replication.Geo.State;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Cluster.Standby.Shell;
 

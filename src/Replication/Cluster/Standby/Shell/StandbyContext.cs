@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Replication.Diagnostics;
 using Replication.Errors;
-using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Groups.Shell;
