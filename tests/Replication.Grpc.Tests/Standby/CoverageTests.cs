@@ -217,5 +217,12 @@ public sealed class CoverageTests : RegionsTest
         await West.Store().PutAsync("later", "1");
 
         await UntilAsync(async () => await North.ReadCopyAsync("later") == "1");
+
+        // The first region is gone for good.
+        await North.FollowAsync(West, standby => standby with { ReplacesStandby = true });
+        await West.PutCopiedAsync("last");
+        await North.SwitchOverAsync();
+        Assert.Equal("1", await North.Store().GetStringAsync("last"));
+        Assert.Equal("standby", Assert.Single((await West.Host.Links("kv").GetStatusAsync()).Links).Name);
     }
 }

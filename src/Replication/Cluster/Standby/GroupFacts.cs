@@ -103,15 +103,19 @@ internal sealed class ClusterFacts
     public int Jobs { get; init; }
 
     /// <summary>Gets the names of all stores' and logs' groups.</summary>
-    public IEnumerable<string> Names =>
-        Stores.Where(store => store.Kind != GroupKind.StateMachine).SelectMany(store => store.Groups);
+    public string[] Names => field ??=
+    [
+        .. Stores.Where(store => store.Kind != GroupKind.StateMachine).SelectMany(store => store.Groups)
+            .Order(StringComparer.Ordinal),
+    ];
 
     public long[] Stamps => [.. Groups.Select(group => group.Stamp)];
 
     public GroupFacts? Find(string group) => _groups.GetValueOrDefault(group);
 
     /// <summary>Tells whether the cluster has a group, whether or not its leader replied.</summary>
-    public bool Lists(string group) => Find(group) is not null || Names.Contains(group);
+    public bool Lists(string group) =>
+        Find(group) is not null || Array.BinarySearch(Names, group, StringComparer.Ordinal) >= 0;
 
     /// <summary>Completes the entries of a reply to a request that had these <see cref="Stamps"/>.</summary>
     public IEnumerable<GroupFacts> Resolve(IEnumerable<GroupEntry> entries)

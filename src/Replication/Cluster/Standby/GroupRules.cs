@@ -247,6 +247,13 @@ internal static class GroupRules
     private static GroupStep? Readdress(StandbyRecord cluster, GroupView group, Link link)
     {
         GeoState state = group.Head.Geo;
+        if (Array.Find(state.Links, other => !other.IsManaged && Leads(other, cluster)) is { } former
+            && former.Name != state.SourceName)
+        {
+            // The other cluster was a follower before it took the standby's place.
+            return Set(state.Without(former));
+        }
+
         Link next = StandbyRules.IsSame(link.Peer, cluster.Peer)
             || (cluster.IsFollower && link.Peer.ClusterId != cluster.Peer!.ClusterId)
                 ? link

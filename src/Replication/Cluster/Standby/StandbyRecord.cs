@@ -73,9 +73,10 @@ internal sealed record StandbyRecord(long Version, long Pair, GeoRole Role, long
     [JsonIgnore]
     public bool IsSource => Role is GeoRole.Primary or GeoRole.Draining;
 
-    public bool Excludes(string group) => Excluded.Contains(PartitionName.StoreOf(group));
+    public bool Excludes(string group) => Excluded.Length > 0 && Excluded.Contains(PartitionName.StoreOf(group));
 
-    public bool Awaits(string group) => Array.Exists(Awaited, store => store.Name == PartitionName.StoreOf(group));
+    public bool Awaits(string group) =>
+        Awaited.Length > 0 && PartitionName.StoreOf(group) is var name && Array.Exists(Awaited, s => s.Name == name);
 
     public ClusterRole ToRole() => new(Role, Epoch, IsPaired ? Peer : null)
     {

@@ -30,10 +30,7 @@ internal sealed class HostStandby
     {
         for (Task changed = _catalogChanged.Next(); !_node.IsReady; changed = _catalogChanged.Next())
         {
-            // The recorded level follows the catalog in another loop.
-            await changed.WaitAsync(StandbyContext.Interval / 4, stopping)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            stopping.ThrowIfCancellationRequested();
+            await changed.WaitAsync(stopping).ConfigureAwait(false);
         }
 
         await Agent.RunAsync(stopping).ConfigureAwait(false);

@@ -34,7 +34,7 @@ internal sealed class HostStandbyNode(
 
     /// <summary>Gets whether the cluster has the level for a record, and this node holds data.</summary>
     public bool IsReady => host.Groups.Catalog is { Client.IsWitness: false }
-        && host.Groups.Level.Recorded.Allows(Feature.StandbyClusters);
+        && placement.View.Catalog.Level.Allows(Feature.StandbyClusters);
 
     public GroupClient Catalog => host.Groups.Catalog!.Client;
 
@@ -104,7 +104,7 @@ internal sealed class HostStandbyNode(
             host.Groups.Catalog?.Client.ThrowIfUnreadable();
         }
 
-        if (host.Groups.Catalog is null || !placement.View.Catalog.Level.Allows(Feature.StandbyClusters))
+        if (!IsReady)
         {
             throw new LinkException(
                 LinkError.Incompatible,
