@@ -50,6 +50,7 @@ case ${1:-} in
         ;;
     load) need etcd:etcd-server && run Load "${@:2}" ;;
     catch-up) need etcd:etcd-server && run Load "$@" ;;
+    standby) run Load "$@" ;;
     scale) run Embedded "$@" ;;
     crash-restart)
         # Precompiled but not native: a startup hook measures the collector's pauses.
@@ -60,7 +61,7 @@ case ${1:-} in
     micro) run Benchmarks "${@:2}" ;;
     allocations) run Benchmarks "$@" ;;
     *)
-        echo "Usage: $0 page|load|catch-up|scale|crash-restart|engine|micro|allocations [OPTION...]" >&2
+        echo "Usage: $0 page|load|catch-up|standby|scale|crash-restart|engine|micro|allocations [OPTION...]" >&2
         exit 2
         ;;
 esac

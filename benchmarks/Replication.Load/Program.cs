@@ -5,11 +5,13 @@ using KvProcesses.Workloads;
 using Replication.Load;
 using Replication.Load.Page;
 using Replication.Load.Scenarios;
+using Replication.Load.Standby;
 using Replication.Tooling;
 
 RootCommand command = LoadOptions.Define();
 command.SetAction(line => RunAsync(LoadOptions.From(line)));
 command.Add(CatchUpBenchmark.Define());
+command.Add(StandbyBenchmark.Define());
 command.Add(PageCommand.Define());
 command.Add(PartProcess.Define());
 return CommandRunner.Run(command, args);

@@ -9,6 +9,18 @@ internal sealed class DelayInjector(InjectedDelays delays) : IDisposable
 
     public SlowDisk Disk { get; } = new(delays.Flush, delays.Read);
 
+    /// <summary>Gets how many delayed connections are open.</summary>
+    public int Connections
+    {
+        get
+        {
+            lock (_proxies)
+            {
+                return _proxies.Values.Sum(proxy => proxy.Connections);
+            }
+        }
+    }
+
     /// <summary>Gets the address that a node advertises to the others.</summary>
     public Uri ForPeers(Uri node) => Through(node, delays.Peer);
 

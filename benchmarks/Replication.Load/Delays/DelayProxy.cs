@@ -16,6 +16,7 @@ internal sealed class DelayProxy : IDisposable
     private readonly int _targetPort;
     private readonly double _oneWay;
     private readonly Task _accepting;
+    private int _connections;
 
     public DelayProxy(int targetPort, double roundTripMilliseconds)
     {
@@ -30,6 +31,9 @@ internal sealed class DelayProxy : IDisposable
     }
 
     public int Port => ((IPEndPoint)_listener.LocalEndpoint).Port;
+
+    /// <summary>Gets how many connections are open.</summary>
+    public int Connections => Volatile.Read(ref _connections);
 
     public void Dispose()
     {
@@ -56,10 +60,17 @@ internal sealed class DelayProxy : IDisposable
         server.Connect(IPAddress.Loopback, _targetPort);
         Task up = PreciseWait.OnThread(() => Carry(client, server));
         Task down = PreciseWait.OnThread(() => Carry(server, client));
-
-        // An error in either direction closes both sockets.
-        await await Task.WhenAny(up, down);
-        await Task.WhenAll(up, down);
+        Interlocked.Increment(ref _connections);
+        try
+        {
+            // An error in either direction closes both sockets.
+            await await Task.WhenAny(up, down);
+            await Task.WhenAll(up, down);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _connections);
+        }
     }
 
     private void Carry(Socket from, Socket to)

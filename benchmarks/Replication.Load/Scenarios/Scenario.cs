@@ -17,7 +17,8 @@ internal static class Scenario
     public static Command Define(string name, string description, Func<ParseResult, string[], Task> measure)
     {
         Command command = new(name, description) { LoadOptions.SystemsOption() };
-        command.SetAction(line => RunAsync(line, measure));
+        command.SetAction(
+            line => RunAsync(() => measure(line, LoadOptions.SystemsOf(line.GetRequiredValue<string>("--systems")))));
         return command;
     }
 
@@ -60,16 +61,17 @@ internal static class Scenario
         }));
     }
 
-    private static async Task<int> RunAsync(ParseResult line, Func<ParseResult, string[], Task> measure)
+    /// <summary>Runs a measurement, and returns the exit code.</summary>
+    public static async Task<int> RunAsync(Func<Task> measure)
     {
         CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
         try
         {
-            await measure(line, LoadOptions.SystemsOf(line.GetRequiredValue<string>("--systems")));
+            await measure();
             return 0;
         }
         catch (Exception e) when (e is NodeStartException or InvalidOperationException or TimeoutException
-            or Win32Exception or OperationCanceledException)
+            or Win32Exception or OperationCanceledException or Errors.ReplicationException)
         {
             await Console.Error.WriteLineAsync($"A system could not be run: {e.Message}");
             return 3;
