@@ -57,6 +57,9 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         // BackupMonthTests simulates the schedule, over days instead of seconds.
         nameof(ReplicaHostOptions.Backup),
 
+        // The simulated operator pairs clusters by commands.
+        nameof(ReplicaHostOptions.Standby),
+
         // A preset for timeouts that the simulator varies one by one.
         nameof(ReplicaHostOptions.Timing),
 
@@ -210,7 +213,9 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         >= Probe.AcknowledgedByAll and <= Probe.TentativeLost => config.Subject == SubjectKind.History,
         Probe.SnapshotInstalledWhileSeeding => config is { Subject: SubjectKind.Geo, PaddingBytes: > 0 },
         Probe.StandbyKeptOnlyCopy or Probe.SwitchoverCalledOff => config.HasLinkMishaps,
-        >= Probe.RegionCut and <= Probe.DivergenceCompacted => config.Subject == SubjectKind.Geo,
+        >= Probe.RegionCut and <= Probe.DivergenceCompacted =>
+            config is { Subject: SubjectKind.Geo, HasStandbyCluster: false },
+        >= Probe.ClusterSwitchedOver and <= Probe.SiteLostWithinSwitchover => config.HasStandbyCluster,
         Probe.VoterReplaced => config is { SelfHealing: SelfHealingMode.On, Spares: > 0 }
             && faults.Contains(FaultKind.Wipe),
         Probe.HealingDryRun => config.SelfHealing == SelfHealingMode.DryRun,

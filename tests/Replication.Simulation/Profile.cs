@@ -99,6 +99,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("declarations", PlacementProfile.DrawDeclarations), 1),
         (new("etcd", GeoProfile.DrawEtcd), 1),
         (new("mishaps", GeoProfile.DrawMishaps), 1),
+        (new("standby", GeoProfile.DrawStandby), 1),
     ];
 
     /// <summary>Gets the default mix.</summary>

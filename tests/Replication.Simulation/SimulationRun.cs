@@ -23,6 +23,8 @@ internal sealed class SimulationRun : ClusterRun
         SimulationCase run, Action<string>? trace = null, RunRecording? recording = null) => run.Config.Subject switch
         {
             SubjectKind.Geo when run.Config.HasLinkMishaps => Isolate(() => MishapRun.Execute(run, trace, recording)),
+            SubjectKind.Geo when run.Config.HasStandbyCluster =>
+                Isolate(() => StandbyRun.Execute(run, trace, recording)),
             SubjectKind.Geo => Isolate(() => GeoRun.Execute(run, trace, recording)),
             SubjectKind.Mesh => Isolate(() => MeshRun.Execute(run, trace, recording)),
             SubjectKind.Recovery => Isolate(() => LostNodesRun.Execute(run, trace)),

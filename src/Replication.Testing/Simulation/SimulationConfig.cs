@@ -23,7 +23,7 @@ internal sealed record SimulationConfig
     /// <summary>Gets how many nodes vote, 1 to 7.</summary>
     public int Nodes { get; init; } = 5;
 
-    /// <summary>Gets how many groups every node hosts over its one log, 1 to 3. Each has its own keys; one at a
+    /// <summary>Gets how many groups every node hosts over its one log, 1 to 5. Each has its own keys; one at a
     /// time is busy, the others are nearly idle.</summary>
     public int Groups { get; init; } = 1;
 
@@ -71,6 +71,9 @@ internal sealed record SimulationConfig
 
     /// <summary>Gets whether linked clusters are rolled back, restored, unlinked and wrongly promoted.</summary>
     public bool HasLinkMishaps { get; init; }
+
+    /// <summary>Gets whether linked clusters are a primary and its standby cluster, with several groups.</summary>
+    public bool HasStandbyCluster { get; init; }
 
     /// <summary>Gets what the nodes replicate.</summary>
     public SubjectKind Subject { get; init; }

@@ -15,6 +15,8 @@ public sealed class GeoScenarios
     [InlineData("geo", 7)]
     [InlineData("mishaps", 11)]
     [InlineData("mishaps", 27051180)]
+    [InlineData("standby", 2)]
+    [InlineData("standby", 7)]
     [InlineData("etcd", 1)]
     [InlineData("etcd", 7)]
     [InlineData("mesh", 1)]

@@ -10,8 +10,11 @@ using Replication.Testing.Simulation.Workloads;
 
 namespace Replication.Simulation.Links;
 
+/// <summary>A write, with its position, or a linearizable read. The time is in nanoseconds.</summary>
+internal sealed record ServedCall(SiteNode Node, int Group, long StartedAt, StorePosition? Write);
+
 /// <summary>Writes and reads at both ends of a link, and records a history for <see cref="GeoCheck"/>.</summary>
-internal sealed class GeoClients(GeoWorld world)
+internal sealed class GeoClients(GeoWorld world, int store = 0, string link = GeoWorld.Link)
 {
     private const int ChangingKeys = 12;
 
@@ -20,6 +23,9 @@ internal sealed class GeoClients(GeoWorld world)
     private readonly OperationRecorder _history = new(world.Timeline);
     private readonly HashSet<(Site Site, long Id)> _reports = [];
 
+    /// <summary>Occurs when a node acknowledges a write, or serves a linearizable read.</summary>
+    public event Action<ServedCall>? Served;
+
     public IReadOnlyList<OperationRecord> Records => _history.Records;
 
     /// <summary>Gets when the newest acknowledged GeoAcked write began.</summary>
@@ -27,7 +33,7 @@ internal sealed class GeoClients(GeoWorld world)
 
     private IEnumerable<(Site Site, DivergenceReport Report)> UnreadReports =>
         from site in world.Ends
-        from report in site.State.Reports
+        from report in site.Groups[store].State.Reports
         where !_reports.Contains((site, report.Id))
         select (site, report);
 
@@ -90,7 +96,7 @@ internal sealed class GeoClients(GeoWorld world)
                 : TxnOperation.Put(other, value, world.Random.Chance(0.2) ? TimeSpan.FromSeconds(1) : null));
         }
 
-        CommitOptions options = new() { Durability = isGeoAcked ? WriteDurability.GeoAcked(GeoWorld.Link) : default };
+        CommitOptions options = new() { Durability = isGeoAcked ? WriteDurability.GeoAcked(link) : default };
         Record(node, "write", CommitAsync, GeoValues.Write(key, isGeoAcked));
 
         async Task<HistoryValue?> CommitAsync()
@@ -102,23 +108,39 @@ internal sealed class GeoClients(GeoWorld world)
             }
 
             LastGeoAckedAt = Math.Max(LastGeoAckedAt, isGeoAcked ? start : 0);
+            Served?.Invoke(new(node, store, start, result.Position));
             return GeoValues.Position(result.Position);
         }
     }
 
-    public void Read(SiteNode node, string name, Site site, ReadConsistency level) => Record(
-        node,
-        name,
-        async () => GeoValues.State(await node.Store.ReadRangeAsync(Written, level).ConfigureAwait(false)),
-        key: HistoryValue.FromText(site.Name));
+    public void Read(SiteNode node, string name, Site site, ReadConsistency level)
+    {
+        long start = world.Timeline.Now;
+        Record(node, name, ReadAsync, key: HistoryValue.FromText(site.Name));
+
+        async Task<HistoryValue?> ReadAsync()
+        {
+            KeyValuePage page = await node.Store.ReadRangeAsync(Written, level).ConfigureAwait(false);
+            if (page.Level == ReadLevel.Linearizable)
+            {
+                Served?.Invoke(new(node, store, start, Write: null));
+            }
+
+            return GeoValues.State(page);
+        }
+    }
 
     /// <summary>Starts to read the divergence reports that the history lacks. Returns whether it has them all.
     /// </summary>
     public bool ReadReports()
     {
-        foreach ((Site site, DivergenceReport report) in UnreadReports.Where(each => each.Site.Leader is not null))
+        foreach ((Site site, DivergenceReport report) in UnreadReports)
         {
-            SiteNode node = site.Leader!;
+            if (site.Groups[store].Leader is not { } node)
+            {
+                continue;
+            }
+
             Record(node, "report", async () =>
             {
                 List<DivergentChange> changes =

@@ -71,6 +71,26 @@ internal static class GeoProfile
         OperationsPerSecond = 12,
     };
 
+    /// <summary>Draws a <see cref="StandbyRun"/>: a catalog and two to four stores in each cluster.</summary>
+    public static SimulationConfig DrawStandby(ulong seed)
+    {
+        RandomStream random = new(seed, RandomPurpose.Knobs, 27);
+        SimulationConfig config = Draw(seed);
+        return config with
+        {
+            HasStandbyCluster = true,
+            Groups = random.Chance(0.7) ? 3 : (int)random.Between(4, 5),
+            Nodes = random.Chance(0.5) ? 3 : 1,
+            PaddingBytes = 0,
+            SafetyMilliseconds = 35_000,
+            OperationsPerSecond = 8,
+            CheckpointLogBytes = 4 * config.CheckpointLogBytes,
+            LogBytesMax = 4 * config.LogBytesMax,
+            FaultIntervalMilliseconds = random.Between(6_000, 20_000),
+            Faults = config.Faults | FaultClasses.Partitions | FaultClasses.Transfers,
+        };
+    }
+
     public static FailoverMode ModeOf(ulong seed) =>
         seed % 7 == 0 ? FailoverMode.None : seed % 2 == 0 ? FailoverMode.Arbiter : FailoverMode.Forced;
 }

@@ -34,6 +34,7 @@ internal sealed class GeoWorld
         {
             // An arbiter is a store, also for a log.
             Subject = mode == FailoverMode.Arbiter ? SubjectKind.Geo : run.Config.Subject,
+            Groups = 1,
             Nodes = Random.Chance(0.3) ? run.Config.Nodes : 1,
             FaultIntervalMilliseconds = 2 * run.Config.FaultIntervalMilliseconds,
         };
@@ -84,7 +85,10 @@ internal sealed class GeoWorld
 
     public LinkDefinition Definition { get; }
 
-    public Site? Find(GeoRole role) => Ends.FirstOrDefault(site => site.State.Role == role);
+    public Site? Find(GeoRole role, int group = 0) =>
+        Ends.FirstOrDefault(site => site.Groups[group].State.Role == role);
+
+    public Site OtherEnd(Site site) => site == East ? West : East;
 
     /// <summary>Advances time, at most until a condition holds, and returns whether it does.</summary>
     public bool RunFor(long milliseconds, Func<bool>? condition = null) =>

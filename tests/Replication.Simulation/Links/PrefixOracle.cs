@@ -13,7 +13,7 @@ internal sealed class PrefixOracle
     /// <summary>The prefix of those keys. It sorts before all others of the workload.</summary>
     public const char Prefix = 'c';
 
-    private readonly Dictionary<(long History, long Revision), ulong> _digests = [];
+    private readonly Dictionary<(int Group, long History, long Revision), ulong> _digests = [];
 
     public void Published(Site site, GroupReplica replica, SiteNode node, GroupHead head)
     {
@@ -30,8 +30,8 @@ internal sealed class PrefixOracle
             hash.Add(StateHash.Of(state.RecordOf(row).Value.Span));
         }
 
-        replica.OracleReads += replica.TableReads - reads;
-        (long, long) position = (head.HistoryId, head.Revision);
+        replica.Process.OracleReads += replica.TableReads - reads;
+        (int, long, long) position = (replica.Of.Index, head.HistoryId, head.Revision);
         if (!_digests.TryAdd(position, hash.Value) && _digests[position] != hash.Value)
         {
             site.Cluster.Violate(

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Replication.Cluster.Standby;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
@@ -20,12 +21,12 @@ internal sealed class SimulatedLinkTransport(GeoWorld world, Site home, NodeProc
     public async ValueTask<ReadOnlyMemory<byte>> CallAsync(
         ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken)
     {
-        LinkCall kind = LinkMessage.Decode(request).Call;
-        Exchange call = Open(cluster, kind == LinkCall.Drain ? GeoFaults.StallDrain(world) : 0, ServeAsync);
+        LinkCall? kind = group == StandbyMessage.Group ? null : LinkMessage.Decode(request).Call;
+        Exchange call = Open(cluster, group, kind == LinkCall.Drain ? GeoFaults.StallDrain(world) : 0, ServeAsync);
         if (world.Network.DrawLateness() is { } lateness)
         {
             home.Cluster.Probes.Reached(Probe.LinkCallRepeated);
-            Open(cluster, lateness, ServeAsync).IsClosed = true;
+            Open(cluster, group, lateness, ServeAsync).IsClosed = true;
         }
 
         long sentAt = world.Timeline.Now;
@@ -37,8 +38,9 @@ internal sealed class SimulatedLinkTransport(GeoWorld world, Site home, NodeProc
 
         return reply;
 
-        async Task ServeAsync(SiteNode server, Exchange exchange) => Send(exchange, new Reply(
-            await server.Links.Server.CallAsync(request, Caller, cancellationToken).ConfigureAwait(false)));
+        async Task ServeAsync(SiteNode server, Exchange exchange) => Send(exchange, new Reply(await (kind is null
+            ? exchange.Peer.Standby!.NodeOf(server).Agent.CallAsync(request, Caller, cancellationToken)
+            : server.Links.Server.CallAsync(request, Caller, cancellationToken)).ConfigureAwait(false)));
     }
 
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
@@ -48,7 +50,7 @@ internal sealed class SimulatedLinkTransport(GeoWorld world, Site home, NodeProc
         Func<long, bool> admits,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        Exchange stream = Open(cluster, 0, (server, exchange) => ServeStreamAsync(server, exchange, request));
+        Exchange stream = Open(cluster, group, 0, (server, exchange) => ServeStreamAsync(server, exchange, request));
         try
         {
             while (await ReceiveAsync(stream).ConfigureAwait(false) is { IsEmpty: false } message
@@ -81,9 +83,11 @@ internal sealed class SimulatedLinkTransport(GeoWorld world, Site home, NodeProc
         Send(exchange, default);
     }
 
-    private Exchange Open(ClusterAddress cluster, long lateness, Func<SiteNode, Exchange, Task> serve)
+    private Exchange Open(ClusterAddress cluster, string group, long lateness, Func<SiteNode, Exchange, Task> serve)
     {
-        Exchange exchange = new(world.Sites.First(site => site.Address.ClusterId == cluster.ClusterId));
+        // Messages for a whole cluster go to its first group, which stands in for the catalog.
+        Site peer = world.Sites.First(site => site.Address.ClusterId == cluster.ClusterId);
+        Exchange exchange = new(peer.Groups.FirstOrDefault(each => each.Name == group) ?? peer.Groups[0]);
         if (world.Network.DelayOf(home, exchange.Peer, isReply: false) is { } delay)
         {
             SimulatedCallback.After(home.Cluster, lateness + delay, () => Deliver(exchange, serve));
@@ -94,7 +98,7 @@ internal sealed class SimulatedLinkTransport(GeoWorld world, Site home, NodeProc
 
     private void Deliver(Exchange exchange, Func<SiteNode, Exchange, Task> serve)
     {
-        if (exchange.Peer.Pick(leaderChance: 0.8) is not { } server)
+        if (exchange.Group.Pick(leaderChance: 0.8) is not { } server)
         {
             Send(exchange, new Reply(default, "The connection was refused."));
             return;
@@ -148,9 +152,11 @@ internal sealed class SimulatedLinkTransport(GeoWorld world, Site home, NodeProc
     // Empty bytes without an error end a stream.
     private readonly record struct Reply(ReadOnlyMemory<byte> Bytes, string? Error = null);
 
-    private sealed class Exchange(Site peer)
+    private sealed class Exchange(SiteGroup group)
     {
-        public Site Peer => peer;
+        public SiteGroup Group => group;
+
+        public Site Peer => group.Site;
 
         public Queue<Reply> Replies { get; } = new();
 

@@ -12,7 +12,6 @@ using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
-using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Simulation.Links;
@@ -21,20 +20,16 @@ namespace Replication.Simulation.Links;
 internal sealed class Site
 {
     private readonly GeoWorld _world;
-    private readonly SiteNode?[] _nodes;
     private readonly Action<string>? _trace;
 
     public Site(GeoWorld world, string name, SimulationCase run, Action<string>? trace, RunRecording? recording)
     {
         (_world, Name) = (world, name);
-        _nodes = new SiteNode?[run.Config.Nodes];
+        Groups = [.. Enumerable.Range(0, run.Config.Groups).Select(at => new SiteGroup(world, this, at, run.Config))];
         Address = new([new Uri($"http://{name}")], new Guid(name[0], 0, 0, 0, 0, 0, 0, 0, 0, 0, 1));
         _trace = trace is null ? null : line => trace($"{name,-7}{line}");
         Cluster = NewCluster(run, recording, startsWithData: false);
     }
-
-    /// <summary>Occurs when a node has published a state.</summary>
-    public event Action<GroupReplica, SiteNode, GroupHead>? Published;
 
     public string Name { get; }
 
@@ -45,19 +40,19 @@ internal sealed class Site
     /// <summary>Gets when the disks were last replaced; 0 if never.</summary>
     public long ReplacedAt { get; private set; }
 
-    /// <summary>Gets the newest link state that any node has applied.</summary>
-    public GeoState State { get; private set; } = GeoState.None;
+    /// <summary>Gets the groups. The members below stand for the first, which most runs have alone.</summary>
+    public IReadOnlyList<SiteGroup> Groups { get; }
 
-    /// <summary>Gets the live nodes. A node whose start failed has no replica, and is left out.</summary>
-    public IEnumerable<SiteNode> Running =>
-        _nodes.OfType<SiteNode>().Where(node => !node.Process.IsGone && node.Process.Replicas.Find(0) is not null);
+    public GeoState State => Groups[0].State;
 
-    public SiteNode? Leader => Cluster.Groups[0].Leader is { } leader ? _nodes[leader.Number - 1] : null;
+    public IEnumerable<SiteNode> Running => Groups[0].Running;
 
-    /// <summary>Picks the leader with some probability, otherwise any node; null if that is down.</summary>
-    public SiteNode? Pick(double leaderChance) => _world.Random.Chance(leaderChance) && Leader is { } leader ? leader
-        : _nodes[_world.Random.Below(_nodes.Length)] is { Process.IsGone: false } node ? node
-        : null;
+    public SiteNode? Leader => Groups[0].Leader;
+
+    /// <summary>Gets or sets what makes the site one end of a standby cluster; null for none.</summary>
+    public StandbySite? Standby { get; set; }
+
+    public SiteNode? Pick(double leaderChance) => Groups[0].Pick(leaderChance);
 
     /// <summary>Gets what a snapshot of all volumes would hold.</summary>
     public SimulatedDisk[] TakeImages() => [.. Cluster.Nodes.Select(node => node.Disk.DurableImage())];
@@ -73,8 +68,8 @@ internal sealed class Site
             node.GiveUp();
         }
 
-        Array.Clear(_nodes);
-        (State, ReplacedAt) = (GeoState.None, old.Now);
+        Groups[0].Forget();
+        ReplacedAt = old.Now;
         SimulationCase run = new(old.Config, FaultPlan.None);
         Cluster = NewCluster(run, recording: null, startsWithData: disks is not null);
         Cluster.Probes.Add(old.Probes);
@@ -91,10 +86,7 @@ internal sealed class Site
         }
     }
 
-    public override string ToString() => $"{Name}: " + string.Join(
-        "; ", Running.Select(node => node.Links.Status).Select(status =>
-            $"{status.Role} in epoch {status.Epoch} at revision {status.Revision} "
-            + string.Concat(status.Links.Select(link => link.Error))));
+    public override string ToString() => $"{Name}: {Groups[0]}";
 
     private SimulatedCluster NewCluster(SimulationCase run, RunRecording? recording, bool startsWithData) => new(
         run,
@@ -120,72 +112,17 @@ internal sealed class Site
 
     private void Attach(GroupReplica replica, KeyValueStore store, KvStateMachine machine)
     {
-        LinkedGroup links = store.AttachLinks(EnvironmentOf(replica.Process), CancellationToken.None)!;
-        machine.Published += Register(replica, new(replica.Process, machine, links) { Store = store });
+        LinkEnvironment environment = EnvironmentOf(replica.Process);
+        LinkedGroup links = store.AttachLinks(Standby?.Join(replica, environment) ?? environment, default)!;
+        SiteNode node = new(replica.Process, machine, links) { Store = store };
+        machine.Published += Groups[replica.Of.Index].Register(replica, node);
         links.Published();
+        Standby?.Opened(replica, node);
     }
 
     private void Attach(GroupReplica replica, ReplicatedLog log, LogStateMachine machine, LinkedGroup links)
     {
-        machine.Published += Register(replica, new(replica.Process, machine, links) { Log = log });
+        machine.Published += Groups[0].Register(replica, new(replica.Process, machine, links) { Log = log });
         links.Published();
-    }
-
-    // Returns what the node must call after each publication.
-    private Action Register(GroupReplica replica, SiteNode node)
-    {
-        _nodes[node.Process.Node.Number - 1] = node;
-        GroupHead? last = null;
-        return () =>
-        {
-            replica.Waits.Wake();
-            if (node.Head is { } head)
-            {
-                Observe(replica, node, last, head);
-                Published?.Invoke(replica, node, head);
-                last = head;
-            }
-        };
-    }
-
-    private void Observe(GroupReplica replica, SiteNode node, GroupHead? last, GroupHead head)
-    {
-        if (node.IsStore && head.HasData && (head.Revision != last?.Revision || head.HistoryId != last.HistoryId))
-        {
-            _world.Prefixes.Published(this, replica, node, head);
-        }
-
-        if (last is { Progress.Seed: null } && head is { Geo.Role: GeoRole.Standby, HasData: true, Progress.Seed: { } })
-        {
-            Cluster.Probes.Reached(Probe.StandbyReseeded);
-        }
-
-        if (head.Geo.Version <= State.Version)
-        {
-            return;
-        }
-
-        Probe? change = (State.Role, head.Geo.Role) switch
-        {
-            (GeoRole.Draining, GeoRole.Standby) => Probe.SwitchedOver,
-            (GeoRole.Draining, GeoRole.Primary) when head.Geo.Epoch == State.Epoch => Probe.SwitchoverCalledOff,
-            (GeoRole.Standby, GeoRole.Fenced) when head.Geo.StoppedAfter is not null => Probe.StandbyKeptOnlyCopy,
-            (GeoRole.Primary, GeoRole.Fenced) => Probe.PrimaryFenced,
-            (GeoRole.Fenced, GeoRole.Standby) => Probe.FailedBack,
-            (GeoRole.Standby, GeoRole.Primary) when _world.Mode == FailoverMode.Forced
-                && _world.Find(GeoRole.Primary)?.Leader is not null => Probe.FailedOverFromLivePrimary,
-            _ => null,
-        };
-        State = head.Geo;
-        Cluster.Write($"link state {State.Version}: {State.Role} in epoch {State.Epoch} at revision {head.Revision}");
-        if (change is { } probe)
-        {
-            Cluster.Probes.Reached(probe);
-        }
-
-        if (State.Role == GeoRole.Fenced && _world.Mode == FailoverMode.None)
-        {
-            Cluster.Violate("geo-switchover", $"{Name} is fenced, although there was no failover");
-        }
     }
 }

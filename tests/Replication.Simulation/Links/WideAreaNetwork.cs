@@ -16,6 +16,9 @@ internal sealed class WideAreaNetwork(RandomStream random, bool isNarrow)
 
     public List<RegionCut> Cuts { get; } = [];
 
+    /// <summary>Gets the sites that are cut off from all others.</summary>
+    public List<Site> Isolated { get; } = [];
+
     /// <summary>Gets or sets the probability, for each of them, of a loss, a long delay and a duplicate.</summary>
     public double FaultRate { get; set; }
 
@@ -36,7 +39,8 @@ internal sealed class WideAreaNetwork(RandomStream random, bool isNarrow)
             return null;
         }
 
-        return random.Chance(FaultRate) ? null : _latency + random.Exponential(_latency / 10) + (DrawLateness() ?? 0);
+        return Isolated.Contains(from) || Isolated.Contains(to) || random.Chance(FaultRate) ? null
+            : _latency + random.Exponential(_latency / 10) + (DrawLateness() ?? 0);
     }
 
     /// <summary>Draws a long delay at the fault rate; otherwise null.</summary>

@@ -86,10 +86,7 @@ internal sealed class GroupReplica
     public SimulatedWorker Worker { get; }
 
     /// <summary>Gets how often its engine has read a table file, other than for an oracle.</summary>
-    public long TableReads => (_tables?.Store.Folder.Cache.OpenFiles.Reads ?? 0) - OracleReads;
-
-    /// <summary>Gets or sets the reads of oracles, which may look at the state within a turn.</summary>
-    public long OracleReads { get; set; }
+    public long TableReads => _tables?.Store.Folder.Cache.OpenFiles.Reads - Process.OracleReads ?? 0;
 
     /// <summary>Gets whether the machine or its engine counts as supplied by the application.</summary>
     public bool IsUserCode { get; }

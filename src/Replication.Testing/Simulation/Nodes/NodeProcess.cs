@@ -127,6 +127,9 @@ internal sealed class NodeProcess : ITransport
         }
     }
 
+    /// <summary>Gets or sets the table reads of oracles, which may look at the state within a turn.</summary>
+    public long OracleReads { get; set; }
+
     /// <summary>Gets or sets the error that stopped the process; null while it is well.</summary>
     public Exception? Fault { get; set; }
 

@@ -78,6 +78,9 @@ internal sealed partial class SimulatedNode : SimulationActor
     /// <summary>Gets a value indicating whether the node can never start again: its disk is lost or damaged.</summary>
     public bool IsLost { get; private set; }
 
+    /// <summary>Gets or sets whether the node ignores requests to start, because its whole site is down.</summary>
+    public bool IsHeldDown { get; set; }
+
     /// <summary>Gets how often faults of this node did something.</summary>
     public FaultStrikes Strikes { get; } = new();
 
@@ -264,7 +267,8 @@ internal sealed partial class SimulatedNode : SimulationActor
     {
         if (due.Kind == StartKind)
         {
-            if (due.Argument == Boots && !IsAlive && !IsLost && Cluster.Deployments?.IsAway(Number) != true)
+            if (due.Argument == Boots && !IsAlive && !IsLost && !IsHeldDown
+                && Cluster.Deployments?.IsAway(Number) != true)
             {
                 Start();
             }

@@ -15,6 +15,12 @@ internal sealed class SimulatedWaits(NodeProcess process)
         _waits.Add((signal, done));
         SimulatedCallback.After(
             process, node.Clock.TrueTime(node.Clock.Now(now) + timeout) - now, () => done.TrySetResult());
+        if (node.Cluster.Config.HasStandbyCluster)
+        {
+            // Its agents also raise signals between publications.
+            _ = signal.ContinueWith(_ => Wake(), default, TaskContinuationOptions.None, InlineScheduler.Instance);
+        }
+
         Wake();
         return done.Task;
     }
@@ -31,5 +37,16 @@ internal sealed class SimulatedWaits(NodeProcess process)
         }
 
         _waits.RemoveAll(wait => wait.Signal.IsCompleted || wait.Done.Task.IsCompleted);
+    }
+
+    private sealed class InlineScheduler : TaskScheduler
+    {
+        public static InlineScheduler Instance { get; } = new();
+
+        protected override void QueueTask(Task task) => TryExecuteTask(task);
+
+        protected override bool TryExecuteTaskInline(Task task, bool taskWasPreviouslyQueued) => false;
+
+        protected override IEnumerable<Task> GetScheduledTasks() => [];
     }
 }

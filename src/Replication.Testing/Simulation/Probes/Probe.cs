@@ -449,4 +449,46 @@ internal enum Probe
 
     /// <summary>A stamped entry neither executed nor got a result.</summary>
     StampRefused,
+
+    /// <summary>A standby cluster became the primary in a switchover.</summary>
+    ClusterSwitchedOver,
+
+    /// <summary>A draining cluster resumed as the primary.</summary>
+    ClusterSwitchoverCalledOff,
+
+    /// <summary>A standby cluster replaced a primary that still ran, with an arbiter's grant.</summary>
+    ClusterFailedOverWithLease,
+
+    /// <summary>A standby cluster replaced a primary that still ran, without an arbiter.</summary>
+    ClusterFailedOverUnguarded,
+
+    /// <summary>A cluster was promoted on the operator's word that the primary is stopped.</summary>
+    StoppedPrimaryReplaced,
+
+    /// <summary>A replaced cluster became the standby.</summary>
+    ClusterFailedBack,
+
+    /// <summary>A standby's catalog got a new leader between a claim and its promotion.</summary>
+    ClaimInherited,
+
+    /// <summary>A standby cluster was armed again under new terms of its arbiter.</summary>
+    ArbiterTermsReplaced,
+
+    /// <summary>A standby cluster created a store that was declared after it.</summary>
+    LateStoreCopied,
+
+    /// <summary>A cluster was promoted while it had no complete copy of a store.</summary>
+    PromotedWithoutCopy,
+
+    /// <summary>Writes resumed in time after a healthy primary was lost.</summary>
+    PrimarySiteLost,
+
+    /// <summary>Writes went on for longer than a lease without the standby.</summary>
+    StandbySiteLost,
+
+    /// <summary>Writes went on for longer than a lease without the arbiter.</summary>
+    ArbiterSiteLost,
+
+    /// <summary>Writes resumed in time after a site was lost during a switchover.</summary>
+    SiteLostWithinSwitchover,
 }

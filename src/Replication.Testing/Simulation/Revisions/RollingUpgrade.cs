@@ -28,15 +28,15 @@ internal sealed class RollingUpgrade : SimulationActor
     public bool Holds(SimulatedNode node) =>
         _cluster.Config.Seed % 4 == 3 && node.Boots == 0
         && _cluster.Config is { HasEtcdClients: false, IsPlaced: false, HasTightDisks: false }
-        && _cluster.Config is { HasStampingClients: false, HasLinkMishaps: false };
+        && _cluster.Config is { HasStampingClients: false, HasLinkMishaps: false, HasStandbyCluster: false };
 
     /// <summary>Gets what a starting replica knows of the cluster's level. A third of the seeds never has the record,
     /// a third has it as soon as all nodes agree, and in the rest a node learns of it when it restarts.</summary>
     public NodeLevel LevelOf(SimulatedNode node)
     {
         SimulationConfig config = _cluster.Config;
-        ulong mode =
-            config.HasTightDisks || config.HasStampingClients || config.HasLinkMishaps ? 1 : config.Seed / 4 % 3;
+        bool needsNewest = config.HasLinkMishaps || config.HasStandbyCluster;
+        ulong mode = config.HasTightDisks || config.HasStampingClients || needsNewest ? 1 : config.Seed / 4 % 3;
         if (mode == 0 || (mode == 2 && node.Boots == 0)
             || _cluster.Nodes.Any(each => !HasEnabled(each.Number) || Holds(each)))
         {
@@ -46,8 +46,7 @@ internal sealed class RollingUpgrade : SimulationActor
         _hasRecord = true;
 
         // Some clusters stay at release 0.4, so that links join different levels.
-        ClusterLevel level =
-            config.Seed / 12 % 4 == 3 && !config.HasLinkMishaps ? ClusterLevel.Record : FormatLevels.Newest;
+        ClusterLevel level = config.Seed / 12 % 4 == 3 && !needsNewest ? ClusterLevel.Record : FormatLevels.Newest;
         return new() { Promised = level, Recorded = level };
     }
 

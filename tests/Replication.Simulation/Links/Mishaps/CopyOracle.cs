@@ -23,7 +23,7 @@ internal sealed class CopyOracle
         _world = world;
         foreach (Site site in world.Ends)
         {
-            site.Published += (replica, node, head) => Published(site, replica, node, head);
+            site.Groups[0].Published += (replica, node, head) => Published(site, replica, node, head);
         }
     }
 
@@ -41,7 +41,7 @@ internal sealed class CopyOracle
 
     public void Acknowledge(Site site, string key, long startedAt, long epoch, bool isGeoAcked)
     {
-        Site other = OtherEnd(site);
+        Site other = _world.OtherEnd(site);
         if (isGeoAcked && other.ReplacedAt < startedAt && !KeysOf(other).Contains(key))
         {
             site.Cluster.Violate("geo-acked", $"{site.Name} confirms {key}, which {other.Name} lacks");
@@ -61,7 +61,8 @@ internal sealed class CopyOracle
     public void CheckRpo(Site site, SiteNode node)
     {
         GeoStatus status = node.Links.Status;
-        (Site source, Site copy) = status.Role == GeoRole.Primary ? (site, OtherEnd(site)) : (OtherEnd(site), site);
+        Site other = _world.OtherEnd(site);
+        (Site source, Site copy) = status.Role == GeoRole.Primary ? (site, other) : (other, site);
 
         // A primary cannot know of its standby's new disks before it has asked again.
         if (status.Links is not [{ Rpo: { } rpo }] || !_copies.TryGetValue(copy, out Copy? held)
@@ -89,8 +90,6 @@ internal sealed class CopyOracle
 
     private bool IsSettled(Site copy, SiteNode asker) =>
         _world.AnsweredProbes.GetValueOrDefault(asker.Process) > copy.ReplacedAt;
-
-    private Site OtherEnd(Site site) => site == _world.East ? _world.West : _world.East;
 
     private void Published(Site site, GroupReplica replica, SiteNode node, GroupHead head)
     {
@@ -122,7 +121,7 @@ internal sealed class CopyOracle
             Reported += lost.Count;
         }
 
-        replica.OracleReads += replica.TableReads - reads;
+        replica.Process.OracleReads += replica.TableReads - reads;
         _copies[site] = new(site.Cluster, state.Id.Index.Value, head, keys);
     }
 

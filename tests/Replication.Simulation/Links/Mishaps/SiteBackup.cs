@@ -28,7 +28,7 @@ internal sealed class SiteBackup
         using MemoryStream bytes = new();
         using IKeyValueSnapshot state = node.Machine.RevisionEngine!.CaptureSnapshot();
         KeyValueStateForm.Write(bytes, KeyValueStateKind.Store, state);
-        replica.OracleReads += replica.TableReads - reads;
+        replica.Process.OracleReads += replica.TableReads - reads;
         (_state, _id) = (bytes.ToArray(), new(state.Id.Term.Next(), new(state.Id.Index.Value + 1_000)));
     }
 

@@ -1,0 +1,165 @@
+using System.Text;
+using System.Text.Json;
+using Replication.Cluster.Standby;
+using Replication.Cluster.Standby.Shell;
+using Replication.Errors;
+using Replication.Geo.Shell;
+using Replication.Geo.State;
+using Replication.Groups.Shell;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+using Replication.Testing.Simulation.Nodes;
+
+namespace Replication.Simulation.Links;
+
+/// <summary>What a node knows of its catalog.</summary>
+internal sealed record CatalogCopy(long Revision, StandbyRecord? Record, ListedStore[] Stores);
+
+/// <summary>One process of a site, as its production agent sees it. The first group stands in for the catalog: it
+/// is a store with a key for the record, and one for each store that was created later.</summary>
+internal sealed class SimulatedStandbyNode : IStandbyNode
+{
+    private const string RecordKey = "record";
+    private const string VersionKey = "version";
+    private const string StorePrefix = "store/";
+
+    private readonly StandbySite _site;
+    private readonly GroupReplica _replica;
+    private readonly List<LinkedGroup> _groups = [];
+    private SiteNode? _catalog;
+
+    public SimulatedStandbyNode(StandbySite site, GroupReplica replica, LinkEnvironment environment, CatalogCopy saved)
+    {
+        (_site, _replica, Copy) = (site, replica, saved);
+        Environment = environment with { Cluster = new() };
+        Catalog = new SimulatedGroupClient(replica);
+        Agent = new(this);
+    }
+
+    public StandbyAgent Agent { get; }
+
+    public NodeProcess Process => _replica.Process;
+
+    public CatalogCopy Copy { get; private set; }
+
+    public NodeId Id => new(Process.Node.Number);
+
+    public LinkEnvironment Environment { get; }
+
+    public GroupClient Catalog { get; }
+
+    public StandbyRecord? Record => Copy.Record;
+
+    // Every group runs from the start, but an agent sees only those that are listed.
+    public IEnumerable<LinkedGroup> Groups => _groups.Where(group => Lists(group.Replica.Group.Name));
+
+    public ListedStore[] Stores => Copy.Stores;
+
+    public IEnumerable<NodeId> Peers => _site.Running.Where(node => node != this).Select(node => node.Id);
+
+    public NodeList Addresses => new([.. _site.Site.Address.Endpoints], []);
+
+    public bool IsFull => false;
+
+    public bool Lists(string store) => Array.Exists(Stores, each => each.Name == store);
+
+    public void Add(GroupReplica replica, SiteNode node)
+    {
+        if (replica != _replica)
+        {
+            _groups.Add(node.Links);
+            return;
+        }
+
+        _catalog = node;
+        node.Machine.Published += ReadCatalog;
+        _ = Environment.Spawn(() => Agent.RunAsync(CancellationToken.None));
+    }
+
+    public async ValueTask CatchUpAsync(CancellationToken cancellationToken)
+    {
+        await Catalog.ReadIndexAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
+        ReadCatalog();
+    }
+
+    public ValueTask<bool> TrySetAsync(StandbyRecord record, CancellationToken cancellationToken) => CommitAsync(
+        new KeyValueTransaction()
+            .If(record.Version == 1
+                ? TxnCondition.Absent(VersionKey)
+                : TxnCondition.Value(VersionKey, TxnComparison.Equal, $"{record.Version - 1}"))
+            .Then(
+                TxnOperation.Put(VersionKey, $"{record.Version}"),
+                TxnOperation.Put(
+                    RecordKey, JsonSerializer.SerializeToUtf8Bytes(record, StandbyJson.Default.StandbyRecord))),
+        cancellationToken);
+
+    public string? RefusalOf(ListedStore store) => null;
+
+    public Task CreateAsync(ListedStore store, CancellationToken cancellationToken) => CommitAsync(
+        new KeyValueTransaction().Then(TxnOperation.Put(StorePrefix + store.Name, "")), cancellationToken).AsTask();
+
+    public async ValueTask<ReadOnlyMemory<byte>> AskAsync(
+        NodeId node, ReadOnlyMemory<byte> request, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        TaskCompletionSource<byte[]> reply = new();
+        if (_site.Running.FirstOrDefault(each => each.Id == node) is { } server)
+        {
+            _site.Send(this, server, () => _ = server.Environment.Spawn(async () =>
+            {
+                byte[] bytes = await server.Agent.ServeNodeAsync(request, cancellationToken).ConfigureAwait(false);
+                _site.Send(server, this, () => reply.SetResult(bytes));
+            }));
+        }
+
+        await Catalog.WaitAsync(reply.Task, timeout, cancellationToken).ConfigureAwait(false);
+        return reply.Task.IsCompleted
+            ? await reply.Task.ConfigureAwait(false)
+            : throw new QuorumUnavailableException($"Node {node} did not reply.", RejectReason.NoQuorum, node);
+    }
+
+    private async ValueTask<bool> CommitAsync(KeyValueTransaction change, CancellationToken cancellationToken)
+    {
+        TransactionResult result =
+            await _catalog!.Store.CommitAsync(change, new(), cancellationToken).ConfigureAwait(false);
+        if (result.Outcome != WriteOutcome.Committed)
+        {
+            throw new QuorumUnavailableException(
+                $"The catalog could not commit ({result.Outcome}).", RejectReason.NoQuorum, result.Leader);
+        }
+
+        await CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        return result.Succeeded;
+    }
+
+    private void ReadCatalog()
+    {
+        if (_catalog!.Head is not { } head || head.Revision <= Copy.Revision)
+        {
+            return;
+        }
+
+        long reads = _replica.TableReads;
+        (StandbyRecord? record, ListedStore[] stores) = (Record, Stores);
+        using var state = (EngineSnapshot)_catalog.Machine.RevisionEngine!.CaptureSnapshot();
+        foreach (Row row in state.Rows(KeySpace.User, default, default))
+        {
+            string key = Encoding.UTF8.GetString(row.Key.Span);
+            if (key == RecordKey && row.Revisions.Mod > Copy.Revision)
+            {
+                record = JsonSerializer.Deserialize(state.RecordOf(row).Value.Span, StandbyJson.Default.StandbyRecord);
+            }
+            else if (key.StartsWith(StorePrefix, StringComparison.Ordinal) && !Lists(key[StorePrefix.Length..]))
+            {
+                stores = [.. stores, StandbySite.ListingOf(key[StorePrefix.Length..])];
+            }
+        }
+
+        _replica.Process.OracleReads += _replica.TableReads - reads;
+        Copy = new(head.Revision, record, stores);
+        _site.Applied(this);
+        Agent.Refresh();
+    }
+}
