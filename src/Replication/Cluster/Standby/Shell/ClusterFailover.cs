@@ -72,7 +72,7 @@ internal sealed class ClusterFailover(
         }
 
         // Asking makes a new leader start its assumed promise.
-        Instant promisedAt = promises.Last;
+        Instant promisedUntil = promises.EndOf(terms.LeaseDuration);
         if (!context.IsLeader)
         {
             (_readAt, _expiredAt) = (null, null);
@@ -86,7 +86,7 @@ internal sealed class ClusterFailover(
             await WatchAsync(record, cancellationToken).ConfigureAwait(false);
 
             // Nothing can happen before the promise ends.
-            return promisedAt + terms.LeaseDuration - context.Now > 2 * StandbyContext.Interval
+            return promisedUntil - context.Now > 2 * StandbyContext.Interval
                 ? StandbyContext.Interval
                 : Poll;
         }
@@ -98,7 +98,7 @@ internal sealed class ClusterFailover(
         StandbyChecks.WrongState($"The primary has not renewed its lease, but automatic failover waits: {reason}");
 
     private bool IsLeaseOver(StandbyRecord record, ArbiterClaim owner) =>
-        owner.IsExpired == true && context.Now >= promises.Last + record.Terms.Arbiter!.LeaseDuration;
+        owner.IsExpired == true && context.Now >= promises.EndOf(record.Terms.Arbiter!.LeaseDuration);
 
     // Such a primary needs a new epoch. A lost peer contests nothing.
     private async Task<bool> IsContestedAsync(StandbyRecord record, StandbyMessage request, CancellationToken token)

@@ -10,8 +10,8 @@ internal sealed class Promises(StandbyContext context)
     private Term _term;
     private Instant _last;
 
-    /// <summary>Gets when the last promise was requested, at the latest. A new leader assumes one from now.</summary>
-    public Instant Last => Note(isPromise: false).At;
+    /// <summary>Gets when the last promise ends, at the latest. A new leader assumes one from now.</summary>
+    public Instant EndOf(TimeSpan lease) => EndOf(Note(isPromise: false).At, lease);
 
     /// <summary>Promises, if this node's quorum confirms that it leads and that the record allows it.</summary>
     public async Task<bool> TryGiveAsync(StandbyMessage request, CancellationToken cancellationToken)
@@ -30,8 +30,12 @@ internal sealed class Promises(StandbyContext context)
     public async Task<bool> HaveEndedAsync(TimeSpan lease, CancellationToken cancellationToken)
     {
         (Term term, Instant last) = Note(isPromise: false);
-        return context.Now >= last + lease && await LeadsAsync(term, cancellationToken).ConfigureAwait(false);
+        return context.Now >= EndOf(last, lease) && await LeadsAsync(term, cancellationToken).ConfigureAwait(false);
     }
+
+    // The primary allows for its own slow clock, and this node for a fast one.
+    private Instant EndOf(Instant promisedAt, TimeSpan lease) =>
+        promisedAt + (lease * (1 + context.Environment.ClockDrift));
 
     private (Term Term, Instant At) Note(bool isPromise)
     {
