@@ -35,7 +35,8 @@ internal sealed record StandbyRecord(long Version, long Pair, GeoRole Role, long
 
     public StandbyTerms Terms { get; init; } = StandbyTerms.None;
 
-    /// <summary>Gets whether the standby may take over by itself under these terms.</summary>
+    /// <summary>Gets whether a standby may take over by itself under these terms. A primary is armed before its
+    /// standby, and then serves no group without a lease.</summary>
     public bool IsArmed { get; init; }
 
     public string[] Excluded { get; init; } = [];

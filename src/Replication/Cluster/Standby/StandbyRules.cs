@@ -40,10 +40,6 @@ internal static class StandbyRules
         {
             next = WithTerms(next, peer.Terms);
         }
-        else if (next.IsSource && !next.IsArmed && peer.IsArmed && peer.Terms.Id == own.Terms.Id)
-        {
-            next = next with { IsArmed = true };
-        }
 
         return message.Nodes is { } nodes && Follow(own.Peer!, nodes) is var moved && moved != own.Peer
             ? next with { Peer = moved }
@@ -89,6 +85,7 @@ internal static class StandbyRules
         Role = GeoRole.Primary,
         Epoch = epoch,
         Promotion = how,
+        IsArmed = own.Terms.Arbiter is not null,
         Attempt = 0,
         Abandoned = Math.Max(own.Abandoned, Math.Max(own.Attempt, how.Attempt)),
         Claim = null,
@@ -121,14 +118,14 @@ internal static class StandbyRules
             _ => false,
         });
 
-    /// <summary>Tells whether a standby may start to fail over by itself: each linked group of the primary refuses a
-    /// node with an older lease, and has a copy here.</summary>
+    /// <summary>Tells whether a standby may start to fail over by itself: each group of the primary refuses a node
+    /// with an older lease, and has a copy here. Later groups find the primary armed.</summary>
     public static bool MayArm(StandbyRecord own, StandbyRecord peer, ClusterFacts primary, ClusterFacts standby) =>
         own is { Role: GeoRole.Standby, IsFollower: false, IsFailingBack: false, Terms.Arbiter: not null }
-        && peer is { Role: GeoRole.Primary, IsPaired: true } && peer.Terms.Id == own.Terms.Id
+        && peer is { Role: GeoRole.Primary, IsPaired: true, IsArmed: true } && peer.Terms.Id == own.Terms.Id
         && primary.Names.Where(name => !own.Excludes(name)).All(name => primary.Find(name) switch
         {
-            null => false,
+            null or { Link: null, Problem: null } => false,
             { Link: null } or { HasData: false } => true,
             { LeaseTerms: var terms } => terms == own.Terms.Number
                 && (standby.Find(name) is { Link: not null, HasData: true } or { IsEmpty: false, Link: null }

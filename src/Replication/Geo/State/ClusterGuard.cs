@@ -19,7 +19,7 @@ internal sealed record ClusterRole(GeoRole? Role, long Epoch, ClusterAddress? Pe
 
     public bool HasArbiter { get; init; }
 
-    /// <summary>Gets whether the standby may take over by itself.</summary>
+    /// <summary>Gets whether every group needs a lease, also one that does not say so yet.</summary>
     public bool IsArmed { get; init; }
 
     /// <summary>Gets whether this is a further standby, whose links the primary does not manage.</summary>
@@ -63,8 +63,8 @@ internal sealed class ClusterGuard
         (Volatile.Read(ref _grant) is { } grant && grant.Terms >= terms && now < grant.Until)
         || (_role is { HasArbiter: false } role && role.Terms >= terms);
 
-    public bool HasLease(string store, GeoState state, Instant now) => state.ClusterEpoch > 0
-        ? state.LeaseTerms == 0 || HasLease(state.LeaseTerms, now)
+    public bool HasLease(string store, GeoState state, Instant now) => state.LeaseTerms > 0
+        ? HasLease(state.LeaseTerms, now)
         : _role is not { IsArmed: true } role || IsOutside(role, store, state) || HasLease(role.Terms, now);
 
     /// <summary>Tells whether a group that is a primary itself may act as one in this cluster.</summary>

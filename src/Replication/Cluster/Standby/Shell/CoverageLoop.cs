@@ -30,7 +30,8 @@ internal sealed class CoverageLoop(
                 ? last
                 : null;
         StandbyRecord next = Review(record, own, view?.Facts);
-        if (view is not null && !next.IsArmed && StandbyRules.MayArm(next, view.Record, view.Facts, own)
+        if (!next.IsArmed
+            && (view is null ? IsLeased(next, own) : StandbyRules.MayArm(next, view.Record, view.Facts, own))
             && await IsKnownAsync(record, cancellationToken).ConfigureAwait(false))
         {
             next = next with { IsArmed = true };
@@ -63,6 +64,13 @@ internal sealed class CoverageLoop(
             ? StandbyContext.Interval
             : StandbyContext.Interval / 4;
     }
+
+    // A group takes the terms once its nodes have their leases, so arming the primary then stops no writes.
+    private bool IsLeased(StandbyRecord record, ClusterFacts own) =>
+        record is { Role: GeoRole.Primary, Terms: { Arbiter: not null, Number: var terms } }
+        && context.Environment.Cluster.HasLease(terms, context.Now)
+        && own.Groups.All(group => group.LeaseTerms == terms || record.Excludes(group.Name)
+            || group is { HasData: false } or { Link: null, Problem: not null });
 
     private StandbyRecord Review(StandbyRecord record, ClusterFacts own, ClusterFacts? primary)
     {

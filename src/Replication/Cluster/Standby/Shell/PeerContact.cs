@@ -149,12 +149,16 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
 
         ClusterFacts facts = await survey.RunAsync(cancellationToken, request.Confirms).ConfigureAwait(false);
         HashSet<long> known = [.. request.Known];
-        long hash = HashOf(facts.Stores);
-        return Signed(StandbyMessage.Reply) with
+
+        // The list must have every store that was created before the record began to drain, or was armed.
+        StandbyMessage reply = Signed(StandbyMessage.Reply);
+        ListedStore[] stores = context.Node.Stores;
+        long hash = HashOf(stores);
+        return reply with
         {
             Entries = [.. facts.Groups.Select(group => GroupEntry.Of(group, known))],
             StoresHash = hash,
-            Stores = hash == request.StoresHash ? null : facts.Stores,
+            Stores = hash == request.StoresHash ? null : stores,
         };
     }
 
