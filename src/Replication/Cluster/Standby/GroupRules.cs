@@ -177,6 +177,9 @@ internal static class GroupRules
 
             // A group that a successor has fenced waits until the cluster hears of that successor too.
             { Role: GeoRole.Fenced } when !isOutdated => null,
+
+            // So does one that has a successor's epoch, because its promotion would fence that successor's group.
+            _ when state.Epoch > cluster.Epoch && !(group.Other?.State.Epoch >= state.Epoch) => null,
             _ when state.SourceName == link.Name && group.Head.HasData => new(
                 GroupAction.Promote,
                 LinkRules.Promote(state, Math.Max(cluster.Epoch, state.Epoch + 1)) with
