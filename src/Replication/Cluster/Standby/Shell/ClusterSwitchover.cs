@@ -187,6 +187,13 @@ internal sealed class ClusterSwitchover(
             return;
         }
 
+        if (primary.Record.Terms.Id != record.Terms.Id)
+        {
+            // The primary could still call the attempt off at its former arbiter.
+            await contact.BeatAsync(cancellationToken).ConfigureAwait(false);
+            return;
+        }
+
         long epoch = record.Epoch + 1;
         bool isGranted = record.Terms.Arbiter is null || arbiter.IsOwn(
             await arbiter.ClaimAsync(record.Terms, ArbiterStep.Inherit, epoch, cancellationToken, attempt)
