@@ -104,7 +104,6 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
         }
 
         // The former standby must not be able to take over. Its lease at the arbiter goes, and so do its promises.
-        LinkArbiter? third = definition.Arbiter ?? record.Terms.Arbiter;
         if (replaces && record.Terms.Arbiter is not null)
         {
             await ReleaseAsync(record, cancellationToken).ConfigureAwait(false);
@@ -123,7 +122,10 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
             Excluded = excluded,
             ExclusionsVersion = record.ExclusionsVersion + (excluded.SequenceEqual(record.Excluded) ? 0 : 1),
         };
-        if ((replaces && third is not null) || !IsSame(third, record.Terms.Arbiter))
+
+        // A standby that joins again may be armed under the present terms, so only it can change them.
+        LinkArbiter? third = definition.Arbiter ?? record.Terms.Arbiter;
+        if (replaces ? third is not null : !record.IsPaired && !IsSame(third, record.Terms.Arbiter))
         {
             next = StandbyRules.WithTerms(next, new(record.Terms.Number + 1, context.NextRandom(), third));
         }
@@ -266,6 +268,11 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
                     Abandoned = Math.Max(primary.Abandoned, isSamePair ? record.Abandoned : 0),
                     IsFailingBack = definition.DiscardDivergentWrites,
                 };
+                if (definition.Arbiter is { } third && !IsSame(third, next.Terms.Arbiter))
+                {
+                    next = StandbyRules.WithTerms(next, new(next.Terms.Number + 1, context.NextRandom(), third));
+                }
+
                 return next with { Awaited = [.. Coverage.Awaited(next, source.Facts, own)] };
             },
             cancellationToken).ConfigureAwait(false);
