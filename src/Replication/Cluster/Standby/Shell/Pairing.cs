@@ -254,6 +254,12 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
 
                 // Terms that this standby has changed, and attempts that it has abandoned, stay so.
                 bool isSamePair = record.IsPaired && record.Pair == primary.Pair;
+                if (isSamePair && record.Claim is not null)
+                {
+                    // The arbiter may already refuse the primary, which would then stay without a lease.
+                    throw StandbyChecks.WrongState("A failover to this cluster is under way. Wait until it has ended.");
+                }
+
                 StandbyRecord next = new(record.Version, primary.Pair, GeoRole.Standby, primary.Epoch)
                 {
                     Self = definition.Target,
@@ -273,7 +279,12 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
                     next = StandbyRules.WithTerms(next, new(next.Terms.Number + 1, context.NextRandom(), third));
                 }
 
-                return next with { Awaited = [.. Coverage.Awaited(next, source.Facts, own)] };
+                return next with
+                {
+                    IsArmed = isSamePair && record is { Role: GeoRole.Standby, IsArmed: true }
+                        && record.Terms.Id == next.Terms.Id,
+                    Awaited = [.. Coverage.Awaited(next, source.Facts, own)],
+                };
             },
             cancellationToken).ConfigureAwait(false);
     }
