@@ -13,6 +13,9 @@ internal sealed class NodeLease(StandbyContext context, PeerContact contact, Arb
     // An election must not cost a short lease.
     private static readonly TimeSpan QuorumGrace = TimeSpan.FromSeconds(3);
 
+    // A standby that hears of the next epoch before it has committed its promotion gives the switchover up.
+    private static readonly TimeSpan PromotionGrace = TimeSpan.FromSeconds(3);
+
     private volatile Confirmation? _quorum;
     private volatile Replacement? _replaced;
 
@@ -63,12 +66,16 @@ internal sealed class NodeLease(StandbyContext context, PeerContact contact, Arb
                 $"The arbiter has lost data, so only the standby keeps this cluster's lease. {ArbiterClient.Repair}");
         }
 
-        _replaced = new(record.Terms.Id, record.Epoch);
+        Replacement replaced = _replaced = IsReplaced(record) ? _replaced! : new(record.Terms.Id, record.Epoch, sentAt);
         if (record.Role == GeoRole.Draining && owner.Epoch == record.Epoch + 1
             && owner.Cluster == record.Peer!.ClusterId)
         {
             // The standby has inherited. If it is lost before it says so, this cluster must be able to take over.
-            await context.TrySetAsync(StandbyRules.Yield(record), cancellationToken).ConfigureAwait(false);
+            if (sentAt - replaced.Since >= PromotionGrace)
+            {
+                await context.TrySetAsync(StandbyRules.Yield(record), cancellationToken).ConfigureAwait(false);
+            }
+
             return PeriodOf(record);
         }
 
@@ -83,8 +90,7 @@ internal sealed class NodeLease(StandbyContext context, PeerContact contact, Arb
     public async Task<TimeSpan> AskPromiseAsync(StandbyRecord record, CancellationToken cancellationToken)
     {
         // Without the arbiter's lease for good, the cluster lets its promises end, and the standby takes over.
-        if (!await IsCurrentAsync(record, cancellationToken).ConfigureAwait(false)
-            || _replaced == new Replacement(record.Terms.Id, record.Epoch))
+        if (!await IsCurrentAsync(record, cancellationToken).ConfigureAwait(false) || IsReplaced(record))
         {
             return StandbyContext.Idle;
         }
@@ -104,6 +110,9 @@ internal sealed class NodeLease(StandbyContext context, PeerContact contact, Arb
         record is { IsPaired: true, IsSource: true, Terms.Arbiter: not null };
 
     private static TimeSpan PeriodOf(StandbyRecord record) => record.Terms.Arbiter!.LeaseDuration / RenewalsPerLease;
+
+    private bool IsReplaced(StandbyRecord record) =>
+        _replaced is { } replaced && (replaced.Terms, replaced.Epoch) == (record.Terms.Id, record.Epoch);
 
     private async Task<bool> IsCurrentAsync(StandbyRecord record, CancellationToken cancellationToken)
     {
@@ -131,5 +140,5 @@ internal sealed class NodeLease(StandbyContext context, PeerContact contact, Arb
 
     private sealed record Confirmation(Instant At);
 
-    private sealed record Replacement(long Terms, long Epoch);
+    private sealed record Replacement(long Terms, long Epoch, Instant Since);
 }
