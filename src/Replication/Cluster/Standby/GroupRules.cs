@@ -107,6 +107,12 @@ internal static class GroupRules
             return new(GroupAction.Attach, AsCopy(cluster, state, link, GeoRole.Standby));
         }
 
+        if (cluster.Role == GeoRole.Draining && state.Links is [] && group.IsEmpty())
+        {
+            // The standby may take over without having heard of it. It can then become a copy without a failback.
+            return null;
+        }
+
         // Clients prefer the higher epoch. It must not rise past a promotion over another link, which could not fence.
         long epoch = state.Links.Any(other => other.IsWhole) ? state.Epoch : Math.Max(state.Epoch, cluster.Epoch);
         return new(GroupAction.Set, state.With(link) with { Epoch = epoch, ClusterEpoch = cluster.Epoch });
