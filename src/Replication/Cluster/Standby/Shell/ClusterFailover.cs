@@ -66,9 +66,15 @@ internal sealed class ClusterFailover(
     /// <exception cref="LinkException">The primary has no lease, but this cluster may not replace it yet.</exception>
     public async Task<TimeSpan> RunAsync(StandbyRecord record, CancellationToken cancellationToken)
     {
-        if (record is not { IsPaired: true, IsSource: false, IsFollower: false, Terms.Arbiter: { } terms })
+        if (record is not { IsPaired: true, IsFollower: false, Terms.Arbiter: { } terms })
         {
             return StandbyContext.Idle;
+        }
+
+        if (record.IsSource)
+        {
+            await ReclaimAsync(record, cancellationToken).ConfigureAwait(false);
+            return StandbyContext.Interval;
         }
 
         // Asking makes a new leader start its assumed promise.
@@ -171,6 +177,27 @@ internal sealed class ClusterFailover(
         {
             await context.TrySetAsync(record with { Claim = null }, cancellationToken).ConfigureAwait(false);
         }
+    }
+
+    // A claim that was withdrawn may still have cost the primary its lease for good. An armed standby then takes over.
+    // Otherwise the primary claims a new epoch itself.
+    private async Task ReclaimAsync(StandbyRecord record, CancellationToken cancellationToken)
+    {
+        if (context.IsLeader && record.Role == GeoRole.Primary && StaysPassive(contact.View)
+            && !context.Environment.Cluster.HasLease(record.Terms.Number, context.Now)
+            && await arbiter.ReadAsync(record.Terms, cancellationToken).ConfigureAwait(false) is { } owner
+            && owner.Epoch >= record.Epoch && !arbiter.IsOwn(owner, record.Epoch)
+            && StaysPassive(await contact.BeatAsync(cancellationToken).ConfigureAwait(false)))
+        {
+            ClusterFacts own = await survey.RunAsync(cancellationToken).ConfigureAwait(false);
+            FailoverClaim claim = new(StandbyRules.FailoverEpoch(record, own, owner.Epoch), IsForced: true);
+            await context.TrySetAsync(
+                StandbyRules.Fence(record, record.Epoch) with { Claim = claim }, cancellationToken)
+                .ConfigureAwait(false);
+        }
+
+        static bool StaysPassive(PeerView? peer) => peer?.Record is { IsSource: false, Claim: null }
+            and not { Role: GeoRole.Standby, IsArmed: true, IsFailingBack: false };
     }
 
     // It reads the lease before it claims it, because a claim that an outage delays would find the lease ended.
