@@ -49,7 +49,8 @@ internal static class StandbyText
         var rows = status.Groups.GroupBy(group => listsAll ? group.Name : PartitionName.StoreOf(group.Name)).ToArray();
         var shown = rows.OrderByDescending(row => row.Any(LacksCopy))
             .ThenByDescending(row => row.Any(group => group is { State: CopyState.Copied, Problem: not null }))
-            .ThenByDescending(row => row.Max(group => group.Rpo))
+            .ThenByDescending(row => row.Max(group => (long?)group.Rpo?.TotalSeconds))
+            .ThenByDescending(row => row.Count())
             .Take(listsAll ? rows.Length : MaxRows).ToHashSet();
         if (rows.Length > 0)
         {

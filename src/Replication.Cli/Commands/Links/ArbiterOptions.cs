@@ -32,7 +32,8 @@ internal static class ArbiterOptions
         (string? store, TimeSpan? lease) = (parsed.GetValue(Store), parsed.GetValue(Lease));
         TimeSpan? lag = parsed.GetValue(MaxLag) ?? current?.MaxLag;
         lag = lag == Timeout.InfiniteTimeSpan ? null : lag;
-        if (cluster is null && store is null && lease is null && lag == current?.MaxLag)
+        bool changesLag = parsed.GetValue(MaxLag) is not null && (current is not null || lag is not null);
+        if (cluster is null && store is null && lease is null && !changesLag)
         {
             return null;
         }
