@@ -1,39 +1,33 @@
 namespace MultiRegion;
 
-/// <summary>Says where each acknowledged write ended up. Both its key and its value must match.</summary>
-internal sealed class Accounting(HashSet<(string Key, string Value)> divergence)
+/// <summary>Compares the primary's orders with its events, and with what the customers were told.</summary>
+/// <param name="Acknowledged">The orders that either region acknowledged.</param>
+/// <param name="Orders">The orders on the primary.</param>
+/// <param name="Events">The orders that have an event in the primary's log.</param>
+/// <param name="Reported">The orders in the failback's report; null once they have been imported.</param>
+internal sealed record Accounting(
+    HashSet<string> Acknowledged, HashSet<string> Orders, HashSet<string> Events, HashSet<string>? Reported)
 {
-    private readonly List<Row> _rows = [];
-
-    /// <param name="mayDiverge">False for writes that must survive a failover. No report excuses their loss.</param>
-    public void Add(string name, IEnumerable<Write> writes, HashSet<(string Key, string Value)> store, bool mayDiverge)
+    /// <summary>Prints the counts and the verdict, and returns whether all is well.</summary>
+    public bool Report(TextWriter output)
     {
-        (string, string)[] all = [.. writes.Select(write => (write.Key, write.Value))];
-        int reported = mayDiverge ? all.Count(write => !store.Contains(write) && divergence.Contains(write)) : 0;
-        _rows.Add(new(name, all.Length, all.Count(store.Contains), reported));
-    }
-
-    /// <summary>Prints the table and the verdict, and returns the exit code.</summary>
-    public int Report(TextWriter output)
-    {
-        Row total = new("Total", _rows.Sum(r => r.All), _rows.Sum(r => r.Present), _rows.Sum(r => r.Reported));
-        output.WriteLine($"{"Writes",-24}  Acknowledged  Present  In divergence report  Unaccounted for");
-        foreach (Row row in _rows.Append(total))
-        {
-            output.WriteLine($"{row.Name,-24}{row.All,14}{row.Present,9}{row.Reported,22}{row.Unaccounted,17}");
-        }
+        string[] lost = [.. Acknowledged.Except(Orders)];
+        int present = Acknowledged.Count - lost.Length;
+        int missing = lost.Except(Reported ?? []).Count();
+        int withoutEvent = Orders.Except(Events).Count();
+        int withoutOrder = Events.Except(Orders).Count();
+        output.WriteLine("Acknowledged  On the primary  In the report  Missing  Without event  Event without order");
+        output.WriteLine($"{Acknowledged.Count,12}{present,16}{lost.Length - missing,15}{missing,9}"
+            + $"{withoutEvent,15}{withoutOrder,21}");
 
         string? failure =
-            total.Unaccounted > 0 ? $"{total.Unaccounted} of the acknowledged writes cannot be accounted for."
-            : _rows.Find(row => row.Present == 0) is { } empty ? $"no write of '{empty.Name}' is present."
-            : total.Reported == 0 ? "no write diverged, so the run did not test the divergence report."
+            missing > 0 ? "an acknowledged order is missing."
+            : withoutEvent > 0 ? "an order lacks its event."
+            : withoutOrder > 0 ? "an event lacks its order."
+            : present == 0 ? "no order is on the primary."
+            : Reported is not null && lost.Length == 0 ? "no order was lost, so the run did not test the report."
             : null;
-        output.WriteLine(failure is null ? "OK: every acknowledged write is accounted for." : $"FAILED: {failure}");
-        return failure is null ? 0 : 1;
-    }
-
-    private sealed record Row(string Name, int All, int Present, int Reported)
-    {
-        public int Unaccounted => All - Present - Reported;
+        output.WriteLine(failure is null ? "OK: every order and event is accounted for." : $"FAILED: {failure}");
+        return failure is null;
     }
 }

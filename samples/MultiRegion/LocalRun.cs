@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net.NetworkInformation;
 
 namespace MultiRegion;
@@ -10,32 +9,24 @@ internal static class LocalRun
     {
         int port = FindFreePorts();
         Topology topology = new(Directory.CreateTempSubdirectory("multiregion-").FullName, port, InContainers: false);
-        using CancellationTokenSource stopWan = new();
-        Task wan = Task.CompletedTask;
-        List<Process> nodes = [];
+        using CancellationTokenSource stop = new();
+        List<Task> services = [];
         try
         {
-            Console.WriteLine($"Starting {Node.All.Length} nodes in {topology.Root}");
-            wan = new Wan(topology).RunAsync(stopWan.Token);
-            await Setup.RunAsync(topology);
-            nodes.AddRange(Node.All.Select(node =>
-                ReplicationTool.Start("run", "--config", topology.Settings(node), "--exit-with-input", "true")));
-            foreach ((Node node, Process process) in Node.All.Zip(nodes))
+            Console.WriteLine($"Starting three regions in {topology.Root}");
+            services.Add(new Wan(topology).RunAsync(stop.Token));
+            await Setup.RunAsync(topology, token);
+            foreach (Region region in Region.All)
             {
-                string line;
-                do
-                {
-                    line = await process.StandardOutput.ReadLineAsync(token)
-                        ?? throw new IOException($"Node {node.Name} did not start. Its error is above.");
-                }
-                while (!line.Contains("\"ready\"", StringComparison.Ordinal));
-                Console.WriteLine($"  Dashboard of {node.Name,-16}{topology.Dashboard(node)}");
+                services.Add(new Machine(topology, region).RunAsync(stop.Token));
+                Console.WriteLine($"  Dashboard of {region.Name,-6}{Topology.UrlOf(topology.Http(region), "http")}"
+                    + (region == Region.North ? "" : "/replication"));
             }
 
             int exitCode = await Scenario.RunAsync(topology, token);
             if (keepRunning)
             {
-                Console.WriteLine("The nodes and their dashboards keep running. Press Ctrl+C to stop them.");
+                Console.WriteLine("The regions keep running. Press Ctrl+C to stop them.");
                 await Task.Delay(Timeout.Infinite, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
@@ -43,16 +34,9 @@ internal static class LocalRun
         }
         finally
         {
-            foreach (Process node in nodes)
-            {
-                node.Kill();
-                await node.WaitForExitAsync(CancellationToken.None);
-                node.Dispose();
-            }
-
+            await stop.CancelAsync();
+            await Task.WhenAll(services);
             Directory.Delete(topology.Root, recursive: true);
-            await stopWan.CancelAsync();
-            await wan;
         }
     }
 

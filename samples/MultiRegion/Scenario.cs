@@ -1,174 +1,175 @@
 using System.Diagnostics;
-using System.Text;
+using System.Text.Json.Nodes;
 using Replication;
 using Replication.Geo;
 using Replication.Grpc;
-using Replication.Kv;
 
 namespace MultiRegion;
 
-/// <summary>Cuts off east under load, fails over, heals, fails back, and looks for every acknowledged write.</summary>
-internal sealed class Scenario : IDisposable
+/// <summary>Loses east under load, fails back, and looks for every order and event.</summary>
+internal sealed class Scenario(Topology topology, Steps steps) : IDisposable
 {
-    private const string Store = "kv";
-    private const string Link = "dr";
+    private const int OrdersPerStep = 50;
 
-    private readonly string _prefix = $"run-{Guid.NewGuid():N}/";
-    private readonly Topology _topology;
-    private readonly Steps _steps;
-    private readonly ReplicationClient _stretchedEast, _stretchedWest;
-    private readonly GeoReplicationClient _appInEast, _appInWest;
-    private readonly GroupLinks _east, _west;
-    private readonly Writer _stretched, _fromEast, _fromWest, _geoAcked;
-
-    private Scenario(Topology topology, Steps steps)
-    {
-        (_topology, _steps) = (topology, steps);
-        _stretchedEast = new(topology.Operator("east", Node.StretchedEast));
-        _stretchedWest = new(topology.Operator("west", Node.StretchedWest));
-
-        // Each application knows both clusters, the local one first, and follows the primary that it can see.
-        _appInEast = new(topology.Operator("east", Node.East), topology.Operator("east", Node.West));
-        _appInWest = new(topology.Operator("west", Node.West), topology.Operator("west", Node.East));
-        _east = _appInEast.Clusters[0].Links(Store);
-        _west = _appInWest.Clusters[0].Links(Store);
-
-        _stretched = new(_stretchedWest.KeyValueStore(Store), $"{_prefix}stretched/");
-        _fromEast = new(_appInEast.KeyValueStore(Store), $"{_prefix}east/");
-        _fromWest = new(_appInWest.KeyValueStore(Store), $"{_prefix}west/");
-        _geoAcked = new(_appInEast.KeyValueStore(Store), $"{_prefix}geo/", WriteDurability.GeoAcked(Link));
-    }
-
-    private Writer[] Writers => [_stretched, _fromEast, _fromWest, _geoAcked];
+    private readonly Shop _east = new(topology, Region.East), _west = new(topology, Region.West);
+    private readonly ReplicationClient _eastNode = Connect(topology, Region.East);
+    private readonly ReplicationClient _westNode = Connect(topology, Region.West);
+    private readonly string _lost = $"lost-{DateTime.UtcNow:yyyyMMdd-HHmmss}";
 
     public static async Task<int> RunAsync(Topology topology, CancellationToken token)
     {
         using Scenario scenario = new(topology, new Steps(token));
-        await Wan.HealAsync(topology, token);
-        await scenario._steps.UntilAsync("Link the clusters: east is the primary", scenario.LinkAsync);
-
-        using CancellationTokenSource stopLoad = new();
-        Task load = Task.WhenAll(scenario.Writers.Select(writer => writer.RunAsync(stopLoad.Token)));
-        try
-        {
-            await scenario.LoseEastAsync();
-            await scenario.RestoreEastAsync();
-        }
-        finally
-        {
-            await stopLoad.CancelAsync();
-            await load;
-        }
-
-        return await scenario.AccountAsync();
+        return await scenario.RehearseAsync() ? 0 : 1;
     }
 
     public void Dispose()
     {
-        _stretchedEast.Dispose();
-        _stretchedWest.Dispose();
-        _appInEast.Dispose();
-        _appInWest.Dispose();
+        _east.Dispose();
+        _west.Dispose();
+        _eastNode.Dispose();
+        _westNode.Dispose();
     }
 
-    private async Task<bool> LinkAsync(CancellationToken token)
+    private static ReplicationClient Connect(Topology topology, Region region)
     {
-        GeoStatus west = await _west.GetStatusAsync(token);
-        if (west.Links.Count == 0)
+        string folder = topology.Certificates(region);
+        return new(new()
         {
-            LinkDefinition link = new(Link, new([_topology.Route("west", Node.East)]))
+            Endpoints = { new(Topology.UrlOf(topology.Node(region))) },
+            ConnectTimeout = TimeSpan.FromSeconds(5),
+            AttemptTimeout = TimeSpan.FromSeconds(5),
+            ClusterId = Guid.Parse(File.ReadAllText(Path.Combine(folder, "cluster-id"))),
+            CertificateFiles = new()
             {
-                Target = new([_topology.Route("east", Node.West)]),
-            };
-            await _west.CreateAsync(link, token);
-        }
-        else if (west.Role == GeoRole.Primary)
+                AuthorityPath = Path.Combine(folder, "ca.pem"),
+                CertificatePath = Path.Combine(folder, "operator.pem"),
+                KeyPath = Path.Combine(folder, "operator.key"),
+            },
+        });
+    }
+
+    private static async Task<bool> CanTakeOverAsync(ReplicationClient node, CancellationToken token) =>
+        await node.Standby.GetStatusAsync(token) is { Role: GeoRole.Standby, FailsOverAutomatically: true } status
+        && status.Groups.Count(group => group.State == CopyState.Copied) == 2;
+
+    private async Task<bool> RehearseAsync()
+    {
+        await steps.DoAsync("Switch everything on", RestoreAsync);
+        await FoundClustersAsync();
+        await steps.UntilAsync("Wait until east is the primary, and west is ready to take over", async token =>
+            await _east.IsHealthyAsync("primary", token) && await _west.IsHealthyAsync("ready", token)
+            && await CanTakeOverAsync(_westNode, token));
+
+        await UnderLoadAsync(LoseEastAsync);
+        string[] files = Directory.GetFiles(Path.Combine(topology.OperatorHome, _lost), "store-orders-*");
+        HashSet<string> reported =
+        [
+            .. files.SelectMany(File.ReadLines).Select(line => JsonNode.Parse(line)!)
+                .Where(change => (string?)change["type"] == "put").Select(change => $"{change["key"]}"),
+        ];
+        if (!await AccountAsync("west", _west, _westNode, reported))
         {
-            // An earlier run on these volumes was interrupted after its failover.
-            await _east.FailbackAsync(Link, token);
-            await _east.SwitchoverAsync(Link, token);
+            return false;
         }
 
-        return west is { Role: GeoRole.Standby, IsSeeding: false };
+        await RunToolAsync($"import {_lost}/{Path.GetFileName(files.Single())} --store orders --config west.json");
+        await UnderLoadAsync(ReturnToEastAsync);
+        await RunToolAsync("standby verify --config west.json");
+        return await AccountAsync("east", _east, _eastNode, reported: null);
+    }
+
+    // Only once: a node cannot tell a new cluster from a lost disk.
+    private async Task FoundClustersAsync()
+    {
+        string marker = Path.Combine(topology.OperatorHome, "founded");
+        if (!File.Exists(marker))
+        {
+            using ReplicationClient north = Connect(topology, Region.North);
+            await steps.DoAsync("Found the three clusters", token => Task.WhenAll(
+                north.BootstrapAsync(token), _eastNode.BootstrapAsync(token), _westNode.BootstrapAsync(token)));
+            await File.WriteAllTextAsync(marker, "");
+        }
     }
 
     private async Task LoseEastAsync()
     {
-        await _steps.WriteAsync("Start writing", Writers);
-        await _steps.UntilAsync("Move the stretched group's leader to east", LeadFromEastAsync);
+        await WaitForOrdersAsync("Place orders in both regions: east accepts them", _east);
+        await RunToolAsync("standby failover --dry-run --config west.json");
 
-        await _steps.DoAsync("Cut off east", token => Wan.CutAsync(_topology, "east", token));
-        long cut = Stopwatch.GetTimestamp();
-        await _steps.WriteAsync("Wait for the stretched group to elect a leader", _stretched);
-        _steps.Say($"  The stretched group recovered in {_stretched.RecoveryAfter(cut).TotalSeconds:F2} s");
+        // Without the cut, it would be chance whether an acknowledged order is lost.
+        await steps.DoAsync(
+            "Cut the line between east and west", token => Sockets.SwitchAsync(topology.LineSwitch, false, token));
+        await WaitForOrdersAsync("East still has the arbiter's lease, and accepts orders that west never gets", _east);
+        await steps.DoAsync(
+            "Switch east off", token => Sockets.SwitchAsync(topology.PowerSwitch(Region.East), false, token));
+        Stopwatch outage = Stopwatch.StartNew();
+        await WaitForOrdersAsync("Wait for west to take over by itself", _west, count: 1);
+        steps.Say($"  West accepted an order {outage.Elapsed.TotalSeconds:F1} s after east was lost");
+        await WaitForOrdersAsync("Place orders in west", _west);
 
-        await _steps.DoAsync("Fail over to west", async token =>
-        {
-            Promotion promotion = await _west.FailoverAsync(Link, token);
-            _steps.Say($"  Epoch {promotion.Epoch} starts after revision {promotion.Cut}; "
-                + (promotion.Rpo is { } rpo ? $"RPO {rpo.TotalSeconds:F1} s" : "RPO unknown"));
-        });
-        await _steps.WriteAsync("Write on both sides: east does not know that it was replaced", _fromEast, _fromWest);
+        await steps.DoAsync("Switch east and the line on", RestoreAsync);
+        await steps.UntilAsync("Wait until east knows that it was replaced", async token =>
+            await _eastNode.Standby.GetStatusAsync(token) is { Role: GeoRole.Fenced });
+        await RunToolAsync($"standby failback --yes --output {_lost} --config east.json");
     }
 
-    private async Task<bool> LeadFromEastAsync(CancellationToken token)
+    private async Task ReturnToEastAsync()
     {
-        RemoteNodeStatus west = await _stretchedWest.GetStatusAsync(_topology.Address(Node.StretchedWest), token);
-        int id = west.Groups.Single(group => group.Group == Store).Leader.Value;
-        Node? leader = Array.Find(Node.All, node => node.Cluster == Node.StretchedEast.Cluster && node.Id == id);
-        if (leader is not null && leader != Node.StretchedEast)
+        await steps.UntilAsync("Wait until east has its copy", token => CanTakeOverAsync(_eastNode, token));
+        await RunToolAsync("standby switchover --config east.json");
+        await WaitForOrdersAsync("Place orders in east", _east);
+        await steps.UntilAsync("Wait until only east reports itself as the primary", async token =>
+            await _east.IsHealthyAsync("primary", token) && !await _west.IsHealthyAsync("primary", token)
+            && await CanTakeOverAsync(_westNode, token));
+    }
+
+    private async Task RestoreAsync(CancellationToken token)
+    {
+        await Sockets.SwitchAsync(topology.PowerSwitch(Region.East), true, token);
+        await Sockets.SwitchAsync(topology.LineSwitch, true, token);
+    }
+
+    private async Task UnderLoadAsync(Func<Task> action)
+    {
+        using CancellationTokenSource stop = new();
+        Task load = Task.WhenAll(_east.PlaceOrdersAsync(stop.Token), _west.PlaceOrdersAsync(stop.Token));
+        try
         {
-            using ReplicationClient client = new(_topology.Operator(leader.Region, leader));
-            await client.TransferLeadershipAsync(Store, new(Node.StretchedEast.Id), token);
+            await action();
         }
-
-        return leader == Node.StretchedEast;
-    }
-
-    private async Task RestoreEastAsync()
-    {
-        await _steps.DoAsync("Heal the network", token => Wan.HealAsync(_topology, token));
-        await _steps.UntilAsync("Wait until east is fenced", async token =>
-            (await _east.GetStatusAsync(token)).Role == GeoRole.Fenced);
-        await _steps.DoAsync("Fail back: east saves a divergence report", token => _east.FailbackAsync(Link, token));
-        await _steps.WriteAsync("Write with east as the standby", Writers);
-
-        long start = Stopwatch.GetTimestamp();
-        await _steps.DoAsync("Switch over to east", token => _east.SwitchoverAsync(Link, token));
-        await _steps.WriteAsync("Write with east as the primary", Writers);
-        _steps.Say($"  The switchover paused writes for {_fromEast.LongestPauseAfter(start).TotalSeconds:F2} s in east "
-            + $"and {_fromWest.LongestPauseAfter(start).TotalSeconds:F2} s in west");
-        _steps.Say($"  Fastest write: local {_fromEast.Fastest().TotalMilliseconds:F0} ms, "
-            + $"GeoAcked {_geoAcked.Fastest().TotalMilliseconds:F0} ms, "
-            + $"stretched {_stretched.Fastest().TotalMilliseconds:F0} ms");
-    }
-
-    private async Task<int> AccountAsync()
-    {
-        HashSet<(string, string)> stretched = [], linked = [], divergence = [];
-        await _steps.DoAsync("Read both stores and the divergence report in east", async token =>
+        finally
         {
-            stretched = await ReadAsync(_stretchedEast.KeyValueStore(Store), token);
-            linked = await ReadAsync(_appInEast.KeyValueStore(Store), token);
-            foreach (DivergenceReport report in (await _east.GetStatusAsync(token)).Reports)
-            {
-                await foreach (DivergentChange lost in _east.ReadDivergenceAsync(report.Id, token))
-                {
-                    divergence.Add((Encoding.UTF8.GetString(lost.Key.Span), Encoding.UTF8.GetString(lost.Value.Span)));
-                }
-            }
-        });
-
-        Accounting accounting = new(divergence);
-        accounting.Add("Stretched group", _stretched.Writes, stretched, mayDiverge: false);
-        accounting.Add("Linked, GeoAcked", _geoAcked.Writes, linked, mayDiverge: false);
-        accounting.Add("Linked, Quorum from east", _fromEast.Writes, linked, mayDiverge: true);
-        accounting.Add("Linked, Quorum from west", _fromWest.Writes, linked, mayDiverge: true);
-        Console.WriteLine();
-        return accounting.Report(Console.Out);
+            await stop.CancelAsync();
+            await load;
+        }
     }
 
-    private async Task<HashSet<(string, string)>> ReadAsync(IKeyValueStore store, CancellationToken token) =>
-        await store.EnumerateAsync(_prefix, cancellationToken: token)
-            .Select(item => (item.KeyAsString(), item.ValueAsString())).ToHashSetAsync(cancellationToken: token);
+    private Task WaitForOrdersAsync(string step, Shop shop, int count = OrdersPerStep)
+    {
+        int target = shop.Acknowledged.Count + count;
+        return steps.UntilAsync(step, _ => Task.FromResult(shop.Acknowledged.Count >= target));
+    }
+
+    private async Task RunToolAsync(string command)
+    {
+        string output = "";
+        await steps.DoAsync($"$ replication {command}", async token =>
+            output = await Programs.RunToolAsync(topology.OperatorHome, $"{command} --timeout 1min", token));
+
+        // An import lists each revision in which the relay only emptied the outbox.
+        Console.WriteLine(string.Join('\n', output.TrimEnd().Split('\n').Where(IsNotRelay)));
+
+        static bool IsNotRelay(string line) => !line.Contains("deletes of the outbox relay", StringComparison.Ordinal);
+    }
+
+    private async Task<bool> AccountAsync(string name, Shop shop, ReplicationClient node, HashSet<string>? reported)
+    {
+        await steps.UntilAsync($"Wait until the relay in {name} has emptied the outbox", async token =>
+            await node.KeyValueStore("orders").CountAsync("_outbox/", cancellationToken: token) == 0);
+        HashSet<string> orders = [], events = [];
+        await steps.DoAsync($"Read the orders and events in {name}", async token =>
+            (events, orders) = (await shop.ReadEventsAsync(token), await shop.ReadOrdersAsync(token)));
+        return new Accounting([.. _east.Acknowledged, .. _west.Acknowledged], orders, events, reported)
+            .Report(Console.Out);
+    }
 }

@@ -1,71 +1,84 @@
 using System.Text.Json.Nodes;
+using static MultiRegion.Topology;
 
 namespace MultiRegion;
 
-/// <summary>Gives each node a certificate, a settings file and an initialized data directory.</summary>
+/// <summary>Gives each region a certificate and a settings file.</summary>
 internal static class Setup
 {
-    public static async Task RunAsync(Topology topology)
+    public static async Task RunAsync(Topology topology, CancellationToken token)
     {
-        // Only once: a node that lost its volume has forgotten its votes, and must not be initialized again.
-        string authority = topology.Certificates("stretched");
-        string marker = Path.Combine(authority, "setup-complete");
+        string marker = Path.Combine(topology.OperatorHome, "setup-complete");
         if (File.Exists(marker))
         {
             return;
         }
 
-        if (Directory.Exists(authority))
+        if (Directory.Exists(topology.Certificates(Region.North)))
         {
             throw new IOException("An earlier setup was interrupted. Run 'docker compose down --volumes' first.");
         }
 
-        await ReplicationTool.RunAsync("certs", "--output", authority);
-        await Task.WhenAll(IssueAsync(Node.East), IssueAsync(Node.West));
-        await Task.WhenAll(Node.All.Select(node => InitializeAsync(topology, node)));
-        await File.WriteAllTextAsync(marker, "");
-
-        Task IssueAsync(Node node) => ReplicationTool.RunAsync(
-            "certs", "--output", topology.Certificates(node.Cluster), "--nodes", "1", "--ca", authority);
+        Directory.CreateDirectory(topology.OperatorHome);
+        await InitializeAsync(topology, Region.North, token);
+        await Task.WhenAll(
+            InitializeAsync(topology, Region.East, token), InitializeAsync(topology, Region.West, token));
+        await File.WriteAllTextAsync(marker, "", token);
     }
 
-    private static Task InitializeAsync(Topology topology, Node node)
+    // East and west get exactly these values.
+    private static JsonObject Standby(Topology topology) => new()
     {
-        string home = Directory.CreateDirectory(topology.Home(node)).FullName;
-        Node[] members = Array.FindAll(Node.All, other => other.Cluster == node.Cluster);
-        JsonObject settings = new()
+        ["Clusters"] = new JsonObject
         {
-            ["NodeId"] = node.Id,
-            ["ClusterId"] = File.ReadAllText(Copy("cluster-id")).Trim(),
-            ["DataDirectory"] = Path.Combine(home, "data"),
-            ["Listen"] = $"{topology.ListenAddress}:{topology.Address(node).Port}",
-            ["Http"] = $"{topology.ListenAddress}:{topology.Dashboard(node).Port}",
-            ["Endpoints"] = topology.Address(node).OriginalString, // For client commands that are given this file.
-            ["Authority"] = Copy("ca.pem"),
-            ["Certificate"] = Copy($"node{node.Id}.pem"),
-            ["CertificateKey"] = Copy($"node{node.Id}.key"),
+            ["east"] = UrlOf(topology.Route(Region.East)),
+            ["west"] = UrlOf(topology.Route(Region.West)),
+        },
+        ["Primary"] = "east",
+        ["Arbiter"] = UrlOf(topology.Route(Region.North)),
+    };
+
+    private static async Task InitializeAsync(Topology topology, Region region, CancellationToken token)
+    {
+        string issuer = region == Region.North ? "" : " --ca north";
+        await Programs.RunToolAsync(
+            topology.OperatorHome, $"certs --output {region.Name} --cluster-id {region.Name} --nodes 1{issuer}", token);
+        string home = Directory.CreateDirectory(topology.Home(region)).FullName;
+        foreach (string file in (string[])["ca.pem", "node1.pem", "node1.key"])
+        {
+            File.Copy(Path.Combine(topology.Certificates(region), file), Path.Combine(home, file));
+        }
+
+        JsonObject node = new()
+        {
+            ["ClusterName"] = region.Name,
+            ["NodeId"] = 1,
+            ["Members"] = new JsonObject { ["1"] = UrlOf(topology.Node(region)) },
+            ["Authority"] = "ca.pem",
+            ["Certificate"] = "node1.pem",
+            ["CertificateKey"] = "node1.key",
             ["RequireClientCertificate"] = true,
-            ["LogLevel"] = "Error",
 
             // All nodes share one machine, which may be small.
             ["ConnectTimeout"] = "5s",
         };
-        if (members.Length > 1)
+        if (region != Region.North)
         {
-            settings["Timing"] = "wan";
-            settings["Peer"] = string.Join(',', members.Where(peer => peer != node)
-                .Select(peer => $"{peer.Id}={topology.Route(node.Region, peer).OriginalString}"));
+            node["Host"] = new JsonObject { ["Standby"] = Standby(topology) };
         }
 
-        File.WriteAllText(topology.Settings(node), new JsonObject { ["Replication"] = settings }.ToString());
-        return ReplicationTool.RunAsync("init", "--config", topology.Settings(node), "--member",
-            string.Join(',', members.Select(m => $"{m.Id}={topology.Address(m).OriginalString},region={m.Region}")));
-
-        string Copy(string file)
+        JsonObject client = new()
         {
-            string copy = Path.Combine(home, file);
-            File.Copy(Path.Combine(topology.Certificates(node.Cluster), file), copy);
-            return copy;
-        }
+            ["ClusterName"] = region.Name,
+            ["Endpoints"] = UrlOf(topology.Node(region)),
+            ["Authority"] = $"{region.Name}/ca.pem",
+            ["Certificate"] = $"{region.Name}/operator.pem",
+            ["CertificateKey"] = $"{region.Name}/operator.key",
+        };
+        await WriteAsync(topology.Settings(region), node);
+        await WriteAsync(Path.Combine(topology.OperatorHome, $"{region.Name}.json"), client);
+
+        Task WriteAsync(string path, JsonObject settings) =>
+            File.WriteAllTextAsync(path, new JsonObject { ["Replication"] = settings }.ToString(), token);
     }
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Net.Sockets;
 using Replication.Errors;
 
 namespace MultiRegion;
@@ -17,14 +18,6 @@ internal sealed class Steps(CancellationToken stop)
         return true;
     });
 
-    /// <summary>Waits until each writer has had 100 new writes acknowledged.</summary>
-    public Task WriteAsync(string step, params Writer[] writers)
-    {
-        long now = Stopwatch.GetTimestamp();
-        return UntilAsync(step, _ =>
-            Task.FromResult(writers.All(writer => writer.Writes.Count(write => write.Started > now) >= 100)));
-    }
-
     public async Task UntilAsync(string step, Func<CancellationToken, Task<bool>> condition)
     {
         Say(step);
@@ -39,8 +32,10 @@ internal sealed class Steps(CancellationToken stop)
                 {
                     return;
                 }
+
+                lastError = null;
             }
-            catch (ReplicationException e)
+            catch (Exception e) when (e is ReplicationException or HttpRequestException or SocketException)
             {
                 lastError = e.Message;
             }
@@ -49,7 +44,7 @@ internal sealed class Steps(CancellationToken stop)
                 break;
             }
 
-            await Task.Delay(100, stop);
+            await Task.Delay(200, stop);
         }
 
         stop.ThrowIfCancellationRequested();

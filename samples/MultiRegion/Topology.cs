@@ -1,56 +1,37 @@
 using System.Net;
-using Replication.Grpc;
 
 namespace MultiRegion;
 
 /// <summary>Addresses and directories: all that differs between containers and local processes.</summary>
-/// <param name="BasePort">The WAN's control port. One port for each pair of a region and a node follows it, and then
-/// one for each node's dashboard.</param>
 internal sealed record Topology(string Root, int BasePort, bool InContainers)
 {
-    public static readonly string[] Regions = ["east", "west", "north"];
-
-    public static int PortCount => 1 + ((Regions.Length + 1) * Node.All.Length);
+    public const int PortCount = 19;
 
     public IPAddress ListenAddress => InContainers ? IPAddress.Any : IPAddress.Loopback;
 
-    public string WanHost => Host("wan");
+    /// <summary>Gets the switch of the line between east and west.</summary>
+    public DnsEndPoint LineSwitch => At("wan", 0);
 
-    public string Home(Node node) => Path.Combine(Root, node.Name);
+    public string Home(Region region) => Path.Combine(Root, region.Name);
 
-    public string Settings(Node node) => Path.Combine(Home(node), "node.json");
+    public string Settings(Region region) => Path.Combine(Home(region), "appsettings.json");
 
-    public string Certificates(string cluster) => Path.Combine(Root, "certs", cluster);
+    /// <summary>Gets the directory with all certificates, and a file of client settings for each region.</summary>
+    public string OperatorHome => Path.Combine(Root, "operator");
 
-    public Uri Address(Node node) => Route(node.Region, node);
+    public string Certificates(Region region) => Path.Combine(OperatorHome, region.Name);
 
-    public Uri Dashboard(Node node) =>
-        new($"http://{Host(node.Name)}:{BasePort + PortCount - Node.All.Length + Array.IndexOf(Node.All, node)}");
+    public DnsEndPoint Node(Region region) => At(region.Name, 1 + region.Index);
 
-    /// <summary>Returns where a caller in a region reaches a node: directly, or through the WAN.</summary>
-    public Uri Route(string from, Node to)
-    {
-        int port = BasePort + 1 + (Array.IndexOf(Regions, from) * Node.All.Length) + Array.IndexOf(Node.All, to);
-        return new($"https://{(from == to.Region ? Host(to.Name) : WanHost)}:{port}");
-    }
+    /// <summary>Gets where the other regions reach a region's node.</summary>
+    public DnsEndPoint Route(Region region) => At("wan", 4 + region.Index);
 
-    public ReplicationClientOptions Operator(string from, Node to) =>
-        Client(from, to, Certificates(to.Cluster), "operator");
+    public DnsEndPoint PowerSwitch(Region region) => At(region.Name, 7 + region.Index);
 
-    public ReplicationClientOptions Client(string from, Node to, string certificates, string identity) => new()
-    {
-        Endpoints = { Route(from, to) },
-        DiscoverMembers = false, // Discovered addresses would bypass the WAN.
-        ConnectTimeout = TimeSpan.FromSeconds(5),
-        AttemptTimeout = TimeSpan.FromSeconds(5),
-        ClusterId = Guid.Parse(File.ReadAllText(Path.Combine(certificates, "cluster-id"))),
-        CertificateFiles = new()
-        {
-            AuthorityPath = Path.Combine(certificates, "ca.pem"),
-            CertificatePath = Path.Combine(certificates, $"{identity}.pem"),
-            KeyPath = Path.Combine(certificates, $"{identity}.key"),
-        },
-    };
+    public DnsEndPoint Http(Region region) => At(region.Name, 16 + region.Index);
 
-    private string Host(string service) => InContainers ? service : "127.0.0.1";
+    public static string UrlOf(DnsEndPoint address, string scheme = "https") =>
+        $"{scheme}://{address.Host}:{address.Port}";
+
+    private DnsEndPoint At(string service, int offset) => new(InContainers ? service : "127.0.0.1", BasePort + offset);
 }

@@ -1,102 +1,45 @@
 using System.Diagnostics;
+using System.Net;
 using System.Net.Sockets;
 using System.Threading.Channels;
 
 namespace MultiRegion;
 
-/// <summary>A TCP proxy that delays traffic between regions and can cut one off. TLS passes through it.</summary>
+/// <summary>A TCP proxy that delays traffic between regions, and can cut the line between east and west. TLS passes
+/// through it.</summary>
 internal sealed class Wan(Topology topology)
 {
-    private const byte NoRegion = byte.MaxValue;
-    private static readonly TimeSpan OneWayDelay = TimeSpan.FromMilliseconds(40);
-    private volatile string? _isolated;
-
-    public static Task CutAsync(Topology topology, string region, CancellationToken token) =>
-        SendControlAsync(topology, (byte)Array.IndexOf(Topology.Regions, region), token);
-
-    public static Task HealAsync(Topology topology, CancellationToken token) =>
-        SendControlAsync(topology, NoRegion, token);
+    private static readonly TimeSpan OneWayDelay = TimeSpan.FromMilliseconds(30);
+    private volatile bool _isCut;
 
     public Task RunAsync(CancellationToken token)
     {
+        IPAddress address = topology.ListenAddress;
         List<Task> listeners =
         [
-            .. from region in Topology.Regions
-               from node in Node.All
-               where node.Region != region
-               select AcceptAsync(
-                   Listen(topology.Route(region, node).Port), s => ForwardAsync(s, region, node, token), token),
+            Sockets.ServeSwitchAsync(address, topology.LineSwitch.Port, isOn => _isCut = !isOn, token),
+            .. Region.All.Select(region => Sockets.ServeAsync(
+                address, topology.Route(region).Port, caller => ForwardAsync(caller, region, token), token)),
         ];
-        listeners.Add(AcceptAsync(Listen(topology.BasePort), s => ServeControlAsync(s, token), token));
         if (topology.InContainers)
         {
-            // The regions' networks are internal, so a browser reaches the nodes through this container.
-            listeners.AddRange(Node.All.Select(topology.Dashboard).Select(dashboard =>
-                AcceptAsync(Listen(dashboard.Port), s => RelayAsync(s, dashboard, token), token)));
+            // The regions' networks are internal, so a browser reaches them through this container.
+            listeners.AddRange(Region.All.Select(topology.Http).Select(http =>
+                Sockets.ServeAsync(address, http.Port, browser => RelayAsync(browser, http, token), token)));
         }
 
         return Task.WhenAll(listeners);
     }
 
-    // A control request is one byte, the index of the region to isolate. It is echoed once it is in effect.
-    private static async Task SendControlAsync(Topology topology, byte region, CancellationToken token)
-    {
-        using TcpClient client = new();
-        await client.ConnectAsync(topology.WanHost, topology.BasePort, token);
-        byte[] message = [region];
-        await client.GetStream().WriteAsync(message, token);
-        await client.GetStream().ReadExactlyAsync(message, token);
-    }
-
-    private static async Task RelayAsync(Stream browser, Uri dashboard, CancellationToken token)
+    private static async Task RelayAsync(Stream browser, DnsEndPoint http, CancellationToken token)
     {
         using TcpClient target = new() { NoDelay = true };
-        await target.ConnectAsync(dashboard.Host, dashboard.Port, token);
+        await target.ConnectAsync(http.Host, http.Port, token);
         NetworkStream node = target.GetStream();
         await Task.WhenAny(browser.CopyToAsync(node, token), node.CopyToAsync(browser, token));
     }
 
-    private async Task ServeControlAsync(Stream caller, CancellationToken token)
-    {
-        byte[] message = new byte[1];
-        await caller.ReadExactlyAsync(message, token);
-        _isolated = Topology.Regions.ElementAtOrDefault(message[0]);
-        await caller.WriteAsync(message, token);
-    }
-
-    private TcpListener Listen(int port)
-    {
-        TcpListener listener = new(topology.ListenAddress, port);
-        listener.Start();
-        return listener;
-    }
-
-    private static async Task AcceptAsync(TcpListener listener, Func<Stream, Task> serve, CancellationToken token)
-    {
-        List<Task> connections = [];
-        using (listener)
-        {
-            while (!token.IsCancellationRequested)
-            {
-                connections.RemoveAll(connection => connection.IsCompletedSuccessfully);
-                await UntilClosedAsync(AcceptOneAsync());
-            }
-        }
-
-        await Task.WhenAll(connections);
-
-        async Task AcceptOneAsync() =>
-            connections.Add(UntilClosedAsync(ServeAsync(await listener.AcceptSocketAsync(token))));
-
-        async Task ServeAsync(Socket socket)
-        {
-            using NetworkStream stream = new(socket, ownsSocket: true);
-            socket.NoDelay = true;
-            await serve(stream);
-        }
-    }
-
-    private async Task ForwardAsync(Stream caller, string from, Node to, CancellationToken token)
+    private async Task ForwardAsync(Stream caller, Region to, CancellationToken token)
     {
         using var closed = CancellationTokenSource.CreateLinkedTokenSource(token);
         if (IsCut())
@@ -108,11 +51,12 @@ internal sealed class Wan(Topology topology)
         }
 
         using TcpClient target = new() { NoDelay = true };
-        await target.ConnectAsync(topology.Address(to).Host, topology.Address(to).Port, token);
+        await target.ConnectAsync(topology.Node(to).Host, topology.Node(to).Port, token);
         NetworkStream node = target.GetStream();
         await Task.WhenAll(PumpAsync(caller, node, IsCut, closed), PumpAsync(node, caller, IsCut, closed));
 
-        bool IsCut() => _isolated == from || _isolated == to.Region;
+        // The arbiter calls nobody, so only east and west call each other.
+        bool IsCut() => _isCut && to != Region.North;
     }
 
     private static Task PumpAsync(Stream source, Stream target, Func<bool> isCut, CancellationTokenSource closed)
@@ -163,18 +107,6 @@ internal sealed class Wan(Topology topology)
             {
                 await Task.Delay(50, closed.Token);
             }
-        }
-    }
-
-    private static async Task UntilClosedAsync(Task connection)
-    {
-        try
-        {
-            await connection;
-        }
-        catch (Exception e) when (e is IOException or SocketException or OperationCanceledException)
-        {
-            // Callers reconnect.
         }
     }
 }

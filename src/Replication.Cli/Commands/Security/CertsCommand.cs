@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Replication.Cli.Output;
+using Replication.Cli.Settings;
 using Replication.Parsing;
 
 namespace Replication.Cli.Commands;
@@ -19,7 +20,7 @@ internal static class CertsCommand
     private static readonly Option<int?> Days = CommandLine.Number("--days", "days of validity (365)", 3650);
 
     private static readonly Option<Guid?> Cluster = CommandLine.Option<Guid?>(
-        "--cluster-id", "UUID", "the cluster (default: a new id)", text => SettingText.ClusterId(text));
+        "--cluster-id", "UUID", "the cluster's id or ClusterName (default: a new id)", text => ClusterText.IdOf(text));
 
     private static readonly Option<string[]> Hosts = CommandLine.Option<string[]>(
         "--hosts", "NAMES", "host names or IP addresses of the nodes besides loopback, comma-separated",

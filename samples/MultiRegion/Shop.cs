@@ -1,0 +1,82 @@
+using System.Collections.Concurrent;
+using System.Net.Http.Json;
+using System.Text.Json.Nodes;
+
+namespace MultiRegion;
+
+/// <summary>The order service of one region, as its customers see it.</summary>
+internal sealed class Shop(Topology topology, Region region) : IDisposable
+{
+    private const int MaxOrders = 50_000;
+    private const int MaxPending = 16;
+
+    private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false })
+    {
+        BaseAddress = new(Topology.UrlOf(topology.Http(region), "http")),
+        Timeout = Timeout.InfiniteTimeSpan,
+    };
+
+    /// <summary>Gets the keys of the orders that this region acknowledged.</summary>
+    public ConcurrentQueue<string> Acknowledged { get; } = new();
+
+    public void Dispose() => _http.Dispose();
+
+    /// <summary>Places a new order every 50 ms, whatever the region's role, and never repeats one.</summary>
+    public async Task PlaceOrdersAsync(CancellationToken stop)
+    {
+        List<Task> pending = [];
+        for (int i = 0; i < MaxOrders && !stop.IsCancellationRequested; i++)
+        {
+            pending.RemoveAll(order => order.IsCompletedSuccessfully);
+            if (pending.Count < MaxPending)
+            {
+                pending.Add(PlaceAsync($"orders/{region.Name}-{Guid.NewGuid():N}"));
+            }
+
+            await Task.Delay(50, CancellationToken.None);
+        }
+
+        await Task.WhenAll(pending);
+    }
+
+    public async Task<bool> IsHealthyAsync(string check, CancellationToken token)
+    {
+        using HttpResponseMessage response = await _http.GetAsync(new Uri($"health/{check}", UriKind.Relative), token);
+        return response.IsSuccessStatusCode;
+    }
+
+    public async Task<HashSet<string>> ReadOrdersAsync(CancellationToken token)
+    {
+        HashSet<string> keys = [];
+        for (string? next = ""; next is not null;)
+        {
+            JsonNode page = (await _http.GetFromJsonAsync<JsonNode>($"orders?size=500&next={next}", token))!;
+            keys.UnionWith(page["items"]!.AsArray().Select(item => $"orders/{item!["id"]}"));
+            next = (string?)page["continuationToken"];
+        }
+
+        return keys;
+    }
+
+    /// <summary>Reads the keys of the orders that have an event.</summary>
+    public async Task<HashSet<string>> ReadEventsAsync(CancellationToken token) =>
+        [.. (await _http.GetFromJsonAsync<JsonArray>("events", token))!.Select(headers => $"{headers!["event-key"]}")];
+
+    private async Task PlaceAsync(string key)
+    {
+        using CancellationTokenSource limit = new(TimeSpan.FromSeconds(30));
+        try
+        {
+            using HttpResponseMessage response =
+                await _http.PutAsJsonAsync(key, new { Item = "tea", Quantity = 1 }, limit.Token);
+            if (response.IsSuccessStatusCode)
+            {
+                Acknowledged.Enqueue(key);
+            }
+        }
+        catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
+        {
+            // The service promised nothing.
+        }
+    }
+}
