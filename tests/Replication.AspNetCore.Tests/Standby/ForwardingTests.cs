@@ -1,7 +1,6 @@
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Caching.Distributed;
-using Microsoft.Extensions.DependencyInjection;
 using Replication.Access;
 using Replication.Errors;
 using Replication.Grpc;
@@ -16,8 +15,6 @@ namespace Replication.AspNetCore.Tests.Standby;
 
 public sealed class ForwardingTests : Regions
 {
-    private TestAuthority? _authority;
-
     public ForwardingTests() => Options = options => options.Host.Standby.ForwardToPrimary = true;
 
     [Fact]
@@ -148,10 +145,16 @@ public sealed class ForwardingTests : Regions
     [Fact]
     public async Task The_policy_of_the_primary_applies_to_the_certificate_of_the_node()
     {
-        using TestAuthority authority = _authority = new();
+        using TestAuthority authority = new();
         string policy = Path.Combine(Root.Path, "policy.yaml");
         await AllowAsync("read, write, admin");
         Scheme = "https";
+        OperatorOptions = region => new()
+        {
+            ClusterId = NodeSettingKeys.ClusterIdOf(region),
+            Certificate = authority.Issue(["spiffe://shop/root"]),
+            Authorities = { authority.Certificate },
+        };
         Options += options =>
         {
             options.Transport.Certificate = authority.IssueNode(NodeSettingKeys.ClusterIdOf(options.ClusterName!), 1);
@@ -177,15 +180,4 @@ public sealed class ForwardingTests : Regions
               - {principals: [west], stores: ["*"], allow: [{{rights}}]}
             """);
     }
-
-    protected override ReplicationClient OperatorOf(string region) => _authority is null
-        ? base.OperatorOf(region)
-        : new(new()
-        {
-            Endpoints = { AddressOf(region) },
-            ClusterId = NodeSettingKeys.ClusterIdOf(region),
-            Certificate = _authority.Issue(["spiffe://shop/root"]),
-            Authorities = { _authority.Certificate },
-            CallTimeout = Patience,
-        });
 }

@@ -13,8 +13,10 @@ public sealed class HandoverTests : Regions
 {
     private static readonly RangeQuery JobLocks = new(KeyRange.Prefix("_locks/job:"));
 
+    // The second collection's relay waits for the first one's lock, as that of another instance would.
     public HandoverTests() => Program = node => node.Services.AddSingletonJob<Reporter>().AddLogConsumer<Mailer>()
-        .AddJsonCollection<Order>("orders", "orders/", outbox: "events").AddKeyValueCache()
+        .AddJsonCollection<Order>("orders", "orders/", outbox: "events")
+        .AddJsonCollection<string>("orders", "notes/", outbox: "events").AddKeyValueCache()
         .AddDataProtection().PersistKeysToReplication();
 
     [Theory]
@@ -55,7 +57,7 @@ public sealed class HandoverTests : Regions
         await Get<IDistributedCache>(east).SetStringAsync("cart", "tea");
         LockHandle held = await Store(east).AcquireLockAsync("own", Waiting.Hour);
         await Store(east).PutAsync("config/Currency", "EUR");
-        await WorkAsync(east, west);
+        KeyValueItem[] locks = await WorkAsync(east, west);
         await UntilAsync(() => west.Configuration["Currency"] == "EUR");
         await PassesAsync(CheckReadsAsync);
         await Assert.ThrowsAsync<NotPrimaryException>(() => Get<IDistributedCache>(west).SetStringAsync("cart", ""));
@@ -70,8 +72,9 @@ public sealed class HandoverTests : Regions
         Assert.False(await held.ReleaseAsync());
         Assert.Null(await Store(west).TryAcquireLockAsync("own"));
 
-        // The jobs wait for the leases of the former holders.
+        // The jobs wait for the leases of the former holders, which would last 15 s.
         await PlaceAsync(west, "3");
+        await Task.WhenAll(locks.Select(item => Store(west).RevokeLeaseAsync(item.LeaseId).AsTask()));
         await SeenAsync("west reports");
         await SeenAsync("west mailed 3");
         await Store(west).PutAsync("config/Currency", "CHF");
@@ -94,13 +97,13 @@ public sealed class HandoverTests : Regions
     private static async Task PlaceAsync(IHost app, string id) =>
         await Get<JsonCollection<Order>>(app).AddAsync(id, new(id), [OutboxEvent.Create("placed", new Order(id))]);
 
-    // Returns the locks of the job and of the relay, once the standby has them.
+    // Returns the locks of the job and of the relays, once the standby has them.
     private async Task<KeyValueItem[]> WorkAsync(IHost primary, IHost standby)
     {
         await PlaceAsync(primary, "1");
         await SeenAsync("east mailed 1");
         await SeenAsync("east reports");
         await UntilAsync(async () => await Store(primary).CountAsync("_outbox/") == 0);
-        return await ForAsync(() => LocksAsync(standby), locks => locks.Length == 2);
+        return await ForAsync(() => LocksAsync(standby), locks => locks.Length == 3);
     }
 }

@@ -33,6 +33,8 @@ public abstract class Regions : Applications, IAsyncLifetime
 
     protected Action<ReplicationNodeOptions> Options { get; set; } = _ => { };
 
+    protected Func<string, ReplicationClientOptions> OperatorOptions { get; set; } = _ => new();
+
     protected string Scheme { get; set; } = "http";
 
     async Task IAsyncLifetime.DisposeAsync()
@@ -74,12 +76,14 @@ public abstract class Regions : Applications, IAsyncLifetime
         [
             $"Node:ClusterName={region}", "Node:NodeId=1", $"Node:DataDirectory={region}",
             $"Node:Members:1={AddressOf(region)}", "Node:Transport:StopGrace=00:00:00.1",
+            $"Node:Host:Standby:Clusters:{East}={AddressOf(East)}",
+            $"Node:Host:Standby:Clusters:{West}={AddressOf(West)}", $"Node:Host:Standby:Primary={East}",
         ]);
         builder.AddKeyValueConfiguration("config/", "orders");
         LoggedEvents log = new();
         builder.Logging.AddProvider(log);
         builder.Services.AddSingleton(log).AddSingleton(new Region(region, Seen)).AddRouting();
-        Program(builder.Services.AddReplicationNode(builder.Configuration.GetSection("Node"), Configure)
+        Program(builder.Services.AddReplicationNode(builder.Configuration.GetSection("Node"), Options)
             .AddKeyValueStore("orders").AddReplicatedLog("events"));
         WebApplication app = builder.Build();
         _webs.Enqueue(app);
@@ -87,23 +91,16 @@ public abstract class Regions : Applications, IAsyncLifetime
         await app.StartAsync();
         if (!Node(app).IsStarted)
         {
-            using ReplicationClient client = OperatorOf(region);
+            ReplicationClientOptions options = OperatorOptions(region);
+            options.Endpoints.Add(AddressOf(region));
+            options.CallTimeout = Patience;
+            using ReplicationClient client = new(options);
             await client.BootstrapAsync();
         }
 
         await Node(app).WaitForStartAsync().WaitAsync(Patience);
         return app;
-
-        void Configure(ReplicationNodeOptions options)
-        {
-            options.Host.Standby.Clusters[East] = $"{AddressOf(East)}";
-            options.Host.Standby.Clusters[West] = $"{AddressOf(West)}";
-            options.Host.Standby.Primary = East;
-            Options(options);
-        }
     }
-
-    protected virtual ReplicationClient OperatorOf(string region) => Client(region == East ? 1 : 2);
 
     protected sealed record Order(string Id);
 
