@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Configuration;
 
@@ -116,9 +117,9 @@ public sealed class ReplicationClientOptions
         set => UnboundCertificateKey ??= ReplicationClientOptionsBinding.FindText(value);
     }
 
-    /// <summary>Gets the credentials of the node that this client acts for. They replace the certificates here.
-    /// </summary>
-    internal Security.TlsSettings? NodeTls { get; init; }
+    /// <summary>Gets the TLS options for a host name, if this client acts for a node. They replace the certificates
+    /// here.</summary>
+    internal Func<string, SslClientAuthenticationOptions>? NodeTls { get; init; }
 
     /// <summary>Gets why a configured endpoint could not be bound; null if all were.</summary>
     internal string? EndpointsError { get; private set; }

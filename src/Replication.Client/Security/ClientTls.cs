@@ -17,7 +17,7 @@ internal sealed class ClientTls
         (_options, _time) = (options, time);
         TlsCredentials configured = new(options.Certificate, options.IntermediateCertificates, options.Authorities);
         _source = new CertificateSource(configured, options.CertificateFiles, Validate, logger);
-        _tls = options.NodeTls ?? new TlsSettings(() => _source.Current, time, logger);
+        _tls = new TlsSettings(() => _source.Current, time, logger);
     }
 
     /// <summary>Performs the handshake. The result owns the connection; a failure closes it.</summary>
@@ -28,7 +28,8 @@ internal sealed class ClientTls
         await ((Task)_source.ReloadAsync(limit.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return await HandshakeStream.AuthenticateAsync(
             connection,
-            _options.ClusterId is { } cluster ? _tls.ToCluster(host, cluster) : _tls.ToHost(host),
+            _options.NodeTls?.Invoke(host)
+                ?? (_options.ClusterId is { } cluster ? _tls.ToCluster(host, cluster) : _tls.ToHost(host)),
             cancellationToken).ConfigureAwait(false);
     }
 

@@ -45,8 +45,7 @@ internal sealed class LinkRoutes(GrpcTransportOptions options, TlsSettings tls, 
             AllowPlaintextBeyondLoopback = options.AllowPlaintextBeyondLoopback,
             ConnectTimeout = TimeSpan.FromSeconds(Math.Clamp(options.ConnectTimeout.TotalSeconds, 2, 60)),
             CallTimeout = TimeSpan.FromSeconds(Math.Clamp(callTimeout.TotalSeconds, 0.01, 600)),
-            ClusterId = cluster.ClusterId,
-            NodeTls = tls,
+            NodeTls = host => tls.ToCluster(host, cluster.ClusterId),
         };
         foreach (Uri endpoint in cluster.Endpoints)
         {

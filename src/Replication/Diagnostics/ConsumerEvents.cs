@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Replication.Errors;
 
 namespace Replication.Diagnostics;
 
@@ -22,6 +21,11 @@ internal static partial class ConsumerEvents
     [LoggerMessage(3742, LogLevel.Warning,
         "Consumer '{Consumer}' of log '{GroupName}' lost its claim. Records may be delivered again.")]
     public static partial void ClaimLost(this ILogger logger, string consumer, string groupName);
+
+    [LoggerMessage(3743, LogLevel.Warning,
+        "Consumer '{Consumer}' of log '{GroupName}' was interrupted and keeps trying: {Reason}")]
+    public static partial void ConsumerInterrupted(
+        this ILogger logger, string consumer, string groupName, string reason);
 
     [LoggerMessage(3744, LogLevel.Warning,
         "Consumer '{Consumer}' of log '{GroupName}' failed to handle record {Position}, and will retry it.")]
@@ -52,23 +56,4 @@ internal static partial class ConsumerEvents
         "Consumer '{Consumer}' of log '{GroupName}' did not finish record {Position} within ShutdownGracePeriod. It "
         + "cancels the handler and waits for it to return.")]
     public static partial void HandlerCancelled(this ILogger logger, string consumer, string groupName, long position);
-
-    /// <summary>Reports an error that the consumer waits out. Being on a standby is no fault.</summary>
-    public static void ConsumerInterrupted(
-        this ILogger logger, string consumer, string groupName, ReplicationException error)
-    {
-        if (error is NotPrimaryException { IsFromStandby: true })
-        {
-            logger.ConsumerOnStandby(consumer, groupName);
-        }
-        else
-        {
-            logger.ConsumerRetries(consumer, groupName, error.Message);
-        }
-    }
-
-    [LoggerMessage(3743, LogLevel.Warning,
-        "Consumer '{Consumer}' of log '{GroupName}' was interrupted and keeps trying: {Reason}",
-        EventName = nameof(ConsumerInterrupted))]
-    private static partial void ConsumerRetries(this ILogger logger, string consumer, string groupName, string reason);
 }

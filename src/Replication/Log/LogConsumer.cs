@@ -97,7 +97,7 @@ public sealed class LogConsumer
                 if (failingSince is null)
                 {
                     failingSince = time.GetTimestamp();
-                    _options.Logger?.ConsumerInterrupted(Name, _log.Name, error);
+                    ReportWait(_options, Name, _log.Name, error);
                 }
             }
 
@@ -107,6 +107,19 @@ public sealed class LogConsumer
     }
 
     internal static string NewInstanceName() => $"{Environment.MachineName}-{Random.Shared.NextInt64():x16}";
+
+    /// <summary>Logs an error that a consumer waits out. Being on a standby is no fault.</summary>
+    internal static void ReportWait(LogConsumerOptions options, string name, string log, ReplicationException error)
+    {
+        if (error is NotPrimaryException { IsFromStandby: true })
+        {
+            options.Logger?.ConsumerOnStandby(name, log);
+        }
+        else
+        {
+            options.Logger?.ConsumerInterrupted(name, log, error.Message);
+        }
+    }
 
     // A stop gives the response time to arrive. An abandoned claim would block other instances until it times out.
     private async Task<LogConsumerClaim?> ClaimAsync(string instance, CancellationToken stop)

@@ -82,7 +82,7 @@ internal sealed class ConsumerInstance(
             if (!_hasReportedWait)
             {
                 _hasReportedWait = true;
-                options.Logger?.ConsumerInterrupted(name, log.Name, error);
+                LogConsumer.ReportWait(options, name, log.Name, error);
             }
 
             return false;
