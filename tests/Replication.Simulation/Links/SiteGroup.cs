@@ -65,6 +65,8 @@ internal sealed class SiteGroup(GeoWorld world, Site site, int index, Simulation
         };
     }
 
+    private static (long, bool, long) OrderOf(GroupHead head) => (head.Geo.Version, head.HasData, head.Revision);
+
     private void Observe(GroupReplica replica, SiteNode node, GroupHead? last, GroupHead head)
     {
         if (node.IsStore && head.HasData && (head.Revision != last?.Revision || head.HistoryId != last.HistoryId))
@@ -77,11 +79,7 @@ internal sealed class SiteGroup(GeoWorld world, Site site, int index, Simulation
             site.Cluster.Probes.Reached(Probe.StandbyReseeded);
         }
 
-        if (Head is null || (head.Geo.Version, head.Revision).CompareTo((Head.Geo.Version, Head.Revision)) > 0)
-        {
-            Head = head;
-        }
-
+        Head = Head is null || OrderOf(head).CompareTo(OrderOf(Head)) > 0 ? head : Head;
         if (head.Geo.Version <= State.Version)
         {
             return;

@@ -12,6 +12,7 @@ internal sealed class StandbyFaults(GeoWorld world, StandbyOperator commands)
     private readonly long _deployAt = world.Random.Between(4_000, 25_000) * GeoWorld.Millisecond;
     private SiteOutage? _outage;
     private SiteOutage? _stopped;
+    private bool _isOver;
 
     private bool IsChanging => world.Ends.Any(site => site.Standby!.IsChanging);
 
@@ -37,6 +38,7 @@ internal sealed class StandbyFaults(GeoWorld world, StandbyOperator commands)
 
     public void End()
     {
+        _isOver = true;
         _outage?.End();
         world.RunFor(60_000, () => _stopped is not { IsOver: false } || MayRestart(_stopped.Site));
         _stopped?.End();
@@ -52,7 +54,7 @@ internal sealed class StandbyFaults(GeoWorld world, StandbyOperator commands)
         Site site = world.Ends[world.Random.Below(2)];
         if (Chance(0.003))
         {
-            commands.Create();
+            commands.Create(usual => usual with { DiscardDivergentWrites = world.Random.Chance(0.3) });
         }
 
         if (Chance(site.Standby!.Role == GeoRole.Standby ? 0.025 : 0.004))
@@ -106,6 +108,10 @@ internal sealed class StandbyFaults(GeoWorld world, StandbyOperator commands)
             cut.From.Cluster.Write("messages to arbiter are lost for long");
             world.Network.Cuts.Add(cut);
             world.After(world.Random.Between(5_000, 15_000), () => world.Network.Cuts.Remove(cut));
+            if (cut.From.Standby!.Role == GeoRole.Primary && world.Random.Chance(0.6))
+            {
+                world.After(world.Random.Between(1_000, 5_000), () => ForceFailover(world.OtherEnd(cut.From)));
+            }
         }
 
         if (_outage is not { IsOver: false } && _stopped is not { IsOver: false } && Chance(0.004))
@@ -116,6 +122,21 @@ internal sealed class StandbyFaults(GeoWorld world, StandbyOperator commands)
         if (_stopped is { IsOver: false } && MayRestart(_stopped.Site))
         {
             _stopped.End();
+        }
+    }
+
+    // Only the standby's promise delays it, and the leader that gave that promise may not be the one to finish it.
+    private void ForceFailover(Site site)
+    {
+        if (_isOver)
+        {
+            return;
+        }
+
+        commands.Failover(site, new() { Force = true });
+        if (world.Random.Chance(0.5))
+        {
+            world.After(world.Random.Between(100, 600), () => GeoFaults.Crash(world, site.Leader?.Process.Node));
         }
     }
 

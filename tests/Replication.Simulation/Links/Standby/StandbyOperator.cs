@@ -26,6 +26,12 @@ internal sealed class StandbyOperator(GeoWorld world, PrimaryOracle oracle)
         {
             Failback(other.Site);
         }
+        else if (world.Ends.All(site => site.Standby!.Record is { IsSource: false, Claim: null, Terms.Id: var terms }
+            && terms == world.East.Standby!.Record.Terms.Id && terms != site.Standby.LedTerms))
+        {
+            // The terms were replaced while neither cluster was the primary, so no arbiter knows one.
+            Failover(world.Ends[world.Random.Below(2)], new() { IsPrimaryStopped = true });
+        }
         else if (world.Ends.All(site => site.Standby!.Stores[^1].Head is { HasData: false }))
         {
             // The former primary had declared it, but never written it.
@@ -39,8 +45,12 @@ internal sealed class StandbyOperator(GeoWorld world, PrimaryOracle oracle)
         }
     }
 
-    public void Create() => Call(world.West, "create", standby => standby.CreateAsync(
-        new(world.East.Address) { Target = world.West.Address, Arbiter = world.Definition.Arbiter }));
+    public void Create(Func<StandbyDefinition, StandbyDefinition>? change = null)
+    {
+        StandbyDefinition usual =
+            new(world.East.Address) { Target = world.West.Address, Arbiter = world.Definition.Arbiter };
+        Call(world.West, "create", standby => standby.CreateAsync(change?.Invoke(usual) ?? usual));
+    }
 
     /// <summary>Declares the last store in one cluster, whatever its role.</summary>
     public void Deploy(Site site)
@@ -64,11 +74,13 @@ internal sealed class StandbyOperator(GeoWorld world, PrimaryOracle oracle)
     public void ReplaceTerms(Site site)
     {
         TimeSpan lease = TimeSpan.FromMilliseconds(world.Random.Between(1_500, 4_000));
-        StandbyUpdate update = site.Standby!.Record.Terms.Arbiter is not null && world.Random.Chance(0.2)
+        Update(site, site.Standby!.Record.Terms.Arbiter is not null && world.Random.Chance(0.2)
             ? new() { RemovesArbiter = true }
-            : new() { Arbiter = world.Definition.Arbiter! with { LeaseDuration = lease } };
-        Call(site, $"update the lease to {update.Arbiter?.LeaseDuration}", standby => standby.UpdateAsync(update));
+            : new() { Arbiter = world.Definition.Arbiter! with { LeaseDuration = lease } });
     }
+
+    public void Update(Site site, StandbyUpdate update) =>
+        Call(site, $"update the lease to {update.Arbiter?.LeaseDuration}", standby => standby.UpdateAsync(update));
 
     public void SampleStatus(Site site)
     {

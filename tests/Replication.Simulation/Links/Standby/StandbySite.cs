@@ -37,6 +37,9 @@ internal sealed class StandbySite
 
     public GeoRole? Role => Record.IsPaired ? Record.Role : null;
 
+    /// <summary>Gets the id of the terms under which it was last the primary; 0 if never.</summary>
+    public long LedTerms { get; private set; }
+
     public bool IsChanging => Record is { Role: GeoRole.Draining } or { Claim: not null };
 
     public IEnumerable<SimulatedStandbyNode> Running =>
@@ -96,6 +99,7 @@ internal sealed class StandbySite
             return;
         }
 
+        LedTerms = Record.IsSource ? Record.Terms.Id : LedTerms;
         Site.Cluster.Write($"record {Describe(Record)}");
         if (before.Awaits(Stores[^1].Name) && !Record.Awaits(Stores[^1].Name))
         {

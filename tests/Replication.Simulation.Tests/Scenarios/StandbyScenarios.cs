@@ -1,0 +1,201 @@
+using Replication.Cluster.Standby;
+using Replication.Geo;
+using Replication.Geo.State;
+using Replication.Simulation.Links;
+using Replication.Testing.Simulation;
+using Replication.Testing.Simulation.Faults;
+
+namespace Replication.Simulation.Tests.Scenarios;
+
+/// <summary>Scripts for a primary, its armed standby and their arbiter. The oracle of the profile watches each.
+/// </summary>
+public sealed class StandbyScenarios
+{
+    private static readonly FailoverOptions Force = new() { Force = true };
+
+    [Fact]
+    public Task A_standby_with_a_fast_clock_waits_out_its_promise() => Scene.Play(scene =>
+    {
+        scene.East.Cluster.Nodes[0].Clock.SetRate(scene.World.Timeline.Now, -200_000);
+        scene.West.Cluster.Nodes[0].Clock.SetRate(scene.World.Timeline.Now, 200_000);
+        scene.Cut(scene.East, scene.Arbiter);
+        scene.Wait(5);
+        long lease = (long)scene.Standby.Terms.Arbiter!.LeaseDuration.TotalMilliseconds;
+        Assert.True(scene.Writes(scene.East));
+
+        scene.Commands.Failover(scene.West, Force);
+
+        Assert.False(scene.World.RunFor(lease / 2, () => scene.Standby.IsSource));
+        scene.Await(() => scene.Standby.IsSource);
+    });
+
+    [Fact]
+    public Task A_replaced_primary_takes_no_writes_in_a_new_store() => Scene.Play(scene =>
+    {
+        scene.World.Network.Isolated.Add(scene.East);
+        scene.Await(() => scene.Standby.IsSource);
+        scene.Commands.Deploy(scene.East);
+        scene.Await(() => scene.East.Groups[^1].State.ManagedLink is not null);
+
+        Assert.False(scene.Writes(scene.East, store: ^1));
+    });
+
+    [Fact]
+    public Task A_group_that_follows_a_successor_is_not_promoted_by_an_older_record() => Scene.Play(scene =>
+    {
+        GroupHead copy = scene.West.Groups[1].Head!;
+        StandbyRecord promoted = StandbyRules.Promote(scene.Standby, epoch: 2, new(0, null, []));
+
+        Assert.Equal(GroupAction.Promote, ActionAt(epoch: 1));
+        Assert.Null(ActionAt(epoch: 4));
+
+        GroupAction? ActionAt(long epoch) => GroupRules.Decide(
+            promoted, new("store", copy with { Geo = copy.Geo with { Epoch = epoch } }, () => false, null))?.Action;
+    });
+
+    [Fact]
+    public Task Removing_the_arbiter_does_not_finish_a_switchover_behind_the_primary() => Scene.Play(scene =>
+    {
+        scene.HoldSwitchover();
+        scene.Cut(scene.West, scene.East);
+        scene.Commands.Update(scene.West, new() { RemovesArbiter = true });
+        scene.Wait(15);
+
+        Assert.Null(scene.Standby.Terms.Arbiter);
+        Assert.Equal((GeoRole.Primary, GeoRole.Standby), (scene.Primary.Role, scene.Standby.Role));
+    });
+
+    [Fact]
+    public Task A_standby_that_joins_again_changes_the_terms_before_its_primary() => Scene.Play(scene =>
+    {
+        LinkArbiter other = scene.Standby.Terms.Arbiter! with { LeaseDuration = TimeSpan.FromSeconds(5) };
+        scene.Commands.Create(definition => definition with { Arbiter = other, DiscardDivergentWrites = true });
+        scene.Await(() => scene.Primary.Terms.Number == 2);
+
+        Assert.Equal(scene.Primary.Terms.Id, scene.Standby.Terms.Id);
+        Assert.Equal(other.LeaseDuration, scene.Standby.Terms.Arbiter!.LeaseDuration);
+    });
+
+    [Fact]
+    public Task A_failback_does_not_withdraw_a_forced_failover() => Scene.Play(scene =>
+    {
+        scene.Commands.Failover(scene.West, Force);
+        scene.Await(() => scene.Standby.Claim is not null);
+        long claimed = scene.Standby.Claim!.Epoch;
+        scene.World.RunFor(400);
+        scene.Commands.Failback(scene.West);
+        scene.Wait(10);
+
+        Assert.Equal((GeoRole.Primary, claimed), (scene.Standby.Role, scene.Standby.Epoch));
+    });
+
+    [Fact]
+    public Task A_switchover_survives_the_loss_of_the_arbiters_reply() => Scene.Play(scene =>
+    {
+        scene.BeginSwitchover();
+        scene.World.Network.Cuts.Add(new(scene.Arbiter, scene.West));
+        scene.Wait(1);
+        scene.World.Network.Cuts.Clear();
+        scene.Await(() => scene.Standby.IsSource);
+
+        Assert.Equal((2, TimeSpan.Zero), (scene.Standby.Epoch, scene.Standby.Promotion!.Rpo));
+    });
+
+    [Fact]
+    public Task A_store_that_is_declared_during_a_switchover_needs_no_failback() => Scene.Play(scene =>
+    {
+        scene.HoldSwitchover();
+        scene.World.Network.Cuts.Clear();
+        scene.Cut(scene.West, scene.East);
+        scene.Commands.Deploy(scene.East);
+        scene.Await(() => scene.Standby.IsSource);
+        scene.World.Network.Cuts.Clear();
+        scene.Commands.Deploy(scene.West);
+        scene.Wait(10);
+
+        Assert.True(scene.East.Groups[^1].Head is { Geo.Role: GeoRole.Standby, HasData: true });
+    });
+
+    [Fact]
+    public Task A_primary_whose_lease_a_withdrawn_claim_has_revoked_claims_again() => Scene.Play(scene =>
+    {
+        scene.Cut(scene.East, scene.West);
+        scene.Commands.Failover(scene.West, Force);
+        scene.Await(() => scene.Standby.IsSource);
+        long epoch = scene.Standby.Epoch;
+        scene.Wait(1);
+        scene.Commands.Failover(scene.East, Force);
+        scene.Await(() => scene.Primary.Claim is not null);
+        scene.World.RunFor(300);
+        scene.World.Network.Cuts.Clear();
+        scene.Wait(20);
+
+        Assert.Equal(GeoRole.Fenced, scene.Primary.Role);
+        Assert.True(scene.Standby.Epoch > epoch && scene.Writes(scene.West));
+    });
+
+    private sealed class Scene(GeoWorld world, StandbyOperator commands)
+    {
+        public GeoWorld World => world;
+
+        public StandbyOperator Commands => commands;
+
+        public Site East => world.East;
+
+        public Site West => world.West;
+
+        public Site Arbiter => world.Sites[2];
+
+        /// <summary>Gets the record of the cluster that is the primary at first.</summary>
+        public StandbyRecord Primary => East.Standby!.Record;
+
+        public StandbyRecord Standby => West.Standby!.Record;
+
+        // A pool thread has no synchronization context.
+        public static Task Play(Action<Scene> script) => Task.Run(() =>
+        {
+            SimulationConfig config =
+                GeoProfile.DrawStandby(2) with { Nodes = 1, Groups = 3, ClockDriftPartsPerMillion = 200_000 };
+            GeoWorld world = new(new SimulationCase(config, FaultPlan.None), FailoverMode.Arbiter);
+            StandbySite.AddTo(world);
+            Scene scene = new(world, new(world, new(world)));
+            scene.Wait(2);
+            scene.Commands.Create();
+            scene.Await(() => scene.Standby.IsArmed);
+            scene.Wait(1);
+            script(scene);
+            Assert.Null(world.Timeline.Violation);
+        });
+
+        public void Wait(int seconds) => world.RunFor(seconds * 1_000);
+
+        public void Await(Func<bool> condition) => Assert.True(
+            world.RunFor(30_000, condition), $"{world.Timeline.Violation} {East.Standby}. {West.Standby}");
+
+        public void Cut(Site one, Site other) => world.Network.Cuts.AddRange([new(one, other), new(other, one)]);
+
+        public void BeginSwitchover()
+        {
+            commands.Switchover(West);
+            Await(() => Primary.Role == GeoRole.Draining);
+        }
+
+        /// <summary>Lets all groups drain, and keeps the standby from the arbiter.</summary>
+        public void HoldSwitchover()
+        {
+            BeginSwitchover();
+            Cut(West, Arbiter);
+            Wait(1);
+        }
+
+        public bool Writes(Site site, Index? store = null)
+        {
+            SiteGroup target = site.Groups[store ?? 1];
+            GeoClients clients = new(world, target.Index);
+            bool isAcknowledged = false;
+            clients.Served += _ => isAcknowledged = true;
+            clients.Write(target.Leader!, isGeoAcked: false);
+            return world.RunFor(1_000, () => isAcknowledged);
+        }
+    }
+}
