@@ -134,6 +134,20 @@ public sealed class StandbyScenarios
         Assert.True(scene.Standby.Epoch > epoch && scene.Writes(scene.West));
     });
 
+    [Fact]
+    public Task A_primary_that_was_not_armed_yet_replaces_the_standby_that_inherited_its_lease() => Scene.Play(scene =>
+    {
+        scene.Commands.Update(scene.West, new() { Arbiter = scene.Standby.Terms.Arbiter });
+        scene.Await(() => scene.Primary.Terms.Number == 2);
+        scene.BeginSwitchover();
+        scene.World.Network.Cuts.Add(new(scene.Arbiter, scene.West));
+        scene.Wait(1);
+        scene.World.Network.Isolated.Add(scene.West);
+        Assert.False(scene.Primary.IsArmed);
+
+        scene.Await(() => scene.Primary is { Role: GeoRole.Primary, Epoch: > 2 });
+    });
+
     private sealed class Scene(GeoWorld world, StandbyOperator commands)
     {
         public GeoWorld World => world;

@@ -74,9 +74,10 @@ internal static class StandbyRules
     public static StandbyRecord Resume(StandbyRecord own) =>
         own with { Role = GeoRole.Primary, Attempt = 0, Abandoned = own.Attempt };
 
-    /// <summary>Makes a drained primary the standby of the next epoch.</summary>
+    /// <summary>Makes a drained primary the standby of the next epoch. It has every group, and a promotion arms the
+    /// other cluster.</summary>
     public static StandbyRecord Yield(StandbyRecord own) =>
-        Demote(own, GeoRole.Standby, own.Epoch + 1) with { IsArmed = own.IsArmed };
+        Demote(own, GeoRole.Standby, own.Epoch + 1) with { IsArmed = own.Terms.Arbiter is not null };
 
     public static StandbyRecord Fence(StandbyRecord own, long epoch) => Demote(own, GeoRole.Fenced, epoch);
 
