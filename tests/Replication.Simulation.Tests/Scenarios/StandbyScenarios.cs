@@ -148,6 +148,23 @@ public sealed class StandbyScenarios
         scene.Await(() => scene.Primary is { Role: GeoRole.Primary, Epoch: > 2 });
     });
 
+    [Fact]
+    public Task A_waived_lease_ends_when_the_arbiter_names_another_cluster() => Scene.Play(scene =>
+    {
+        scene.World.Network.Isolated.Add(scene.East);
+        scene.Await(() => scene.Standby.IsSource);
+        _ = new SiteOutage(scene.World, scene.West, isDown: true);
+        scene.Commands.Failover(scene.East, new() { IsPrimaryStopped = true });
+        scene.Await(() => scene.Primary.IsLeaseWaived);
+        scene.Wait(1);
+        Assert.True(scene.Writes(scene.East));
+
+        scene.World.Network.Isolated.Remove(scene.East);
+        scene.Wait(10);
+
+        Assert.False(scene.Writes(scene.East));
+    });
+
     private sealed class Scene(GeoWorld world, StandbyOperator commands)
     {
         public GeoWorld World => world;

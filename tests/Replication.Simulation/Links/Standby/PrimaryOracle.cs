@@ -83,6 +83,9 @@ internal sealed class PrimaryOracle
         node.Head?.Geo.Version == store.State.Version
         && node.Links.Replica.Guard.IsActive(store.State, node.Links.Replica.Group.Now);
 
+    private static bool IsStoppedBefore(Site site, long epoch) => site.Cluster.Nodes.All(node => node.IsHeldDown)
+        && site.Standby!.Record.Claim is null && site.Standby.Record.Epoch < epoch;
+
     private void Changed(Site site, StandbyRecord before, StandbyRecord now)
     {
         if (now is { Role: GeoRole.Standby, IsArmed: true } && _armedTerms.Add(now.Terms.Id) && _armedTerms.Count > 1)
@@ -126,7 +129,7 @@ internal sealed class PrimaryOracle
         bool isSwitchover = how.Attempt > 0;
         bool isLive = former.Cluster.Nodes.Any(node => node.IsAlive);
         bool endsLeases = !isSwitchover && _armedTerms.Contains(record.Terms.Id)
-            && (!record.IsLeaseWaived || former.Cluster.Nodes.All(node => node.IsHeldDown));
+            && (!record.IsLeaseWaived || IsStoppedBefore(former, record.Epoch));
         Probe? probe = isSwitchover ? Probe.ClusterSwitchedOver
             : record.IsLeaseWaived ? Probe.StoppedPrimaryReplaced
             : !isLive ? null

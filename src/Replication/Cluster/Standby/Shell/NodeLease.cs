@@ -66,6 +66,12 @@ internal sealed class NodeLease(StandbyContext context, PeerContact contact, Arb
                 $"The arbiter has lost data, so only the standby keeps this cluster's lease. {ArbiterClient.Repair}");
         }
 
+        if (record.IsLeaseWaived)
+        {
+            // The other cluster has this epoch or a later one, and serves as soon as it runs.
+            await context.TrySetAsync(record with { IsLeaseWaived = false }, cancellationToken).ConfigureAwait(false);
+        }
+
         Replacement replaced = _replaced = IsReplaced(record) ? _replaced! : new(record.Terms.Id, record.Epoch, sentAt);
         if (record.Role == GeoRole.Draining && owner.Epoch == record.Epoch + 1
             && owner.Cluster == record.Peer!.ClusterId)
