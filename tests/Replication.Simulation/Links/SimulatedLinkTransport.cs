@@ -38,9 +38,10 @@ internal sealed class SimulatedLinkTransport(GeoWorld world, Site home, NodeProc
 
         return reply;
 
-        async Task ServeAsync(SiteNode server, Exchange exchange) => Send(exchange, new Reply(await (kind is null
-            ? exchange.Peer.Standby!.NodeOf(server).Agent.CallAsync(request, Caller, cancellationToken)
-            : server.Links.Server.CallAsync(request, Caller, cancellationToken)).ConfigureAwait(false)));
+        async Task ServeAsync(SiteNode server, Exchange exchange) => Send(exchange, new Reply(kind is null
+            ? await exchange.Peer.Standby!.NodeOf(server).Agent.CallAsync(request, Caller, cancellationToken)
+                .ConfigureAwait(false)
+            : await server.Links.Server.CallAsync(request, Caller, cancellationToken).ConfigureAwait(false)));
     }
 
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(

@@ -148,7 +148,7 @@ internal sealed class PrimaryOracle
             }
             else if (store.Head is { HasData: true, Geo.Role: GeoRole.Standby })
             {
-                RequireCopied(store, _world.Timeline.Now, how.Rpo, "standby-rpo", "a failover");
+                RequireCopied(store, site.Standby.DecidedAt[(record.Epoch, how.Rpo)], how.Rpo, "standby-rpo", "a failover");
             }
             else if (former.Standby!.Lists(store))
             {

@@ -85,16 +85,22 @@ internal sealed class SimulatedStandbyNode : IStandbyNode
         ReadCatalog();
     }
 
-    public ValueTask<bool> TrySetAsync(StandbyRecord record, CancellationToken cancellationToken) => CommitAsync(
-        new KeyValueTransaction()
-            .If(record.Version == 1
-                ? TxnCondition.Absent(VersionKey)
-                : TxnCondition.Value(VersionKey, TxnComparison.Equal, $"{record.Version - 1}"))
-            .Then(
-                TxnOperation.Put(VersionKey, $"{record.Version}"),
-                TxnOperation.Put(
-                    RecordKey, JsonSerializer.SerializeToUtf8Bytes(record, StandbyJson.Default.StandbyRecord))),
-        cancellationToken);
+    public ValueTask<bool> TrySetAsync(StandbyRecord record, CancellationToken cancellationToken)
+    {
+        if (record.Promotion is { } promotion)
+        {
+            _site.DecidedAt.TryAdd((record.Epoch, promotion.Rpo), Process.Node.Cluster.Now);
+        }
+
+        TxnCondition isNext = record.Version == 1
+            ? TxnCondition.Absent(VersionKey)
+            : TxnCondition.Value(VersionKey, TxnComparison.Equal, $"{record.Version - 1}");
+        byte[] json = JsonSerializer.SerializeToUtf8Bytes(record, StandbyJson.Default.StandbyRecord);
+        return CommitAsync(
+            new KeyValueTransaction().If(isNext)
+                .Then(TxnOperation.Put(VersionKey, $"{record.Version}"), TxnOperation.Put(RecordKey, json)),
+            cancellationToken);
+    }
 
     public string? RefusalOf(ListedStore store) => null;
 

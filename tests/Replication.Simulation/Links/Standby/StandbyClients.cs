@@ -1,4 +1,3 @@
-using Replication.Geo;
 using Replication.Kv;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Geo;
@@ -77,7 +76,7 @@ internal sealed class StandbyClients
     }
 
     /// <inheritdoc cref="GeoClients.ReadReports"/>
-    public bool ReadReports() => _stores.Values.Count(store => !store.ReadReports()) == 0;
+    public bool ReadReports() => _stores.Values.All(store => store.ReadReports());
 
     /// <remarks>No time passes, so no write that is still under way can follow these reads.</remarks>
     public void ReadFinalStates()

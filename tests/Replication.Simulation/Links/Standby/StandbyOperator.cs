@@ -30,7 +30,13 @@ internal sealed class StandbyOperator(GeoWorld world, PrimaryOracle oracle)
             && terms == world.East.Standby!.Record.Terms.Id && terms != site.Standby.LedTerms))
         {
             // The terms were replaced while neither cluster was the primary, so no arbiter knows one.
-            Failover(world.Ends[world.Random.Below(2)], new() { IsPrimaryStopped = true });
+            Failover(world.East, new() { IsPrimaryStopped = true });
+        }
+        else if (world.Ends.All(site => site.Standby!.Record is { Role: GeoRole.Primary, Epoch: var epoch }
+            && epoch == world.West.Standby.Record.Epoch))
+        {
+            // Only failovers without an arbiter's grant can take the same epoch.
+            Failover(world.West, new() { Force = true });
         }
         else if (world.Ends.All(site => site.Standby!.Stores[^1].Head is { HasData: false }))
         {

@@ -60,7 +60,8 @@ internal sealed class StandbyRun
 
         // The other runs disturb the first copy. These spend more of their time with the guarantee of an arbiter.
         bool armsFirst = _world.Mode == FailoverMode.Arbiter && _world.Random.Chance(0.7);
-        while (armsFirst && !_world.West.Standby!.Record.IsArmed && Timeline.Now < end / 3 && Timeline.Violation is null)
+        while (armsFirst && !_world.West.Standby!.Record.IsArmed && Timeline.Now < end / 3
+            && Timeline.Violation is null)
         {
             _operator.Repair();
             _world.RunFor(500);
@@ -99,8 +100,8 @@ internal sealed class StandbyRun
             _world.Ends.ToList().ForEach(_operator.Deploy);
             _operator.Repair();
             _world.RunFor(1_000);
-            if (_clients.ReadReports() && second >= minSeconds && !_operator.IsBusy && FindSettledPrimary() is { } primary
-                && _clients.ConfirmAll(primary, healedAt))
+            if (_clients.ReadReports() && second >= minSeconds && !_operator.IsBusy
+                && FindSettledPrimary() is { } primary && _clients.ConfirmAll(primary, healedAt))
             {
                 return primary;
             }

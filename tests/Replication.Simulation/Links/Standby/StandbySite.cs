@@ -40,6 +40,9 @@ internal sealed class StandbySite
     /// <summary>Gets the id of the terms under which it was last the primary; 0 if never.</summary>
     public long LedTerms { get; private set; }
 
+    /// <summary>Gets when each promotion was proposed. Its RPO cannot include the time of the commit.</summary>
+    public Dictionary<(long Epoch, TimeSpan? Rpo), long> DecidedAt { get; } = [];
+
     public bool IsChanging => Record is { Role: GeoRole.Draining } or { Claim: not null };
 
     public IEnumerable<SimulatedStandbyNode> Running =>
