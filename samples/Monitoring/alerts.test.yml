@@ -274,6 +274,68 @@ tests:
               summary: A failover of kv over link dr could lose more than a minute of writes.
               runbook_url: docs/operate/troubleshooting.md#a-link-is-down-or-lags
 
+  - interval: 1m
+    input_series:
+      - {series: 'replication_standby_up{otel_scope_replication_cluster_id="lost"}', values: 0x20}
+      - {series: 'replication_standby_rpo_seconds{otel_scope_replication_cluster_id="lost"}', values: 90x20}
+      - {series: 'replication_standby_problems{otel_scope_replication_cluster_id="lost"}', values: 1x20}
+      - {series: 'replication_standby_unprotected_outboxes{otel_scope_replication_cluster_id="lost"}', values: 1x20}
+      - {series: 'replication_standby_unprotected{otel_scope_replication_cluster_id="lost", replication_group_name="a"}', values: 1x20}
+      - {series: 'replication_standby_unprotected{otel_scope_replication_cluster_id="lost", replication_group_name="b"}', values: 1x20}
+      - {series: 'replication_standby_up{otel_scope_replication_cluster_id="bad"}', values: 1x20}
+      - {series: 'replication_standby_rpo_seconds{otel_scope_replication_cluster_id="bad"}', values: 90x20}
+      - {series: 'replication_standby_problems{otel_scope_replication_cluster_id="bad"}', values: 1x20}
+      - {series: 'replication_standby_unprotected_outboxes{otel_scope_replication_cluster_id="bad"}', values: 1x20}
+      - {series: 'replication_standby_unprotected{otel_scope_replication_cluster_id="bad", replication_group_name="a"}', values: 1x20}
+      - {series: 'replication_standby_unprotected{otel_scope_replication_cluster_id="bad", replication_group_name="b"}', values: 1x20}
+      - {series: 'replication_standby_up{otel_scope_replication_cluster_id="good"}', values: 1x20}
+      - {series: 'replication_standby_rpo_seconds{otel_scope_replication_cluster_id="good"}', values: 1x20}
+      - {series: 'replication_standby_problems{otel_scope_replication_cluster_id="good"}', values: 0x20}
+      - {series: 'replication_standby_unprotected_outboxes{otel_scope_replication_cluster_id="good"}', values: 0x20}
+      - {series: 'replication_standby_unprotected{otel_scope_replication_cluster_id="good", replication_group_name="a"}', values: 0x20}
+      - {series: 'replication_link_up{otel_scope_replication_cluster_id="lost", replication_group_name="a", replication_link_managed="true"}', values: 0x20}
+      - {series: 'replication_link_rpo_seconds{otel_scope_replication_cluster_id="lost", replication_group_name="a", replication_link_managed="true"}', values: 90x20}
+      - {series: 'replication_raft_is_leader{otel_scope_replication_cluster_id="lost", replication_group_name="a"}', values: 1x20}
+    alert_rule_test:
+      - {alertname: ReplicationLinkDown, eval_time: 18m}
+      - {alertname: ReplicationLinkRpoHigh, eval_time: 18m}
+      - {alertname: ReplicationStandbyIncomplete, eval_time: 10m}
+      - alertname: ReplicationStandbyUnreachable
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {severity: critical, otel_scope_replication_cluster_id: lost}
+            exp_annotations:
+              summary: Cluster lost has no contact with its standby or primary.
+              runbook_url: docs/operate/troubleshooting.md#the-standby-cluster-does-not-protect-everything
+      - alertname: ReplicationStandbyRpoHigh
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {severity: critical, otel_scope_replication_cluster_id: bad}
+            exp_annotations:
+              summary: A failover in the pair of cluster bad could lose more than a minute of writes.
+              runbook_url: docs/operate/troubleshooting.md#the-standby-cluster-does-not-protect-everything
+      - alertname: ReplicationStandbyIncomplete
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {severity: warning, otel_scope_replication_cluster_id: bad}
+            exp_annotations:
+              summary: Groups of cluster bad have no copy on the standby.
+              runbook_url: docs/operate/troubleshooting.md#the-standby-cluster-does-not-protect-everything
+      - alertname: ReplicationStandbyOutboxUnprotected
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {severity: warning, otel_scope_replication_cluster_id: bad}
+            exp_annotations:
+              summary: A failover in the pair of cluster bad could separate writes from their events.
+              runbook_url: docs/operate/troubleshooting.md#the-standby-cluster-does-not-protect-everything
+      - alertname: ReplicationStandbyNeedsAttention
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {severity: warning, otel_scope_replication_cluster_id: bad}
+            exp_annotations:
+              summary: The standby status of cluster bad lists a problem.
+              runbook_url: docs/operate/troubleshooting.md#the-standby-cluster-does-not-protect-everything
+
   - interval: 15s
     input_series:
       - {series: 'replication_federation_source_up{instance="bad", replication_source_name="legacy"}', values: 0x20}

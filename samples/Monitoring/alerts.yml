@@ -146,7 +146,7 @@ groups:
           runbook_url: docs/operate/troubleshooting.md#a-quota-is-nearly-reached
 
       - alert: ReplicationLinkDown
-        expr: replication_link_up == 0
+        expr: replication_link_up{replication_link_managed=""} == 0
         for: 30s
         labels: {severity: warning}
         annotations:
@@ -154,12 +154,63 @@ groups:
           runbook_url: docs/operate/troubleshooting.md#a-link-is-down-or-lags
 
       - alert: ReplicationLinkRpoHigh
-        expr: replication_link_rpo_seconds > 60 and on (job, instance, replication_group_name) replication_raft_is_leader == 1
+        expr: |
+          replication_link_rpo_seconds{replication_link_managed=""} > 60
+          and on (job, instance, replication_group_name) replication_raft_is_leader == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "A failover of {{ $labels.replication_group_name }} over link {{ $labels.replication_link_name }} could lose more than a minute of writes."
           runbook_url: docs/operate/troubleshooting.md#a-link-is-down-or-lags
+
+      # These fire once for a cluster, however many groups it has. A lost cluster fires only the first.
+      - alert: ReplicationStandbyUnreachable
+        expr: min by (job, otel_scope_replication_cluster_id) (replication_standby_up) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Cluster {{ $labels.otel_scope_replication_cluster_id }} has no contact with its standby or primary."
+          runbook_url: docs/operate/troubleshooting.md#the-standby-cluster-does-not-protect-everything
+
+      - alert: ReplicationStandbyRpoHigh
+        expr: |
+          max by (job, otel_scope_replication_cluster_id) (replication_standby_rpo_seconds) > 60
+          unless on (job, otel_scope_replication_cluster_id) replication_standby_up == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A failover in the pair of cluster {{ $labels.otel_scope_replication_cluster_id }} could lose more than a minute of writes."
+          runbook_url: docs/operate/troubleshooting.md#the-standby-cluster-does-not-protect-everything
+
+      - alert: ReplicationStandbyIncomplete
+        expr: |
+          sum by (job, otel_scope_replication_cluster_id) (replication_standby_unprotected) > 0
+          unless on (job, otel_scope_replication_cluster_id) replication_standby_up == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Groups of cluster {{ $labels.otel_scope_replication_cluster_id }} have no copy on the standby."
+          runbook_url: docs/operate/troubleshooting.md#the-standby-cluster-does-not-protect-everything
+
+      - alert: ReplicationStandbyOutboxUnprotected
+        expr: |
+          max by (job, otel_scope_replication_cluster_id) (replication_standby_unprotected_outboxes) > 0
+          unless on (job, otel_scope_replication_cluster_id) replication_standby_up == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A failover in the pair of cluster {{ $labels.otel_scope_replication_cluster_id }} could separate writes from their events."
+          runbook_url: docs/operate/troubleshooting.md#the-standby-cluster-does-not-protect-everything
+
+      - alert: ReplicationStandbyNeedsAttention
+        expr: |
+          max by (job, otel_scope_replication_cluster_id) (replication_standby_problems) > 0
+          unless on (job, otel_scope_replication_cluster_id) replication_standby_up == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby status of cluster {{ $labels.otel_scope_replication_cluster_id }} lists a problem."
+          runbook_url: docs/operate/troubleshooting.md#the-standby-cluster-does-not-protect-everything
 
       - alert: ReplicationSourceDown
         expr: replication_federation_source_up == 0
@@ -188,6 +239,7 @@ groups:
           runbook_url: docs/operate/troubleshooting.md#a-certificate-expires
 
       # Fires unless some node of the cluster knows a recent backup, and so also if there has never been one.
+      # A standby cluster exports no limit, because its primary takes the backups.
       - alert: ReplicationBackupOverdue
         expr: |
           max by (job, otel_scope_replication_cluster_id) (replication_backup_age_limit_seconds)

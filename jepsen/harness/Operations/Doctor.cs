@@ -128,12 +128,14 @@ internal sealed partial class Doctor(Shell shell, Secrets secrets, Losses losses
             return new([], [], $"Exit code {result.ExitCode}: {result.Error.Trim()}");
         }
 
-        // The standby has one node on purpose.
+        // The standby has one node on purpose, and copies only some stores.
         bool isStandby = site.Name == Deployment.StandbyName;
         return new(
             [
                 .. json.GetProperty("findings").EnumerateArray().Select(Finding.Of)
-                    .Where(finding => !isStandby || finding.Kind != "no-fault-tolerance"),
+                    .Where(finding => !isStandby || finding.Kind != "no-fault-tolerance")
+                    .Where(finding => finding.Kind != "unprotected-group"
+                        || finding.Groups.Select(Names.StoreOf).Intersect(Names.Linked).Any()),
             ],
             [.. json.GetProperty("skipped").EnumerateArray().Where(each => !each.GetProperty("expected").GetBoolean())],
             "");

@@ -27,6 +27,8 @@ internal sealed record DashboardState(string Server)
 
     public IReadOnlyList<ConsumerView> Consumers { get; init; } = [];
 
+    public StandbyView? Standby { get; init; }
+
     public BackupView? Backup { get; init; }
 
     public IReadOnlyList<SourceView> Sources { get; init; } = [];
@@ -91,6 +93,9 @@ internal sealed record LinkView(
     string Group, string Name, Condition Health, string Status, string Direction, IReadOnlyList<string> PeerAddresses)
 {
     public Guid? PeerId { get; init; }
+
+    /// <summary>Gets whether it belongs to the cluster's standby, whose status sums these links up.</summary>
+    public bool IsManaged { get; init; }
 
     public long? Lag { get; init; }
 

@@ -43,6 +43,11 @@ internal sealed class NodeDashboard(
 
     private SurveyedNode ReadDirectly(SurveyedNode member) => member.State == NodeState.Denied
         && neighbors.FirstOrDefault(other => other.Host?.NodeId.Value == member.Id) is { } neighbor
-        ? member with { State = NodeState.Reported, Report = neighbor.Create(_ => true, true), Error = null }
+        ? member with
+        {
+            State = NodeState.Reported,
+            Report = neighbor.WithPlacement(neighbor.Create(_ => true, true), _ => true),
+            Error = null,
+        }
         : member;
 }

@@ -39,6 +39,7 @@ internal static class SurveyView
                     .GroupBy(consumer => (consumer.Group, consumer.Name)).Select(Sum)
                     .Select(consumer => Check(consumer, survey)),
             ],
+            Standby = StandbyView.Of(survey),
             Backup = BackupView.Of(survey),
         };
     }
@@ -162,6 +163,7 @@ internal static class SurveyView
         return new(Survey.StoreOf(group), link.Name, health, status, direction, link.PeerEndpoints)
         {
             PeerId = IdOf(link.PeerClusterId),
+            IsManaged = link.IsManaged,
             Lag = link.HasLag ? link.Lag : null,
             Rpo = link.HasRpoMs ? link.RpoMs / 1000.0 : null,
             SinceContact = link.HasSinceContactMs ? link.SinceContactMs / 1000.0 : null,

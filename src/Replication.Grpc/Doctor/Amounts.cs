@@ -38,6 +38,13 @@ internal static class Amounts
             }),
     ];
 
+    /// <summary>Gets a name as a command's argument. One that a shell or the tool would interpret is left to the
+    /// operator.</summary>
+    public static string Argument(string name) =>
+        name is [not '-', ..] && name.All(letter => char.IsLetterOrDigit(letter) || letter is '-' or '_' or '.' or '/')
+            ? name
+            : "NAME";
+
     public static string Nodes(IEnumerable<int> ids) =>
         ids.Order().ToArray() is var all && all.Length == 1 ? $"node {all[0]}" : $"nodes {string.Join(", ", all)}";
 }

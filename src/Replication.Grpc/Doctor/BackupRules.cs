@@ -90,5 +90,10 @@ internal static class BackupRules
             [.. survey.Nodes.Where(node => node.Report is { } report && test(report)).Select(node => node.Id)];
     }
 
+    public static IEnumerable<SkippedCheck> Skipped(Survey survey) =>
+        BackupHealth.Of(survey) is { Latest.IsLeftToPrimary: true }
+            ? [new("Only the primary takes scheduled backups. Run the doctor there to check them.", IsExpected: true)]
+            : [];
+
     private static string Of(long milliseconds) => Amounts.Of(TimeSpan.FromMilliseconds(milliseconds));
 }

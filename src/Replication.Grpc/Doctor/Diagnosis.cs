@@ -32,6 +32,10 @@ internal sealed record Diagnosis(
         }
 
         HashSet<string> placed = [.. after.Placement.Groups.Select(group => group.Group)];
+        HashSet<string> examined = [.. groups.Select(group => group.Name)];
+
+        // An examination of all groups includes those that only the other cluster has.
+        bool IsExamined(string group) => groups.Count == after.Groups.Count || examined.Contains(group);
         Precautions precautions = new(before, after);
         IEnumerable<Finding> findings = NodeRules.Check(before, after, groups)
             .Concat(ConnectionRules.Check(before, after, groups))
@@ -44,6 +48,8 @@ internal sealed record Diagnosis(
             .Concat(QuotaRules.Check(before, after, horizon))
             .Concat(SpaceRules.Check(after))
             .Concat(BackupRules.Check(after))
+            .Concat(StandbyRules.Check(before, after, IsExamined))
+            .Concat(GeoRules.FindUnlinked(after, IsExamined))
             .Concat(comparisons.SelectMany(DataRules.Check))
             .GroupBy(finding => (finding.Evidence, finding.Remedy))
             .Select(same => same.First() with { Groups = [.. same.SelectMany(finding => finding.Groups)] })
@@ -51,6 +57,7 @@ internal sealed record Diagnosis(
             .Select(finding => WithNames(finding, placed))
             .OrderBy(finding => finding.Severity).ThenByDescending(BlocksOtherRemedies).ThenBy(finding => finding.Kind);
         IEnumerable<SkippedCheck> omissions = NodeRules.Skipped(after).Concat(groups.SelectMany(GroupRules.Skipped))
+            .Concat(StandbyRules.Skipped(after)).Concat(BackupRules.Skipped(after))
             .Concat(skipped)
             .Concat(comparisons.SelectMany(DataRules.Skipped))
             .GroupBy(check => (check.Reason, Amounts.Nodes(check.Nodes)))
@@ -68,6 +75,7 @@ internal sealed record Diagnosis(
         return finding with
         {
             Remedy = stores is [string store] ? remedy
+                .Replace("--exclude NAME", $"--exclude {Amounts.Argument(store)}", StringComparison.Ordinal)
                 .Replace("store update NAME", $"store update {store}", StringComparison.Ordinal)
                 .Replace("store delete NAME", $"store delete {store}", StringComparison.Ordinal) : remedy,
         };

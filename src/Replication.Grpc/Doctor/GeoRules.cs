@@ -1,24 +1,72 @@
 using Replication.Grpc.Api.V1;
-using Replication.Primitives;
+using Replication.Grpc.Surveys;
 
 namespace Replication.Grpc.Doctor;
 
 /// <summary>The rules about a group's links to other clusters. Pure.</summary>
 internal static class GeoRules
 {
-    private static readonly TimeSpan MaxRpo = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan MaxRpo = TimeSpan.FromMinutes(1);
 
-    // Only the leader talks to the other cluster.
+    // Only the leader talks to the other cluster. StandbyRules covers the links of a standby cluster.
     public static IEnumerable<Finding> Check(GroupReport view) => view.Status.Role == GroupStatus.Types.Role.Leader
-        ? view.Links.Select(link => FindingOf(view, link)).OfType<Finding>()
+        ? view.Links.Where(link => !link.IsManaged || link.IsPaused).Select(link => FindingOf(view, link))
+            .OfType<Finding>()
         : [];
+
+    /// <summary>Names the groups without a copy in a cluster that protects others by single links.</summary>
+    public static IEnumerable<Finding> FindUnlinked(Survey survey, Func<string, bool> isExamined)
+    {
+        ProtectionReport protection = Protection.Of(survey) ?? new();
+        if (protection.IsPaired() || survey.Groups.FirstOrDefault(IsProtected) is not { } example)
+        {
+            return [];
+        }
+
+        // A standby without a whole link is an edge, or an unfinished restore.
+        string[] unlinked =
+        [
+            .. from view in survey.Groups
+               where view.Status.Role == GroupStatus.Types.Role.Leader && isExamined(view.Status.Group)
+                   && !IsProtected(view) && view.GeoRole is LinkRole.Primary or LinkRole.Unspecified
+                   && !protection.Excluded.Contains(Survey.StoreOf(view))
+
+                   // An older release does not say which of its links are whole.
+                   && view.Links.All(link => link.HasIsWhole)
+               select view.Status.Group,
+        ];
+        return unlinked is [] ? [] :
+        [
+            new(
+                FindingKind.UnprotectedGroup, Severity.Warning,
+                $"No standby has a whole copy, although other groups have one, such as '{Survey.StoreOf(example)}'. "
+                    + "A failover of those would leave this data behind.",
+                "To copy every store and log, now and later, run 'replication standby create --source ADDRESSES' on "
+                    + "the standby. It adopts the links. Or add one with 'replication link create'. To do without a "
+                    + "copy, run 'replication standby update --exclude NAME' here.")
+            { Groups = unlinked },
+        ];
+    }
+
+    private static bool IsProtected(GroupReport view) => !view.IsActiveActive && view.Links.Any(link => link.IsWhole);
 
     private static Finding? FindingOf(GroupReport view, LinkReport link)
     {
-        string store = view.Members.Placed ? PartitionName.StoreOf(view.Status.Group) : view.Status.Group;
+        string store = Amounts.Argument(Survey.StoreOf(view));
         string arguments = $"{link.Name} --{(view.Kind == GroupReport.Types.Kind.Log ? "log" : "store")} {store}";
         string subject = $"Link '{link.Name}' to {string.Join(", ", link.PeerEndpoints)}";
-        if (view.GeoRole == LinkRole.Fenced)
+        if (view.HasStoppedAfter && !link.IsManaged)
+        {
+            return new(
+                FindingKind.StoppedStandby, Severity.Critical,
+                $"{subject} has stopped copying, because the primary lacks this cluster's writes after revision "
+                    + $"{view.StoppedAfter}, or cannot prove that it has them. This cluster may have the only copy.",
+                $"Choose which history to keep. To follow the primary, run 'replication link failback {arguments}', "
+                    + "which moves those writes into a report. To keep them, run "
+                    + $"'replication link failover {arguments}' here.");
+        }
+
+        if (view.GeoRole == LinkRole.Fenced && !link.IsManaged)
         {
             return new(
                 FindingKind.LaggingLink, Severity.Critical,

@@ -11,7 +11,7 @@ namespace Replication.Grpc.Surveys;
 internal sealed record BackupHealth(
     int Node, BackupReport Latest, bool IsRunning, IReadOnlyList<(int Node, string Error)> Failures)
 {
-    public bool IsOverdue => !Latest.HasAgeMs || Latest.AgeMs > Latest.AgeLimitMs;
+    public bool IsOverdue => !Latest.IsLeftToPrimary && (!Latest.HasAgeMs || Latest.AgeMs > Latest.AgeLimitMs);
 
     /// <returns>Null if no responding node has a schedule.</returns>
     public static BackupHealth? Of(Survey survey)
@@ -41,6 +41,7 @@ internal sealed record BackupHealth(
             IsRunning = status.IsRunning,
             LostNumber = status.LostBackup,
             IsSeparateLineage = status.IsSeparateLineage,
+            IsLeftToPrimary = status.IsLeftToPrimary,
             Error = status.Error is null ? "" : showsError ? status.Error : "See the node's log.",
         };
         if (status.Age is { } age)

@@ -126,10 +126,11 @@ internal sealed class NodeReporter(
         return report;
     }
 
-    /// <summary>Adds this node's copy of the record and the placement to its report.</summary>
+    /// <summary>Adds this node's copy of the record, the standby's state and the placement to its report.</summary>
     public NodeReport? WithPlacement(NodeReport? report, Func<string, bool> isVisible, bool plans = false)
     {
         report?.Record = RecordReporter.Describe(Host!, isVisible);
+        report?.Protection = ProtectionReporter.Describe(Host!, isVisible);
         report?.Placement = Host?.ClusterCalls.Describe(plans)?.ToApi(isVisible);
         return report;
     }
@@ -185,6 +186,11 @@ internal sealed class NodeReporter(
                 ? gate.NameMissing(status.Raft.Leader)
                 : "",
         };
+        if (group.Links?.Replica.State is { Role: GeoRole.Fenced, IsFailingBack: false, StoppedAfter: long cut })
+        {
+            report.StoppedAfter = cut;
+        }
+
         if (group is { Store: not null, Engine: LsmEngine engine, Client.IsWitness: false })
         {
             (report.KeyCount, report.DataBytes) = (engine.Keys, engine.DataBytes);

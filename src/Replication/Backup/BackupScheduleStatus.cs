@@ -19,6 +19,10 @@ public sealed record BackupScheduleStatus(TimeSpan? Age, TimeSpan AgeLimit)
     /// See <see cref="BackupOptions.TakeOver"/>.</summary>
     public bool IsSeparateLineage { get; init; }
 
+    /// <summary>Gets whether this cluster is paired with a primary, which takes the backups. None is overdue here,
+    /// and the age is known only if both share the location.</summary>
+    public bool IsLeftToPrimary { get; init; }
+
     /// <summary>Gets how long this node has known of the last good backup.</summary>
     internal TimeSpan KnownFor { get; init; }
 

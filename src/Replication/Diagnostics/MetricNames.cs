@@ -77,6 +77,27 @@ public static class MetricNames
     /// <summary>Gauge, on a leader: 0 if the link reports an error, else 1. Absent while paused.</summary>
     public const string LinkUp = "replication.link.up";
 
+    /// <summary>Gauge: 1, with the cluster's role as <see cref="StandbyState"/>. Absent unless the cluster has a
+    /// standby or is one.</summary>
+    public const string StandbyRole = "replication.standby.role";
+
+    /// <summary>Gauge, on the catalog's leader: 0 if the other cluster has been silent for 10 s, else 1.</summary>
+    public const string StandbyUp = "replication.standby.up";
+
+    /// <summary>Gauge, seconds, on the catalog's leader: the worst RPO of the copied groups. Absent while unknown.
+    /// </summary>
+    public const string StandbyRpo = "replication.standby.rpo";
+
+    /// <summary>Gauge, on the catalog's leader: 1 if a group has no known copy on the standby, else 0.
+    /// <see cref="StandbyState"/> says why. Absent for an excluded group.</summary>
+    public const string StandbyUnprotected = "replication.standby.unprotected";
+
+    /// <summary>Gauge, on the catalog's leader: how many outboxes a failover can split.</summary>
+    public const string StandbyUnprotectedOutboxes = "replication.standby.unprotected_outboxes";
+
+    /// <summary>Gauge, on the catalog's leader: how many problems the standby's status lists.</summary>
+    public const string StandbyProblems = "replication.standby.problems";
+
     /// <summary>Gauge, bytes, on a leader: the size of the records that a replicated log keeps.</summary>
     public const string LogRecordsSize = "replication.log.size";
 
@@ -95,7 +116,8 @@ public static class MetricNames
     /// <summary>Gauge, in seconds: the age of the last good scheduled backup. Absent while none is known.</summary>
     public const string BackupAge = "replication.backup.age";
 
-    /// <summary>Gauge, in seconds: the age beyond which a backup is overdue. Absent without a schedule.</summary>
+    /// <summary>Gauge, in seconds: the age beyond which a backup is overdue. Absent without a schedule, and while
+    /// the cluster leaves the backups to its primary.</summary>
     public const string BackupAgeLimit = "replication.backup.age_limit";
 
     /// <summary>Gauge: 1 if the node's last attempt to back up, prune or read the location failed.</summary>
@@ -226,6 +248,13 @@ public static class MetricNames
 
     /// <summary>Tag: the name of the link.</summary>
     public const string LinkName = "replication.link.name";
+
+    /// <summary>Tag: <c>true</c> on the links of a standby cluster, and absent on others.</summary>
+    public const string LinkManaged = "replication.link.managed";
+
+    /// <summary>Tag: a cluster's role (<c>primary</c>, <c>standby</c>, <c>draining</c> or <c>fenced</c>), or the state
+    /// of a group's copy (<c>copied</c>, <c>copying</c>, <c>unprotected</c> or <c>unknown</c>).</summary>
+    public const string StandbyState = "replication.standby.state";
 
     /// <summary>Tag: the name of the group.</summary>
     public const string GroupName = "replication.group.name";

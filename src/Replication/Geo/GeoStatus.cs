@@ -46,6 +46,9 @@ public sealed record LinkStatus(string Name, ClusterAddress Peer)
     /// <inheritdoc cref="LinkDefinition.Arbiter"/>
     public LinkArbiter? Arbiter { get; init; }
 
+    /// <summary>Gets whether it belongs to a standby cluster, whose commands change its role.</summary>
+    public bool IsManaged { get; init; }
+
     /// <summary>Gets whether the link is paused.</summary>
     public bool IsPaused { get; init; }
 

@@ -4,6 +4,7 @@ using Replication.Backup.Shell;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record.Shell;
+using Replication.Cluster.Standby.Shell;
 using Replication.Groups.Shell;
 using Replication.Invoking.Routing;
 using Replication.Runtime;
@@ -26,7 +27,9 @@ internal sealed class RunningHost : IAsyncDisposable
         Control = new(
             new(definition, records, groups, changes, definition.LoggerFactory.CreateLogger("Replication")), runtime);
         HostPlacement placement = Control.Placement;
-        BackupSource = new HostBackupSource(groups, runtime.Dormant, definition.Directory, Control.Calls, placement);
+        StandbyAgent standby = Control.Standby.Agent;
+        BackupSource = new HostBackupSource(
+            groups, runtime.Dormant, definition.Directory, Control.Calls, placement, () => standby.FollowedAt);
         Router = new(definition, groups, runtime.Dormant, placement, BackupSource, () => IsStopping);
     }
 
@@ -89,6 +92,7 @@ internal sealed class RunningHost : IAsyncDisposable
 
             files.MayWait = () => !host.IsStopping && runtime.Fault is null;
             runtime.StartScrub(files);
+            StandbyMetrics.Observe(runtime.Metrics, host.Control.Standby.Agent);
             host.Control.Start();
             return host;
         }
@@ -102,7 +106,11 @@ internal sealed class RunningHost : IAsyncDisposable
     }
 
     public ScheduledNode NodeFor(BackupScheduleOptions schedule) =>
-        new(Definition, Groups, Control.Placement, AllGroups, schedule.GroupNames) { Keys = Runtime.Encryption?.Keys };
+        new(Definition, Groups, Control.Placement, AllGroups, schedule.GroupNames)
+        {
+            Keys = Runtime.Encryption?.Keys,
+            Guard = Runtime.Links.Guard,
+        };
 
     public ValueTask DisposeAsync() => new(_closed.Value);
 

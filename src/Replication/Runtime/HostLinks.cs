@@ -16,6 +16,7 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
     : IAsyncDisposable
 {
     private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(10);
+    private static readonly KeyValuePair<string, object?> Managed = new(MetricNames.LinkManaged, "true");
 
     private readonly CancellationTokenSource _stop = new();
 
@@ -75,6 +76,11 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
+    // Alerts leave out a standby cluster's links by their tag, because they all fail together.
+    private static KeyValuePair<string, object?>[] TagsOf(HostedGroup group, LinkStatus link) => link.IsManaged
+        ? [new(MetricNames.GroupName, group.Name), new(MetricNames.LinkName, link.Name), Managed]
+        : [new(MetricNames.GroupName, group.Name), new(MetricNames.LinkName, link.Name)];
+
     private IEnumerable<Uri> RemovedNodes() => Roster().NodesIn(NodeState.Removed)
         .Select(node => Uri.TryCreate(node.Member.Address, UriKind.Absolute, out Uri? address) ? address : null)
         .OfType<Uri>();
@@ -86,14 +92,13 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
         from link in (hosted.Links?.Status.Links ?? []).Where(link => !link.IsPaused).GroupBy(link => link.Name)
         select new Measurement<long>(
             link.All(peer => peer.Error is null && peer.SinceContact < MaxSilence) ? 1 : 0,
-            new(MetricNames.GroupName, hosted.Name), new(MetricNames.LinkName, link.Key));
+            TagsOf(hosted, link.First()));
 
     // An unknown value is left out, because any number could understate it. A link with two peers reports the worse.
     private IEnumerable<Measurement<T>> Measure<T>(Func<LinkStatus, T?> read)
         where T : struct =>
         from hosted in groups()
-        from link in (hosted.Links?.Status.Links ?? []).GroupBy(link => link.Name, read)
-        where link.All(value => value is not null)
-        select new Measurement<T>(
-            link.Max()!.Value, new(MetricNames.GroupName, hosted.Name), new(MetricNames.LinkName, link.Key));
+        from link in (hosted.Links?.Status.Links ?? []).GroupBy(link => link.Name)
+        where link.All(peer => read(peer) is not null)
+        select new Measurement<T>(link.Max(read)!.Value, TagsOf(hosted, link.First()));
 }

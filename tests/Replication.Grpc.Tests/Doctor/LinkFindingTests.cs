@@ -1,5 +1,7 @@
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Linking;
+using Replication.Kv;
+using Replication.Storage.Files;
 using static Replication.Grpc.Doctor.FindingKind;
 
 namespace Replication.Grpc.Tests.Doctor;
@@ -9,7 +11,7 @@ public sealed class LinkFindingTests : TwoSiteTest
     [Fact]
     public async Task A_link_is_reported_while_it_is_paused_or_broken()
     {
-        await West.FollowAsync(East);
+        await FollowAsync();
         Diagnosis single = await West.Client.ExpectAsync([NoFaultTolerance], d => d.IsComplete);
         Assert.Equal(["kv", "log"], single.Only(NoFaultTolerance).Groups);
 
@@ -27,7 +29,7 @@ public sealed class LinkFindingTests : TwoSiteTest
     [Fact]
     public async Task A_fenced_cluster_is_told_to_fail_back()
     {
-        await West.FollowAsync(East);
+        await FollowAsync();
         await West.Links.FailoverAsync("dr");
 
         Diagnosis fenced = await East.Client.ExpectAsync(
@@ -37,6 +39,53 @@ public sealed class LinkFindingTests : TwoSiteTest
             "Run 'replication link failback dr --store kv'", fenced.Only(LaggingLink).Remedy, StringComparison.Ordinal);
         await East.Links.FailbackAsync("dr");
         await East.Client.ExpectAsync([NoFaultTolerance]);
+    }
+
+    [Fact]
+    public async Task A_standby_that_keeps_the_only_copy_says_so()
+    {
+        await FollowAsync();
+        InMemoryFileSystem earlier = East.Nodes.DiskOf(1).CrashClone();
+        await East.Store.PutAsync("lost", "v");
+        await West.ReachAsync((await East.Links.GetStatusAsync()).Revision);
+        await East.Nodes.StopNodeAsync(East.Nodes[1]);
+        await East.Nodes.StartNodeAsync(1, earlier);
+
+        Finding stopped = (await West.Client.ExpectAsync([NoFaultTolerance, StoppedStandby])).Only(StoppedStandby);
+
+        Assert.Matches("link failback dr --store kv'.*link failover dr --store kv'", stopped.Remedy);
+        await West.Links.FailbackAsync("dr");
+        await West.Client.ExpectAsync([NoFaultTolerance]);
+    }
+
+    [Fact]
+    public async Task A_group_that_lacks_the_link_of_the_others_is_named_until_it_is_excluded()
+    {
+        await West.FollowAsync(East);
+
+        Diagnosis diagnosis = await East.Client.ExpectAsync([NoFaultTolerance, UnprotectedGroup]);
+
+        Assert.Equal(["log"], diagnosis.Only(UnprotectedGroup).Groups);
+        await East.Client.ExpectAsync([NoFaultTolerance], options: Checkup.Quick with { Group = "kv" });
+        await ExcludeLogAsync(East);
+        await East.Client.ExpectAsync([NoFaultTolerance]);
+    }
+
+    [Fact]
+    public async Task An_edge_makes_no_group_unprotected()
+    {
+        await West.FollowAsync(East, prefix: Key);
+
+        await East.Client.ExpectAsync([NoFaultTolerance]);
+        await West.Client.ExpectAsync([NoFaultTolerance]);
+    }
+
+    private static Task ExcludeLogAsync(Site site) => site.Client.Standby.UpdateAsync(new() { Exclude = ["log"] });
+
+    private async Task FollowAsync()
+    {
+        await Task.WhenAll(ExcludeLogAsync(East), ExcludeLogAsync(West));
+        await West.FollowAsync(East);
     }
 
     private Task<Diagnosis> ExpectLinkAsync(string state) => West.Client.ExpectAsync(

@@ -7,7 +7,7 @@ namespace Harness.Operations.Steps;
 /// <summary>Steps on the link between the two clusters.</summary>
 internal static class LinkSteps
 {
-    private static readonly string[] OfLinks = ["lagging-link"];
+    private static readonly string[] OfLinks = ["lagging-link", "stopped-standby"];
 
     public static async Task CreateAsync(Site east, Site west)
     {

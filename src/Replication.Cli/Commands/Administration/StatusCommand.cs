@@ -11,6 +11,7 @@ using Replication.Grpc.Surveys;
 using Replication.Raft.Primitives;
 using GroupReport = Replication.Grpc.Api.V1.GroupReport;
 using MemberRole = Replication.Grpc.Api.V1.Member.Types.Role;
+using PartitionName = Replication.Primitives.PartitionName;
 
 namespace Replication.Cli.Commands;
 
@@ -39,9 +40,16 @@ internal static class StatusCommand
             throw new NodeException(ExitCode.BadSetting, $"There is no store '{name}'. Omit --store to list all.");
         }
 
+        bool IsShown(string group) =>
+            context.StoreName is not { } store || group == store || PartitionName.StoreOf(group) == store;
         if (context.IsJson)
         {
-            Array.ForEach(nodes, node => ReportLine.Write(JsonOf(node, GroupsOf(node), placed)));
+            foreach (SurveyedNode node in nodes)
+            {
+                JsonObject line = JsonOf(node, GroupsOf(node), placed);
+                line["standby"] = ProtectionText.ToJson(survey, IsShown);
+                ReportLine.Write(line);
+            }
         }
         else
         {
@@ -53,6 +61,7 @@ internal static class StatusCommand
             PlacedStoreStatus.Write(placed);
             WriteRegionLosses(views, LabelOf);
             EncryptionText.Write(nodes);
+            ProtectionText.Write(survey, IsShown);
             foreach (Finding finding in BackupRules.Check(survey))
             {
                 Console.WriteLine(DataText.Printable($"Warning: {finding.Evidence}"));

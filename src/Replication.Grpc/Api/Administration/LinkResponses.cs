@@ -25,6 +25,8 @@ internal static class LinkResponses
             PeerRole = RoleOf(link.PeerRole),
             IsPaused = link.IsPaused,
             Error = link.Error ?? "",
+            IsWhole = link.Prefix.IsEmpty,
+            IsManaged = link.IsManaged,
         };
         if (link.Lag is { } lag)
         {

@@ -4,14 +4,15 @@ import { drawDiagram } from './diagram.js';
 import { byId, html, render } from './dom.js';
 import { clock, count, duration } from './format.js';
 import {
-  backupTable, consumerTable, eventList, groupTable, linkTable, pageSize, sourceTable, summary, verdict,
+  backupTable, consumerTable, eventList, groupTable, linkTable, pageSize, sourceTable, standbyTable, summary,
+  unprotectedTable, verdict,
 } from './panels.js';
 import { clusterModel, gatewayModel } from './topology.js';
 
 const interval = 1000, timeout = 8000;
 const tokenKey = `replication-token:${location.pathname}`;
 const main = document.querySelector('main');
-const limits = { groups: pageSize, consumers: pageSize, links: pageSize, sources: pageSize };
+const limits = { groups: pageSize, consumers: pageSize, links: pageSize, sources: pageSize, unprotected: pageSize };
 const pointers = {};
 let token = stored(storage => storage.getItem(tokenKey));
 let state = null, failure = null, selected = null, timer = 0, polls = 0;
@@ -54,8 +55,8 @@ async function request() {
 function setToken(value) {
   [token, state, selected] = [value, null, null];
   stored(storage => value ? storage.setItem(tokenKey, value) : storage.removeItem(tokenKey));
-  ['summary', 'focus', 'diagram', 'throughput', 'latency', 'groups', 'consumers', 'links', 'backup', 'sources', 'events']
-    .forEach(id => render(byId(id)));
+  ['summary', 'focus', 'diagram', 'throughput', 'latency', 'groups', 'consumers', 'links', 'backup', 'sources',
+    'events', 'standby', 'unprotected'].forEach(id => render(byId(id)));
 }
 
 // A browser that blocks storage throws. The token then lasts until the page is reloaded.
@@ -78,7 +79,7 @@ function draw() {
   byId('connection').className = failure ? 'critical' : state ? 'ok' : '';
   render(byId('connection'), failure ? 'Disconnected' : state && 'Live');
   render(byId('identity'), state &&
-    [state.server, cluster && `cluster ${cluster}`, state.viewer].filter(Boolean).join(' · '));
+    [state.server, cluster && `cluster ${cluster}`, state.standby?.role, state.viewer].filter(Boolean).join(' · '));
   render(byId('banner'), failure ? lostBanner() : result?.problems.length > 0 &&
     html('p', { class: `banner ${result.health}` },
       html('b', {}, result.problems[0]), ' ', result.problems.slice(1).join(' ')));
@@ -131,11 +132,14 @@ function drawTables() {
   byId('groups-card').hidden = state.isGateway;
   byId('consumers-card').hidden = state.consumers.length === 0;
   byId('links-card').hidden = state.links.length === 0;
+  byId('standby-card').hidden = !state.standby;
   byId('backup-card').hidden = !state.backup;
   byId('sources-card').hidden = !state.isGateway && state.sources.length === 0;
   render(byId('groups'), groupTable(state.groups.filter(group => matches(group.name)), selected, limits.groups));
   render(byId('consumers'), consumerTable(state.consumers.filter(each => matches(each.group)), limits.consumers));
   render(byId('links'), linkTable(state.links.filter(link => matches(link.group)), limits.links));
+  render(byId('standby'), state.standby ? standbyTable(state.standby) : []);
+  render(byId('unprotected'), state.standby ? unprotectedTable(state.standby, matches, limits.unprotected) : []);
   render(byId('backup'), state.backup ? backupTable(state.backup) : []);
   render(byId('sources'), state.isGateway && state.sources.length === 0
     ? html('p', { class: 'empty' }, 'Source health needs the admin right on this store.')

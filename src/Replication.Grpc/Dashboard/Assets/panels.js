@@ -23,7 +23,9 @@ export function verdict(state) {
     sentence(withStatus('Joining'), 'This node waits to be added to'),
     sentence(withStatus('Under-replicated'), 'Replicas are missing in'),
     sentence(withStatus('Move stuck'), 'A replica cannot move in'),
-    ...byStatus(state.links, 'Link'),
+    state.standby && isBad(state.standby) && `Standby cluster: ${state.standby.status.toLowerCase()}.`,
+    state.standby && sentence(state.standby.unprotected.filter(copy => copy.status === 'Unprotected'), 'No copy of'),
+    ...byStatus(state.links.filter(link => !link.isManaged || !state.standby || !isBad(state.standby)), 'Link'),
     ...byStatus(state.consumers, 'Consumer'),
     ...byStatus(state.sources, 'Source'),
     state.backup && isBad(state.backup) && `Backup schedule: ${state.backup.status.toLowerCase()}.`,
@@ -48,6 +50,7 @@ export function summary(state, { health, status }) {
     tile('Requests per second', count(latest && latest.reads + latest.writes)),
     state.isGateway ? tile('Read p99', duration(latest?.readP99)) : tile('Write p99', duration(latest?.writeP99)),
     state.isGateway ? null
+      : state.standby ? tile(`${capitalize(state.standby.role)}: worst RPO`, rpoOf(state.standby))
       : state.links.length ? tile('Highest RPO', rpo) : tile('Highest lag', count(highest(state.groups.map(lagOf)))),
   ];
 }
@@ -116,6 +119,31 @@ export function linkTable(links, limit) {
   ]);
 }
 
+export function standbyTable(pair) {
+  return table('standby', ['This cluster', 'Status', '~Peer', '#Worst RPO', '#~Last contact'], [pair], 1, standby => [
+    [html('b', {}, capitalize(standby.role)), html('small', {},
+      `epoch ${exact(standby.epoch)}${standby.failsOverAutomatically ? ' · automatic failover' : ''}`)],
+    [pill(standby), standby.problems.map(problem => html('small', { class: 'error' }, problem))],
+    standby.peerAddresses.map(host).join(', '),
+    rpoOf(standby),
+    standby.sinceContact == null ? '–' : `${duration(standby.sinceContact)} ago`,
+  ]);
+}
+
+export function unprotectedTable(standby, matches, limit) {
+  const outboxes = standby.outboxes.map(({ store, log }) => ({
+    name: `${store}, ${log}`,
+    health: 'warning',
+    status: 'Unprotected outbox',
+    error: 'A failover can separate its writes from their events.',
+  }));
+  const items = [...standby.unprotected, ...outboxes].filter(item => matches(item.name));
+  return items.length > 0 && table('unprotected', ['Not protected', 'Status'], items, limit, item => [
+    html('b', {}, named(item.name)),
+    [pill(item), item.error && html('small', { class: 'error' }, item.error)],
+  ]);
+}
+
 export function consumerTable(consumers, limit) {
   return table('consumers', ['Consumer', 'Status', '~Instance', '#~Position', '#Lag'], consumers, limit, consumer => [
     [html('b', {}, named(consumer.name)), html('small', {}, named(consumer.group))],
@@ -165,6 +193,10 @@ function table(id, headings, items, limit, cells) {
     items.length > limit &&
       html('button', { type: 'button', class: 'more', 'data-more': id }, `Show more (${exact(items.length - limit)})`),
   ];
+}
+
+function rpoOf(standby) {
+  return standby.rpo == null ? 'Unknown' : duration(standby.rpo);
 }
 
 function lagOf(group) {

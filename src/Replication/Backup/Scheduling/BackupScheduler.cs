@@ -43,6 +43,7 @@ internal sealed class BackupScheduler(
                 Error = _error,
                 LostBackup = Losses.LostNumber,
                 IsSeparateLineage = _view is { IsSeparate: true },
+                IsLeftToPrimary = node.IsLeftToPrimary,
             };
         }
     }
@@ -316,7 +317,7 @@ internal sealed class BackupScheduler(
         ClusterHistory history = node.History;
         PrunePolicy policy = new(_keep, time.GetUtcNow())
         {
-            IsOwn = backup => backup.Lineage == view.Lineage && history.IsOwn(backup),
+            IsOwn = backup => backup.Lineage == view.Lineage && history.MayPrune(backup),
             MayDrop = group => catalog is not null && history.IsDeleted(group, catalog.Keys),
             MaxGap = _timetable.AgeLimit,
         };

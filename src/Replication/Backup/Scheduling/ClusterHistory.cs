@@ -12,6 +12,12 @@ internal sealed record ClusterHistory(Guid ClusterId, IReadOnlyDictionary<string
     /// <summary>Gets the stores and logs that failed the last survey or catch-up, each with its error.</summary>
     public IReadOnlyDictionary<string, Exception> Unavailable { get; init; } = new Dictionary<string, Exception>();
 
+    /// <summary>Gets whether the cluster has a standby or is one, so that both share one schedule.</summary>
+    public bool IsPaired { get; init; }
+
+    /// <summary>Gets the stores and logs of which each cluster of a pair has its own.</summary>
+    public IReadOnlyCollection<string> Excluded { get; init; } = [];
+
     /// <summary>Gets a backup that is as far ahead as one of these histories can be, for ranking.</summary>
     public Manifest Furthest => new(int.MaxValue, 0, default, null,
     [
@@ -30,6 +36,12 @@ internal sealed record ClusterHistory(Guid ClusterId, IReadOnlyDictionary<string
                 // The group was deleted and created again, while others went on.
                 || (pair.Then.IsInCatalog && BackupEntry.LineageOf(pair.Then) != BackupEntry.LineageOf(pair.Now))));
 
+    /// <summary>Tells whether the retention rules apply to a backup of this lineage. A pair's backups would otherwise
+    /// stay for ever after each change of the primary. A region may have returned under another cluster id.</summary>
+    public bool MayPrune(Manifest backup) => IsOwn(backup)
+        || (IsPaired && backup.ScheduledBy is not null && IsRelated(backup) && PairsOf(backup).All(
+            pair => pair.Then.Origin?.Prefix.Length is null or 0 || pair.Now.Origin?.Prefix.Length > 0));
+
     /// <summary>Tells whether a backup has this node's groups, which the node that took it may not host. All nodes
     /// reach those of the catalog, so a new one of those waits for the next interval.</summary>
     public bool IsCoveredBy(Manifest backup) =>
@@ -46,9 +58,11 @@ internal sealed record ClusterHistory(Guid ClusterId, IReadOnlyDictionary<string
                     && placed.TrueForAll(pair => IsUnknown(pair.Now)))
             : backup.ScheduledBy == ClusterId && PairsOf(backup).Any();
 
-    /// <summary>Tells whether a backup's group was deleted on purpose, given the names in the catalog.</summary>
+    /// <summary>Tells whether a backup's group was deleted on purpose, given the names in the catalog. An excluded
+    /// one may live on in the other cluster.</summary>
     public bool IsDeleted(GroupState group, IReadOnlyCollection<string> catalog) =>
-        group.IsInCatalog && (Groups.TryGetValue(group.Name, out GroupState? now)
+        group.IsInCatalog && !(IsPaired && Excluded.Contains(group.Store))
+        && (Groups.TryGetValue(group.Name, out GroupState? now)
             ? !IsUnknown(now) && BackupEntry.LineageOf(now) != BackupEntry.LineageOf(group)
             : !catalog.Contains(group.Name));
 

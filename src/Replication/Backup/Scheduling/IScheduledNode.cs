@@ -13,6 +13,9 @@ internal interface IScheduledNode
     /// <summary>Gets whether this is the one node of its cluster that runs the schedule.</summary>
     bool IsLeader { get; }
 
+    /// <inheritdoc cref="BackupScheduleStatus.IsLeftToPrimary"/>
+    bool IsLeftToPrimary { get; }
+
     /// <summary>Gets the node's own view, which may be out of date.</summary>
     ClusterHistory History { get; }
 

@@ -26,8 +26,8 @@ namespace Replication.Backup.Shell;
 
 /// <summary>Exports a host's groups. A slow receiver delays neither writes nor checkpoints. Thread-safe.</summary>
 internal sealed class HostBackupSource(
-    HostedGroups groups, DormantGroups dormant, DataDirectory directory, CatalogCalls catalog, HostPlacement placement)
-    : IBackupSource
+    HostedGroups groups, DormantGroups dormant, DataDirectory directory, CatalogCalls catalog, HostPlacement placement,
+    Func<Instant?> followedAt) : IBackupSource
 {
     private const int MaxExports = 4;
     private const int BufferBytes = 2 << 20;
@@ -35,6 +35,7 @@ internal sealed class HostBackupSource(
     private static readonly TimeSpan MemoryTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
+    private readonly BackupStarts _starts = new();
     private int _exports;
 
     /// <summary>Gets the history and role that this node has published for a group.</summary>
@@ -203,7 +204,9 @@ internal sealed class HostBackupSource(
             throw new BackupException(BackupError.Unavailable, PrimaryGuard.ExplainRestoring(group.Name));
         }
 
-        GeoRole? confirmed = await SourceCheck.ConfirmAsync(group.Links, token).ConfigureAwait(false);
+        Instant began = _starts.Note(request.HoldId, group.Client.Now);
+        GeoRole? confirmed =
+            await SourceCheck.ConfirmAsync(group.Links, began, followedAt, token).ConfigureAwait(false);
         bool isHeld = group.Store is not null && await TryHoldAsync(group, request, token).ConfigureAwait(false);
 
         using MemoryReservation memory = await ReserveAsync(group, token).ConfigureAwait(false);

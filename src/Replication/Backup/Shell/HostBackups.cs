@@ -40,7 +40,7 @@ internal sealed class HostBackups : IAsyncDisposable
             () => Status.Age is { } age ? [new(age.TotalSeconds)] : []);
         runtime.Metrics.Observe<double>(
             MetricNames.BackupAgeLimit, "s", "The age beyond which a backup is overdue.",
-            () => [new(Status.AgeLimit.TotalSeconds)]);
+            () => Status is { IsLeftToPrimary: false } status ? [new(status.AgeLimit.TotalSeconds)] : []);
         runtime.Metrics.Observe<long>(
             MetricNames.BackupFailing, null, "1 if the last attempt to back up, prune or list failed, or if backups "
             + "have vanished.", () => [new(Status is { Error: null, LostBackup: 0 } ? 0 : 1)]);

@@ -8,6 +8,7 @@ using Replication.Cluster.Placement.Shell;
 using Replication.Encryption;
 using Replication.Errors;
 using Replication.Geo;
+using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -30,7 +31,17 @@ internal sealed class ScheduledNode(
 
     public NodeKeys? Keys { get; init; }
 
-    public bool IsLeader => FindDecidingGroup()?.Client.Status.Raft.Role == RaftRole.Leader;
+    public required ClusterGuard Guard { get; init; }
+
+    // An empty cluster that has no role yet may be a lost region that returns. Its backup would hide the real ones.
+    public bool IsLeftToPrimary => Guard.Role switch
+    {
+        null or { Role: GeoRole.Primary } => false,
+        { Role: null } => !Guard.HasRole("", GeoState.None),
+        _ => true,
+    };
+
+    public bool IsLeader => !IsLeftToPrimary && FindDecidingGroup()?.Client.Status.Raft.Role == RaftRole.Leader;
 
     public ClusterHistory History
     {
@@ -49,9 +60,12 @@ internal sealed class ScheduledNode(
             states = states.Values.Where(state => !restoring.Contains(state.Store)).ToDictionary(state => state.Name);
             bool follows = states.Values.Any(state => state.Origin is { Role: not GeoRole.Primary });
             bool leads = states.Values.Any(state => state is { Origin.Role: GeoRole.Primary, IsLinked: true });
+            ClusterRole? role = Guard.Role;
             return new(definition.Options.ClusterId, states, IsStandby: follows && !leads)
             {
                 Unavailable = _unavailable.ToArray().ToDictionary(),
+                IsPaired = role?.Peer is not null,
+                Excluded = role?.Excluded ?? [],
             };
         }
     }

@@ -125,7 +125,8 @@ internal sealed class LinkedGroup
         }
     }
 
-    /// <summary>Tells whether this is still the primary, by its arbiter or else by asking every standby.</summary>
+    /// <summary>Tells whether this is still the primary, by its arbiter or else by asking every standby of a
+    /// single link.</summary>
     /// <exception cref="LinkException">A standby cannot be reached.</exception>
     public async Task<bool> ConfirmPrimaryAsync(CancellationToken cancellationToken)
     {
@@ -136,7 +137,7 @@ internal sealed class LinkedGroup
             return false;
         }
 
-        await Task.WhenAll(state.Links.Where(link => link.IsWhole && state.ArbitratedLink is null)
+        await Task.WhenAll(state.Links.Where(link => link.IsWhole && !link.IsManaged && state.ArbitratedLink is null)
             .Select(link => _contacts.ProbeAsync(link, cancellationToken).AsTask())).ConfigureAwait(false);
         return _replica.Guard.IsActive(_replica.State, _replica.Group.Now);
     }

@@ -104,6 +104,7 @@ internal sealed class PeerWatch(LinkedReplica replica, RecoveryPoint recoveryPoi
             PeerRole = last?.Peer.Role,
             Prefix = link.Prefix,
             Arbiter = link.Arbiter,
+            IsManaged = link.IsManaged,
             IsPaused = isSource ? link.IsPaused : last?.Peer.IsPaused == true,
             Lag = lag < 0 ? 0 : lag,
             Rpo = isSource ? OwnRpo(head.Geo)

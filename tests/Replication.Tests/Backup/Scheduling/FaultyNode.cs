@@ -16,6 +16,8 @@ internal sealed class FaultyNode(IScheduledNode inner, NodeKeys? keys, HashSet<s
 
     public bool IsLeader => inner.IsLeader;
 
+    public bool IsLeftToPrimary => inner.IsLeftToPrimary;
+
     public ClusterHistory History => inner.History;
 
     public TimeSpan RetryTime => inner.Source.RetryTime;

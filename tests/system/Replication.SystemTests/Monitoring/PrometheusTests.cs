@@ -116,7 +116,8 @@ public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
         await Task.WhenAll(
             _tool.RunAsync($"put a 1 --durability regions:5 --endpoints {Address(0)}", exitCode: 9),
             _tool.RunAsync(
-                $"link create dr --source {Address(0)},{Address(1)} --endpoints {Address(2)} --timeout 1min"),
+                $"standby create --source {Address(0)},{Address(1)} --exclude etcd --endpoints {Address(2)} "
+                + "--timeout 1min"),
             _tool.RunAsync($"get a --endpoints {Address(3)} --timeout 1min {Tls}"));
         using StringContent request = new("{}");
         (await _http.PostAsync(new Uri($"http://{Address(9)}/v3/maintenance/status"), request)).Dispose();

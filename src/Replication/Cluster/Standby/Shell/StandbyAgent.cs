@@ -69,6 +69,14 @@ internal sealed class StandbyAgent
     /// </summary>
     public StandbyStatus? LastStatus => _coverage.Last is { } own ? _reporter.StatusOf(own) : null;
 
+    /// <summary>Gets what any node knows without I/O: the status without its own cluster's groups. It is null if the
+    /// cluster has neither a record nor settings.</summary>
+    public StandbyStatus? LocalStatus =>
+        Record is null && _context.Environment.Cluster.Role is null ? null : _reporter.StatusOf(ClusterFacts.None);
+
+    /// <summary>Gets a moment at which the other cluster was not a primary; null if none is known.</summary>
+    public Instant? FollowedAt => _contact.View is { Record.IsSource: false } view ? view.SentAt : null;
+
     /// <summary>Call it whenever the node's record or stores may have changed. Never blocks.</summary>
     public void Refresh() => _context.Refresh();
 
