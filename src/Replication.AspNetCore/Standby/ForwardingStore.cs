@@ -8,6 +8,9 @@ namespace Replication.Standby;
 /// <summary>Sends writes and linearizable reads to the primary, and serves the rest from this cluster's copy.</summary>
 internal sealed class ForwardingStore : DelegatingKeyValueStore
 {
+    private static readonly ReadConsistency PrimaryOrCopy =
+        ReadConsistency.Linearizable.WithFallback(ReadConsistency.ConsistentPrefix);
+
     private readonly PrimaryRoute _route;
     private readonly GroupPrimary _primary;
     private readonly IKeyValueStore _local;
@@ -43,8 +46,11 @@ internal sealed class ForwardingStore : DelegatingKeyValueStore
         RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken) =>
         ReadAsync(consistency, (at, level) => at.ReadRangeAsync(query, level, cancellationToken));
 
+    // A query without a start asks for the end of the history, which includes every acknowledged write.
     public override ValueTask<ChangeBatch> ReadChangesAsync(ChangeQuery query, CancellationToken cancellationToken) =>
-        _local.ReadChangesAsync(query, cancellationToken);
+        query is { FromRevision: 0 }
+            ? ReadAsync(PrimaryOrCopy, (at, _) => at.ReadChangesAsync(query, cancellationToken))
+            : _local.ReadChangesAsync(query, cancellationToken);
 
     public override IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken cancellationToken) =>
         _local.WatchAsync(query, cancellationToken);

@@ -111,6 +111,8 @@ public sealed class ForwardingTests : Regions
         await CheckAsync("4", east, west);
         await Node(east).Host.Links("orders").PauseAsync("standby");
         await CheckAsync("5", east, east);
+        long written = (await Store(east).PutAsync("b", "1")).Position.Revision;
+        Assert.Equal(written, (await Store(east).ReadChangesAsync(new(KeyRange.All))).Position.Revision);
 
         async Task CheckAsync(string value, WebApplication writer, WebApplication reader)
         {

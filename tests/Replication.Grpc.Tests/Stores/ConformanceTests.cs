@@ -18,6 +18,7 @@ public sealed class ConformanceTests
         (HandleKind.PlacedElsewhere, "InvokedStore", "InvokedLog", "RoutedCalls`1"),
         (HandleKind.TwoClusters, "ConfiguredStore", "InvokedLog", "PrimaryCaller`1"),
         (HandleKind.Injected, "InvokedStore", "InvokedLog", "NodeInvoker`1"),
+        (HandleKind.Forwarding, "ForwardingStore", "InvokedLog", "PrimaryCaller`1"),
         (HandleKind.View, "ConfiguredStore", null, "DirectInvoker`1"),
         (HandleKind.Authorized, "AuthorizedStore", null, null),
         (HandleKind.Local, "LocalStore", null, "DirectInvoker`1"),

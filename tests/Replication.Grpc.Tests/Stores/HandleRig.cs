@@ -16,6 +16,7 @@ public enum HandleKind
     PlacedElsewhere,
     TwoClusters,
     Injected,
+    Forwarding,
     View,
     Authorized,
     Local,
@@ -37,7 +38,7 @@ internal sealed class HandleRig(GroupKind kind, int groups) : IAsyncDisposable
 
     public async Task<object[]> OpenAsync(HandleKind handle) => handle switch
     {
-        HandleKind.Injected => Inject(),
+        HandleKind.Injected or HandleKind.Forwarding => Inject(handle == HandleKind.Forwarding),
         HandleKind.Local => [.. (await Task.WhenAll(_names.Select(_ => LocalStore.CreateInMemoryAsync()))).Select(Own)],
         HandleKind.PlacedHere or HandleKind.PlacedElsewhere => await PlaceAsync(handle == HandleKind.PlacedHere),
         _ => await DeclareAsync(handle),
@@ -101,11 +102,12 @@ internal sealed class HandleRig(GroupKind kind, int groups) : IAsyncDisposable
         ReplicaHost HostOf(string name) => cluster[isHere ? 1 : cluster.NodeWithout(name)];
     }
 
-    private object[] Inject()
+    private object[] Inject(bool forwards)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new());
         ReplicationNodeBuilder node = builder.Services.UseInMemoryReplicationNode()
             .AddReplicationNode(builder.Configuration.GetSection("Replication"), options => BePatient(options.Host));
+        builder.Services.Configure<ReplicationNodeOptions>(options => options.Host.Standby.ForwardToPrimary = forwards);
         Array.ForEach(_names, name => _ = IsLog ? node.AddReplicatedLog(name) : node.AddKeyValueStore(name));
         Application = builder.Build();
         Own((IAsyncDisposable)Application);
