@@ -5,7 +5,7 @@ namespace MultiRegion;
 /// <summary>Addresses and directories: all that differs between containers and local processes.</summary>
 internal sealed record Topology(string Root, int BasePort, bool InContainers)
 {
-    public const int PortCount = 19;
+    public const int PortCount = 13;
 
     public IPAddress ListenAddress => InContainers ? IPAddress.Any : IPAddress.Loopback;
 
@@ -28,7 +28,10 @@ internal sealed record Topology(string Root, int BasePort, bool InContainers)
 
     public DnsEndPoint PowerSwitch(Region region) => At(region.Name, 7 + region.Index);
 
-    public DnsEndPoint Http(Region region) => At(region.Name, 16 + region.Index);
+    public DnsEndPoint Http(Region region) => At(region.Name, 10 + region.Index);
+
+    /// <summary>Gets the port that compose.yaml publishes for a region's HTTP.</summary>
+    public int PublishedPort(Region region) => BasePort + 16 + region.Index;
 
     public static string UrlOf(DnsEndPoint address, string scheme = "https") =>
         $"{scheme}://{address.Host}:{address.Port}";

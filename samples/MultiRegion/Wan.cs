@@ -24,8 +24,9 @@ internal sealed class Wan(Topology topology)
         if (topology.InContainers)
         {
             // The regions' networks are internal, so a browser reaches them through this container.
-            listeners.AddRange(Region.All.Select(topology.Http).Select(http =>
-                Sockets.ServeAsync(address, http.Port, browser => RelayAsync(browser, http, token), token)));
+            listeners.AddRange(Region.All.Select(region => Sockets.ServeAsync(
+                address, topology.PublishedPort(region), browser => RelayAsync(browser, topology.Http(region), token),
+                token)));
         }
 
         return Task.WhenAll(listeners);
