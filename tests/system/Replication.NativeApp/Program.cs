@@ -28,6 +28,7 @@ app.MapGet("/settings", (IOptions<ReplicationNodeOptions> node, IOptions<Replica
         node.Value.Host.StoreOverrides["orders"].MaxWatchers,
         node.Value.Host.GroupCommitRules["text"].DataCopiesMin,
         node.Value.Host.GroupCommitRules["object"].Regions[0],
+        node.Value.Host.Standby.MaxLag?.TotalSeconds,
         node.Value.Transport.PeerAddresses[new(2)].Port,
         sessions.Value.Cookie.Name,
         sessions.Value.SigningKeys.Count));

@@ -43,7 +43,7 @@ public sealed class EmbeddingTests
         using HttpClient http = new(new SocketsHttpHandler { UseProxy = false, UseCookies = false });
         http.BaseAddress = new($"http://127.0.0.1:{ports[0]}");
 
-        Assert.Equal($"33554432 7 3 east {ports[2]} shop 1", await http.GetStringAsync("/settings"));
+        Assert.Equal($"33554432 7 3 east 90 {ports[2]} shop 1", await http.GetStringAsync("/settings"));
         using HttpResponseMessage put = await http.PutAsync("/orders/1?item=tea", null);
         Assert.StartsWith("shop=", put.EnsureSuccessStatusCode().Headers.GetValues("Set-Cookie").First());
         Assert.Equal("tea", await http.GetStringAsync("/remote/1"));
@@ -76,7 +76,7 @@ public sealed class EmbeddingTests
               "WriteTimeout": "1min", "ReadTimeout": "00:01:00", "SelfHealing": "dry-run",
               "CommitRule": { "DataCopiesMin": 1 },
               "GroupCommitRules": { "text": "copies=3", "object": { "Regions": ["east"] } },
-              "Engine": { "ValueCacheBytesMax": "32MiB" },
+              "Engine": { "ValueCacheBytesMax": "32MiB" }, "Standby": { "MaxLag": "90s" },
               "StoreOverrides": { "orders": { "MaxWatchers": 7 } }
             },
             "Transport": { "Listen": "127.0.0.1:{{port}}", "PeerAddresses": { "2": "https://127.0.0.1:{{peerPort}}" } }
