@@ -224,8 +224,42 @@ public sealed class OutboxTests : Applications
         Assert.Matches(
             @"^_outbox/a%2Fb/\{0\}/~0{16}/[0-9a-f]{32}/0{8}$",
             ValueFormats.Decode(OutboxRows.PutsOf("orders", "a/b", [row])[0].Key));
+        Assert.Equal("9:a:b", new OutboxOrigin("a:b", 9).AddTo(record).Headers!["replication-outbox"]);
         row[Array.IndexOf(row, (byte)'1')]++;
         Assert.Throws<Errors.ReplicationException>(() => OutboxRows.TryDecode(new() { Value = row }));
+    }
+
+    [Fact]
+    public void The_format_of_a_mark_is_stable()
+    {
+        const string Json =
+            """{"version":1,"from":"YQ==","history":5,"position":7,"sentAt":"1970-01-01T00:00:00+00:00"}""";
+        SentMark mark =
+            new("a"u8.ToArray(), "_outbox/e/{0}/~00000000000000ff/w/0"u8.ToArray(), 5, 7, DateTime.UnixEpoch);
+
+        SentMark read = SentMark.TryDecode(new() { Key = mark.Key, Value = ValueFormats.Encode(Json) })!;
+
+        Assert.Equal("_outbox/!sent/e/{0}/~00000000000000ff/w/0", ValueFormats.Decode(read.Key));
+        Assert.Equal((Json, 255), (ValueFormats.Decode(read.Encode()), read.Revision));
+        Assert.Equal(mark.Encode(), read.Encode());
+    }
+
+    [Fact]
+    public async Task The_largest_headers_leave_room_for_the_origin()
+    {
+        (IKeyValueStore store, IReplicatedLog log, JsonCollection<int> numbers) = await OpenAsync();
+        using Activity request = new("request") { TraceStateString = new('s', 150) };
+        request.Start();
+        string type = new('t', LogLimits.MaxHeaderBytes - OutboxOrigin.MaxBytes - 66);
+        await Assert.ThrowsAsync<ArgumentException>(
+            () => numbers.AddAsync("a", 0, [OutboxEvent.Create($"{type}t", 0)]));
+        await numbers.AddAsync("a", 0, [OutboxEvent.Create(type, 0)]);
+        request.Stop();
+        long revision = (await store.GetAsync(ValueFormats.Encode("n/a"))).ModRevision;
+
+        await MoveAsync(store, log);
+
+        Assert.Equal($"{revision}:orders", (await log.ReadAsync(1).SingleAsync()).Headers[OutboxOrigin.Header]);
     }
 
     private static OutboxEvent[] Events(params int[] values) =>

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -12,7 +13,7 @@ using Replication.Patterns.Collections;
 using Replication.Primitives;
 using Replication.Transfer;
 
-namespace Replication.AspNetCore.Tests;
+namespace Replication.AspNetCore.Tests.Standby;
 
 /// <summary>An outbox across the forced failover of a standby cluster.</summary>
 public sealed class StandbyOutboxTests : Applications
@@ -52,7 +53,10 @@ public sealed class StandbyOutboxTests : Applications
             report, lost.Report, null, (await Links(East, Orders).GetStatusAsync()).Revision,
             Links(East, Orders).ReadDivergenceAsync(lost.Report.Id));
         report.Position = 0;
+        long marks = await Store(_sites[West]).CountAsync(SentMark.RangeOf(Events));
         await Store(_sites[West]).ImportAsync(report, new() { OpenOutbox = _ => LogOf(West) });
+
+        Assert.Equal(marks, await Store(_sites[West]).CountAsync(SentMark.RangeOf(Events)));
         await ExpectAsync(1, 2);
     }
 
@@ -181,6 +185,41 @@ public sealed class StandbyOutboxTests : Applications
         Assert.Equal(kept, (await EventsAsync(West)).Order());
     }
 
+    [Fact]
+    public async Task Two_relays_lose_nothing_in_a_switchover_and_a_failover_under_load()
+    {
+        await StartPairAsync();
+        await RunUnderLoadAsync(East, () => Node(_sites[West]).Host.Standby.SwitchoverAsync());
+        await WaitUntilProtectedAsync(Orders, Events);
+        await RunUnderLoadAsync(West, () => Node(_sites[East]).Host.Standby.FailoverAsync());
+
+        await using Relay relay = RelayOf(East);
+        await AddAsync(East, int.MaxValue);
+        await Wait.UntilAsync(async () => (await EventsAsync(East)).Contains(int.MaxValue));
+        var items = await Store(_sites[East]).EnumerateAsync("n/").ToListAsync();
+        Assert.Equal(
+            items.OrderBy(item => item.ModRevision).Select(item => JsonSerializer.Deserialize<int>(item.Value.Span)),
+            (await EventsAsync(East)).Distinct());
+
+        async Task RunUnderLoadAsync(int site, Func<Task> promote)
+        {
+            await using Relay first = RelayOf(site), second = RelayOf(site);
+            int next = site * 100_000;
+            Task writers = Task.WhenAll(Enumerable.Range(0, 4).Select(_ => Task.Run(async () =>
+            {
+                for (int i = 0; i < 2000; i++)
+                {
+                    await AddAsync(site, Interlocked.Increment(ref next));
+                    await Task.Delay(2);
+                }
+            })));
+            await Wait.UntilAsync(() => next % 100_000 > 1000);
+            await promote();
+            await writers.ConfigureAwait(
+                ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        }
+    }
+
     [Theory]
     [InlineData(Events, Orders)]
     [InlineData(Orders, Events)]
@@ -307,8 +346,8 @@ public sealed class StandbyOutboxTests : Applications
         Assert.Equal(WriteDurability.Quorum, append.EnsureCommitted().Durability);
     }
 
-    private static Task AddAsync(IKeyValueStore store, IReplicatedLog log, int number) =>
-        new JsonCollection<int>(store, "n/") { Outbox = log }
+    private static async Task AddAsync(IKeyValueStore store, IReplicatedLog log, int number) =>
+        await new JsonCollection<int>(store, "n/") { Outbox = log }
             .AddAsync($"{number}", number, [OutboxEvent.Create("added", number)]);
 
     private Task AddAsync(int site, int number) => AddAsync(Store(_sites[site]), LogOf(site), number);
