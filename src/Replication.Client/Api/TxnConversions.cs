@@ -63,7 +63,7 @@ internal static class TxnConversions
 
     /// <summary>Gets the level that an executed write reached. An older node neither falls back nor says so.</summary>
     public static WriteDurability Reached(this ResponseHeader header, WriteDurability requested) =>
-        header.UsedFallback ? requested.Fallback ?? default : requested.WithoutFallback;
+        requested.Reached(header.UsedFallback);
 
     public static TxnOpResult ToApi(TxnOperationResult result) => new()
     {

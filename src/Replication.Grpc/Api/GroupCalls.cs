@@ -66,9 +66,8 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
                 Caller?.RequireVisible(group, "Write");
 
                 // The error quotes the name, and a status must fit in the response headers.
-                var named = WriteDurability.GeoAcked(link.Length <= 64 ? link : link[..64] + "...");
-                await links.FindAsync(level.Fallback is null ? named : named.WithFallback(default), cancellationToken)
-                    .ConfigureAwait(false);
+                string name = link.Length <= 64 ? link : link[..64] + "...";
+                await links.FindAsync(name, level.Fallback is not null, cancellationToken).ConfigureAwait(false);
             }
         }
         catch (ArgumentException e)

@@ -11,8 +11,6 @@ namespace Replication.Kv;
 [JsonConverter(typeof(WriteDurabilityJsonConverter))]
 public readonly record struct WriteDurability
 {
-    private const string StandbyLink = "standby";
-
     internal WriteDurability(CopyRule? rule) => Rule = rule;
 
     /// <summary>Gets the level that requires a majority of the voters.</summary>
@@ -22,7 +20,7 @@ public readonly record struct WriteDurability
     public static WriteDurability All => new(Acknowledgements.AllVoters);
 
     /// <summary>Gets the level that suffices if the other cluster does not confirm a GeoAcked write; or null.</summary>
-    public WriteDurability? Fallback => Geo is { HasFallback: true } ? new(Rule) : null;
+    public WriteDurability? Fallback => HasFallback ? new(Rule) : null;
 
     /// <summary>Gets the copies that this cluster must have. For a GeoAcked write, they are its fallback's.</summary>
     internal CopyRule? Rule { get; }
@@ -30,17 +28,13 @@ public readonly record struct WriteDurability
     /// <summary>Gets the link of a GeoAcked write; otherwise null.</summary>
     internal string? Link => Geo?.Link;
 
-    /// <summary>Gets whether a missing link leads to the fallback. Any name but the standby's may be a mistake.
-    /// </summary>
-    internal bool IsLinkOptional => Geo is { HasFallback: true, Link: StandbyLink };
-
-    internal WriteDurability WithoutFallback => Geo is { HasFallback: true } ? GeoAcked(Geo.Link) : this;
+    internal bool HasFallback => Geo is { HasFallback: true };
 
     // One reference, because every result of a write carries this struct.
     private GeoLevel? Geo { get; init; }
 
     /// <summary>Requires a majority here, and a majority of this cluster's standby cluster.</summary>
-    public static WriteDurability GeoAcked() => GeoAcked(StandbyLink);
+    public static WriteDurability GeoAcked() => GeoAcked("standby");
 
     /// <summary>Requires a majority here, and a majority of the cluster at the other end of a link.</summary>
     public static WriteDurability GeoAcked(string link)
@@ -124,6 +118,10 @@ public readonly record struct WriteDurability
         { DataCopiesMin: 1, RegionsMin: 1 } => $"regions:{string.Join(',', Rule.Regions)}",
         _ => Rule.ToString(),
     };
+
+    /// <summary>Gets the level that a committed write has reached.</summary>
+    internal WriteDurability Reached(bool usedFallback) =>
+        usedFallback ? new(Rule) : HasFallback ? GeoAcked(Link!) : this;
 
     private sealed record GeoLevel(string Link, bool HasFallback);
 }

@@ -180,36 +180,33 @@ internal sealed class LinkedGroup
             + (problem ?? "the link is paused or behind."), RejectReason.NoQuorum, NodeId.None);
     }
 
-    /// <summary>Finds the link that a GeoAcked write names.</summary>
-    /// <exception cref="ArgumentException">There is none.</exception>
-    public async ValueTask<Link> FindAsync(string name, CancellationToken cancellationToken) =>
-        await TryFindAsync(name, cancellationToken).ConfigureAwait(false)
-        ?? throw new ArgumentException($"'{_replica.Group.Name}' has no link '{name}' to acknowledge the write.");
-
-    /// <summary>Finds the link of a GeoAcked write; null if there is none and the write falls back.</summary>
-    /// <exception cref="ArgumentException">There is none, and the write needs it.</exception>
-    public async ValueTask<Link?> FindAsync(WriteDurability durability, CancellationToken cancellationToken) =>
-        durability.IsLinkOptional
-            ? await TryFindAsync(durability.Link!, cancellationToken).ConfigureAwait(false)
-            : await FindAsync(durability.Link!, cancellationToken).ConfigureAwait(false);
+    /// <summary>Finds the link that a GeoAcked write names; null if there is none and the write falls back.</summary>
+    /// <exception cref="ArgumentException">There is none. Any name but the standby's may be a mistake.</exception>
+    public async ValueTask<Link?> FindAsync(string name, bool hasFallback, CancellationToken cancellationToken)
+    {
+        Link? link = Find(_replica.State, name)
+            ?? Find(await _replica.CatchUpAsync(cancellationToken).ConfigureAwait(false), name);
+        return link is not null || (hasFallback && name == Link.ManagedName)
+            ? link
+            : throw new ArgumentException($"'{_replica.Group.Name}' has no link '{name}' to acknowledge the write.");
+    }
 
     /// <summary>Tells whether a write must not be proposed, because it could not reach its durability.</summary>
-    public ValueTask<bool> RejectsAsync(Link? link, WriteDurability durability) =>
-        link is null || durability.Fallback is not null ? new(false) : WaitsOf(link).Full.RefusesToCopyAsync(link);
+    public ValueTask<bool> RejectsAsync(Link? link, bool hasFallback) =>
+        link is null || hasFallback ? new(false) : WaitsOf(link).Full.RefusesToCopyAsync(link);
 
     /// <summary>Waits for the other cluster's copy of a committed write. Never throws.</summary>
-    /// <returns>The durability reached; null if that is unknown.</returns>
-    public async ValueTask<WriteDurability?> ConfirmAsync(
-        Link? link, WriteDurability durability, StorePosition position, CancellationToken cancellationToken)
+    /// <returns>True if it has one, false if the write falls back, and null if its outcome is unknown.</returns>
+    public async ValueTask<bool?> ConfirmAsync(
+        Link? link, bool hasFallback, StorePosition position, CancellationToken cancellationToken)
     {
-        bool isConfirmed = link is not null && (durability.Fallback is null
-            ? await WaitsOf(link).Full.WaitAsync(link, position, cancellationToken).ConfigureAwait(false)
-            : await WaitsOf(link).Brief.WaitAsync(link, position, cancellationToken).ConfigureAwait(false));
+        bool isConfirmed = link is not null && (hasFallback
+            ? await WaitsOf(link).Brief.WaitAsync(link, position, cancellationToken).ConfigureAwait(false)
+            : await WaitsOf(link).Full.WaitAsync(link, position, cancellationToken).ConfigureAwait(false));
 
         // A cluster that has been replaced meanwhile knows that the write may be lost.
-        return isConfirmed ? durability.WithoutFallback
-            : _replica.State.Role is GeoRole.Primary or GeoRole.Draining ? durability.Fallback
-            : null;
+        bool mayFallBack = hasFallback && _replica.State.Role is GeoRole.Primary or GeoRole.Draining;
+        return isConfirmed || mayFallBack ? isConfirmed : null;
     }
 
     private static Link? Find(GeoState state, string name) =>
@@ -231,9 +228,6 @@ internal sealed class LinkedGroup
             // The heartbeat reports an outage.
         }
     }
-
-    private async ValueTask<Link?> TryFindAsync(string name, CancellationToken cancellationToken) =>
-        Find(_replica.State, name) ?? Find(await _replica.CatchUpAsync(cancellationToken).ConfigureAwait(false), name);
 
     private Waits WaitsOf(Link link) => _waits.GetOrAdd(link.Id, static (_, group) =>
     {

@@ -19,14 +19,14 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
                 ? KeyRange.Key(operation.Key.ToArray())
                 : operation.Copy().Query!.Range);
         Link? link = await FindAsync(options, [.. written], cancellationToken).ConfigureAwait(false);
-        if (await replica.Links!.RejectsAsync(link, options.Durability).ConfigureAwait(false))
+        if (await replica.Links!.RejectsAsync(link, options.Durability.HasFallback).ConfigureAwait(false))
         {
             return new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.CopyRuleUnmet, Results = [] };
         }
 
         TransactionResult result = await writer.CommitAsync(command, options, cancellationToken).ConfigureAwait(false);
-        return await ConfirmAsync(link, options, result.Position, cancellationToken).ConfigureAwait(false) is { } level
-            ? result with { Durability = level }
+        return await ConfirmAsync(link, options, result.Position, cancellationToken).ConfigureAwait(false) is bool isGeo
+            ? result with { Durability = options.Durability.Reached(usedFallback: !isGeo) }
             : result with { Outcome = WriteOutcome.Indeterminate, Succeeded = false, Results = [] };
     }
 
@@ -37,14 +37,14 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
             .Where(operation => operation.Kind is >= KeyValueOperationKind.Put and <= KeyValueOperationKind.Append)
             .Select(operation => KeyRange.Key(operation.Key.ToArray()));
         Link? link = await FindAsync(options, [.. written], cancellationToken).ConfigureAwait(false);
-        if (await replica.Links!.RejectsAsync(link, options.Durability).ConfigureAwait(false))
+        if (await replica.Links!.RejectsAsync(link, options.Durability.HasFallback).ConfigureAwait(false))
         {
             return new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.CopyRuleUnmet, Operations = [] };
         }
 
         var result = await writer.CommitBatchAsync(command, options, cancellationToken).ConfigureAwait(false);
-        return await ConfirmAsync(link, options, result.Position, cancellationToken).ConfigureAwait(false) is { } level
-            ? result with { Durability = level }
+        return await ConfirmAsync(link, options, result.Position, cancellationToken).ConfigureAwait(false) is bool isGeo
+            ? result with { Durability = options.Durability.Reached(usedFallback: !isGeo) }
             : result with { Outcome = WriteOutcome.Indeterminate, Operations = [] };
     }
 
@@ -53,7 +53,8 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
         CommitOptions options, KeyRange[] written, CancellationToken cancellationToken)
     {
         Link? link = await (replica.Links ?? throw replica.NoRevisions())
-            .FindAsync(options.Durability, cancellationToken).ConfigureAwait(false);
+            .FindAsync(options.Durability.Link!, options.Durability.HasFallback, cancellationToken)
+            .ConfigureAwait(false);
         if (link is null)
         {
             return null;
@@ -65,9 +66,9 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
     }
 
     // A write without a position was not committed, and keeps its outcome.
-    private ValueTask<WriteDurability?> ConfirmAsync(
+    private ValueTask<bool?> ConfirmAsync(
         Link? link, CommitOptions options, StorePosition position, CancellationToken cancellationToken) =>
         position == default
-            ? new(options.Durability)
-            : replica.Links!.ConfirmAsync(link, options.Durability, position, cancellationToken);
+            ? new(true)
+            : replica.Links!.ConfirmAsync(link, options.Durability.HasFallback, position, cancellationToken);
 }

@@ -124,20 +124,22 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
     private async ValueTask<LogReply> ProposeNowAsync(
         byte[] payload, WriteStamp? stamp, WriteDurability durability, CancellationToken cancellationToken)
     {
-        bool isGeoAcked = durability.Link is not null;
-        Link? link = isGeoAcked ? await links!.FindAsync(durability, cancellationToken).ConfigureAwait(false) : null;
-        if (isGeoAcked && await links!.RejectsAsync(link, durability).ConfigureAwait(false))
+        (bool isGeoAcked, bool hasFallback) = (durability.Link is not null, durability.HasFallback);
+        Link? link = isGeoAcked
+            ? await links!.FindAsync(durability.Link!, hasFallback, cancellationToken).ConfigureAwait(false)
+            : null;
+        if (isGeoAcked && await links!.RejectsAsync(link, hasFallback).ConfigureAwait(false))
         {
             return new() { Result = new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.CopyRuleUnmet } };
         }
 
         LogReply reply = await group.WriteAsync<LogReply>(payload, stamp, durability.Rule, ReplyOf, cancellationToken)
             .ConfigureAwait(false);
-        WriteDurability? reached = isGeoAcked && reply.Result.Outcome == WriteOutcome.Committed
-            ? await links!.ConfirmAsync(link, durability, reply.Reached, cancellationToken).ConfigureAwait(false)
-            : durability;
-        return reached is { } level
-            ? reply with { Result = reply.Result with { Durability = level } }
+        bool? isMet = isGeoAcked && reply.Result.Outcome == WriteOutcome.Committed
+            ? await links!.ConfirmAsync(link, hasFallback, reply.Reached, cancellationToken).ConfigureAwait(false)
+            : true;
+        return isMet is not null
+            ? reply with { Result = reply.Result with { Durability = durability.Reached(usedFallback: !isMet.Value) } }
             : new()
             {
                 Result = reply.Result with { Outcome = WriteOutcome.Indeterminate, Position = 0, DataCopies = 0 },
