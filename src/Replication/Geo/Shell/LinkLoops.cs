@@ -177,8 +177,15 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
         }
         catch (Exception error) when (!stop.IsCancellationRequested)
         {
-            // A link resumes after any failure, and its status shows the last one.
-            Warn(error);
+            // A link resumes after any failure, and its status shows the last one. The heartbeat logs the outage of
+            // a whole cluster once.
+            replica.Group.ThrowIfStopped();
+            if (link is not { IsManaged: true }
+                || error is not LinkException { Error: LinkError.Unavailable or LinkError.WrongState })
+            {
+                Warn(error);
+            }
+
             contacts.Errors.Set(link, job, error.Message);
             return false;
         }
