@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Replication.Geo;
 using Replication.Hosting;
 using Replication.Load.Parts;
+using Replication.TestSupport;
 
 namespace Replication.Load.Standby;
 
@@ -42,8 +43,11 @@ internal sealed class RegionPair(string program, int nodes, int groups) : IAsync
             arbiter = new(_regions[^1].Address, "kv", Lease);
         }
 
-        await Standby.Standby.CreateAsync(
-            new(Primary.Address) { Target = Standby.Address, Arbiter = arbiter }, _limit.Token);
+        // The groups of a new cluster may still be electing their leaders.
+        StandbyDefinition standby = new(Primary.Address) { Target = Standby.Address, Arbiter = arbiter };
+        await Wait.RetryAsync(
+            () => Standby.Standby.CreateAsync(standby, _limit.Token),
+            error => error is LinkException { Error: LinkError.Unavailable });
         await SettleAsync();
     }
 
