@@ -1,6 +1,5 @@
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Linking;
-using Replication.Kv;
 using Replication.Storage.Files;
 using static Replication.Grpc.Doctor.FindingKind;
 

@@ -4,7 +4,6 @@ using Replication.Geo;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Telemetry;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Primitives;
 using Replication.Storage.Files;
 

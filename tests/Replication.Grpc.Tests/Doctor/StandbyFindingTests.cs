@@ -4,7 +4,6 @@ using Replication.Grpc.Dashboard;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Linking;
 using Replication.Grpc.Tests.Telemetry;
-using Replication.Kv;
 using static Replication.Grpc.Doctor.FindingKind;
 
 namespace Replication.Grpc.Tests.Doctor;
