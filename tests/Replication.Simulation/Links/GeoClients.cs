@@ -34,7 +34,7 @@ internal sealed class GeoClients(GeoWorld world, int store = 0, string link = Ge
     private IEnumerable<(Site Site, DivergenceReport Report)> UnreadReports =>
         from site in world.Ends
         from report in site.Groups[store].State.Reports
-        where !_reports.Contains((site, report.Id))
+        where !_reports.Contains((site, report.Id)) && !site.Groups[store].RevivedReports.Contains(report.Id)
         select (site, report);
 
     /// <summary>Starts random operations until a moment. None waits for another.</summary>

@@ -1,4 +1,5 @@
 using Replication.Geo;
+using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
@@ -25,6 +26,9 @@ internal sealed class SiteGroup(GeoWorld world, Site site, int index, Simulation
 
     /// <summary>Gets the newest head that any node has published; null before the first.</summary>
     public GroupHead? Head { get; private set; }
+
+    /// <summary>Gets the reports that a fenced group saved, and whose writes a promotion then brought back.</summary>
+    public HashSet<long> RevivedReports { get; } = [];
 
     /// <summary>Gets the live nodes. A node whose start failed has no replica, and is left out.</summary>
     public IEnumerable<SiteNode> Running =>
@@ -77,6 +81,12 @@ internal sealed class SiteGroup(GeoWorld world, Site site, int index, Simulation
         if (last is { Progress.Seed: null } && head is { Geo.Role: GeoRole.Standby, HasData: true, Progress.Seed: { } })
         {
             site.Cluster.Probes.Reached(Probe.StandbyReseeded);
+        }
+
+        if (head.Geo.Version > State.Version && Head is not null && DivergenceWriter.FindSaved(Head, 0) is { } saved)
+        {
+            bool isRevived = head.Geo.Role is GeoRole.Primary or GeoRole.Draining;
+            _ = isRevived ? RevivedReports.Add(saved.Id) : RevivedReports.Remove(saved.Id);
         }
 
         Head = Head is null || OrderOf(head).CompareTo(OrderOf(Head)) > 0 ? head : Head;

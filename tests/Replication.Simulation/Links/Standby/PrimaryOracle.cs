@@ -128,7 +128,11 @@ internal sealed class PrimaryOracle
         Site former = _world.OtherEnd(site);
         bool isSwitchover = how.Attempt > 0;
         bool isLive = former.Cluster.Nodes.Any(node => node.IsAlive);
-        bool endsLeases = !isSwitchover && _armedTerms.Contains(record.Terms.Id)
+
+        // A cluster that has dropped these terms, and then taken over without a grant, needs no lease under them.
+        bool hasLeft = !_reign.IsGuarded && former.Standby!.Record is { IsSource: true } other
+            && other.Terms.Number > record.Terms.Number;
+        bool endsLeases = !isSwitchover && !hasLeft && _armedTerms.Contains(record.Terms.Id)
             && (!record.IsLeaseWaived || IsStoppedBefore(former, record.Epoch));
         Probe? probe = isSwitchover ? Probe.ClusterSwitchedOver
             : record.IsLeaseWaived ? Probe.StoppedPrimaryReplaced

@@ -1,6 +1,7 @@
 using Replication.Geo;
 using Replication.Testing.Checkers;
 using Replication.Testing.Simulation;
+using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
 
 namespace Replication.Simulation.Links;
@@ -51,6 +52,7 @@ internal sealed class StandbyRun
 
     private void InjectFaults(long end)
     {
+        SkewClocks(_world.East.Cluster.Config);
         _world.BeginFaults();
         _clients.RunUntil(end);
 
@@ -76,6 +78,19 @@ internal sealed class StandbyRun
 
         _world.Heal();
         faults.End();
+    }
+
+    // Random rates seldom come near both bounds. Even seeds make all clocks of a site the fastest or the slowest.
+    private void SkewClocks(SimulationConfig config)
+    {
+        foreach (Site site in _world.Sites.Where(_ => config.Seed % 2 == 0))
+        {
+            int rate = config.ClockDriftPartsPerMillion * (_world.Random.Chance(0.5) ? 1 : -1);
+            foreach (SimulatedNode node in site.Cluster.Nodes)
+            {
+                node.Clock.SetRate(Timeline.Now, rate);
+            }
+        }
     }
 
     private Verdict Finish()
