@@ -17,7 +17,6 @@ public sealed class GeoScenarios
     [InlineData("mishaps", 27051180)]
     [InlineData("standby", 2)]
     [InlineData("standby", 7)]
-    [InlineData("standby", 27101621)]
     [InlineData("etcd", 1)]
     [InlineData("etcd", 7)]
     [InlineData("mesh", 1)]

@@ -82,6 +82,7 @@ internal static class GeoProfile
             Groups = random.Chance(0.7) ? 3 : (int)random.Between(4, 5),
             Nodes = random.Chance(0.5) ? 3 : 1,
             PaddingBytes = 0,
+            ClockDriftPartsPerMillion = seed % 2 == 0 ? 200_000 : config.ClockDriftPartsPerMillion,
             SafetyMilliseconds = 35_000,
             OperationsPerSecond = 8,
             CheckpointLogBytes = 4 * config.CheckpointLogBytes,

@@ -16,6 +16,19 @@ internal sealed class StandbyFaults(GeoWorld world, StandbyOperator commands)
 
     private bool IsChanging => world.Ends.Any(site => site.Standby!.IsChanging);
 
+    /// <summary>Keeps some drained primaries from hearing of their successors for longer than they would wait.
+    /// </summary>
+    public void HideSwitchovers(Site site) => site.Standby!.Changed += before =>
+    {
+        if (!_isOver && !before.IsSource && site.Standby.Record.Promotion is { Attempt: > 0 } && Chance(0.15))
+        {
+            RegionCut cut = new(site, world.OtherEnd(site));
+            site.Cluster.Write($"messages to {cut.To.Name} are lost for long");
+            world.Network.Cuts.Add(cut);
+            world.After(world.Random.Between(8_000, 11_000), () => world.Network.Cuts.Remove(cut));
+        }
+    };
+
     public void Step()
     {
         if (world.Random.Chance(world.West.Standby!.Role is null ? 0.3 : 0.06))

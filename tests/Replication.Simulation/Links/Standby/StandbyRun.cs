@@ -59,6 +59,8 @@ internal sealed class StandbyRun
         // The first snapshots should have something to copy.
         _world.RunFor(_world.Random.Between(1_000, 2_500));
         StandbyFaults faults = new(_world, _operator);
+        faults.HideSwitchovers(_world.East);
+        faults.HideSwitchovers(_world.West);
 
         // The other runs disturb the first copy. These spend more of their time with the guarantee of an arbiter.
         bool armsFirst = _world.Mode == FailoverMode.Arbiter && _world.Random.Chance(0.7);
@@ -81,11 +83,13 @@ internal sealed class StandbyRun
     }
 
     // Random rates seldom come near both bounds. Even seeds make all clocks of a site the fastest or the slowest.
+    // A slow primary with a fast standby is the worst case for a lease.
     private void SkewClocks(SimulationConfig config)
     {
         foreach (Site site in _world.Sites.Where(_ => config.Seed % 2 == 0))
         {
-            int rate = config.ClockDriftPartsPerMillion * (_world.Random.Chance(0.5) ? 1 : -1);
+            bool isFast = _world.Random.Chance(site == _world.East ? 0.2 : 0.8);
+            int rate = config.ClockDriftPartsPerMillion * (isFast ? 1 : -1);
             foreach (SimulatedNode node in site.Cluster.Nodes)
             {
                 node.Clock.SetRate(Timeline.Now, rate);
