@@ -20,7 +20,8 @@ internal static class StandbyText
     };
 
     public static string Summary(StandbyStatus status) => status.Peer is null
-        ? $"Cluster {status.ClusterId} has neither a standby nor a primary."
+        ? $"Cluster {status.ClusterId} has neither a standby nor a primary"
+            + (status.AcceptsWrites ? "." : " yet, and accepts no writes.")
         : $"Cluster {status.ClusterId}: {LinkText.NameOf(status.Role)}"
             + (status.IsFollower ? " that cannot take over" : "") + (status.IsFailingBack ? ", failing back" : "")
             + (status is { Role: GeoRole.Primary, AcceptsWrites: false } ? " that accepts no writes now" : "")
@@ -67,8 +68,9 @@ internal static class StandbyText
         string[] excluded =
             [.. status.Groups.Where(group => group.State == CopyState.Excluded).Select(group => group.Name)];
         string[] withReports = [.. status.Groups.Where(group => group.Reports.Count > 0).Select(group => group.Name)];
-        excluded = [.. excluded, .. status.Excluded.Except(excluded.Select(PartitionName.StoreOf))];
+        string[] absent = [.. status.Excluded.Except(excluded.Select(PartitionName.StoreOf))];
         WriteLines(excluded.Length == 0 ? [] : [$"Excluded: {GroupNames.Join(excluded)}."]);
+        WriteLines(absent.Length == 0 ? [] : [$"Excluded, but no store has the name: {GroupNames.Join(absent)}."]);
         WriteLines(withReports.Length == 0
             ? []
             : [$"Divergence reports: {GroupNames.Join(withReports)}. 'link divergence' prints and deletes them."]);

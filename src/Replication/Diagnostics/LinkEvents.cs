@@ -20,6 +20,9 @@ internal static partial class LinkEvents
     [LoggerMessage(5011, LogLevel.Warning, "The standby cluster needs attention. {Reason}")]
     public static partial void StandbyFails(this ILogger logger, string reason);
 
+    [LoggerMessage(5012, LogLevel.Information, "This cluster's arbiter is {Arbiter}.")]
+    public static partial void ClusterArbiterIs(this ILogger logger, string arbiter);
+
     [LoggerMessage(5020, LogLevel.Error, "Group {GroupName}: {Reason}")]
     public static partial void LinkAlarm(this ILogger logger, string groupName, string reason);
 }

@@ -51,6 +51,7 @@ internal sealed class HostRuntime : IAsyncDisposable
     private readonly ClusterMembers _members;
     private Exception? _fault;
     private volatile bool _isClosed;
+    private bool _isStarted;
 
     /// <summary>Recovers everything from disk; nothing runs yet.</summary>
     /// <param name="parts">What the host consists of.</param>
@@ -178,6 +179,7 @@ internal sealed class HostRuntime : IAsyncDisposable
             executor.Start();
         }
 
+        _isStarted = true;
         new HostGauges(Metrics, () => _places.Values.Select(place => place.Hosted).Where(g => Metrics.Shows(g.Name)))
             .Register(_parts.Options, _log, _memory, () => _disk.AvailableBytes, () => Scrub);
         await _parts.Transport.StartAsync(Router, cancellationToken).ConfigureAwait(false);
@@ -292,7 +294,8 @@ internal sealed class HostRuntime : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         HostDrain drain = new(_places, _executors, _clock, _parts.TimeProvider);
-        if (Fault is null && !_parts.Options.StopsAtOnce && !await drain.RunAsync().ConfigureAwait(false))
+        if (_isStarted && Fault is null && !_parts.Options.StopsAtOnce
+            && !await drain.RunAsync().ConfigureAwait(false))
         {
             _logger.StopCutShort(_parts.NodeId.Value);
         }

@@ -12,12 +12,12 @@ internal sealed class Region : IAsyncDisposable
     private readonly Storage.Identity.ClusterMember[] _members;
     private readonly TcpRelay[] _relays;
 
-    public Region(int nodes = 1)
+    public Region(int nodes = 1, Guid? id = null)
     {
         _members = TestCluster.OnLoopback(nodes);
         _relays = [.. _members.Select(member => new TcpRelay(member.Address.Port))];
         Address = new([.. _relays.Select(relay => relay.Address)]);
-        Nodes = NewNodes(Guid.NewGuid());
+        Nodes = NewNodes(id ?? Guid.NewGuid());
     }
 
     public TestCluster Nodes { get; private set; }

@@ -75,10 +75,8 @@ public sealed class RoleTests : RegionsTest
         Assert.Equal((null, "1"), (await East.ReadCopyAsync("lost"), await East.ReadCopyAsync("after")));
         Assert.Equal("1", await West.Store().GetStringAsync("kept"));
 
-        // A later deploy on the new primary needs no second report.
+        // A later deploy on the new primary needs no second report or command.
         await West.Host.CreateStoreAsync("unheard");
-        await West.ReportsAsync(status => Find(status, "unheard").State == CopyState.Unprotected);
-        await East.FailBackAsync();
         Assert.Single(Find(await East.IsCoveredAsync(groups: 3), "unheard").Reports);
     }
 
@@ -215,6 +213,57 @@ public sealed class RoleTests : RegionsTest
         await West.Standby.FailoverAsync();
         Assert.Equal("1", await West.Store().GetStringAsync("new"));
         Assert.Equal(1, Assert.Single(await East.FailBackAsync()).Report.Changes);
+    }
+
+    [Fact]
+    public async Task A_primary_that_is_restored_in_place_is_fenced_by_its_successor()
+    {
+        await PairAsync();
+        await East.StopAsync();
+        await West.Standby.FailoverAsync();
+        await West.StopAsync();
+        await East.ReturnEmptyAsync(keepsId: true);
+        await East.Store().PutAsync("restored", "1");
+
+        await West.StartAsync();
+        await East.ReportsAsync(status => status.Role == GeoRole.Fenced);
+
+        await Assert.ThrowsAsync<NotPrimaryException>(() => East.Store().PutAsync("split", "1"));
+        await FailsAsync(LinkError.NotEmpty, () => East.FollowAsync(West));
+        Assert.Equal(1, Assert.Single(await East.FailBackAsync()).Report.Changes);
+        await West.PutCopiedAsync("again");
+    }
+
+    [Fact]
+    public async Task A_trial_restore_with_the_id_and_settings_of_the_standby_cannot_act_for_it()
+    {
+        await PairAsync(lease: TimeSpan.FromSeconds(10));
+        await using Region trial = new(id: West.Nodes.Id) { Name = "west" };
+        await trial.StartAsync();
+        await trial.Store().PutAsync("restored", "1");
+        await trial.StopAsync();
+        StandbyRecord before = East.Host.StandbyAgent.Record!;
+
+        trial.Define = Configure;
+        await trial.StartAsync();
+        StandbyStatus status = await trial.ReportsAsync(status => status.Role == GeoRole.Fenced);
+
+        Assert.Contains("after a restore", Assert.Single(status.Problems));
+        await FailsAsync(LinkError.WrongState, () => trial.Standby.FailoverAsync());
+        Assert.Contains("is running", await FailsAsync(LinkError.WrongState, trial.FailBackAsync));
+        Assert.Null(await trial.Standby.DeleteAsync());
+        await trial.Store().PutAsync("alone", "1");
+        Assert.Equal(before.Version, East.Host.StandbyAgent.Record!.Version);
+    }
+
+    [Fact]
+    public async Task Settings_that_do_not_name_the_cluster_are_refused()
+    {
+        North.Define = Configure;
+
+        ArgumentException error = await Assert.ThrowsAsync<ArgumentException>(North.StartAsync);
+
+        Assert.Contains("names east and west", error.Message);
     }
 
     private void Configure(ReplicaHostDefinition node)

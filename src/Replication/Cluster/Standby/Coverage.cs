@@ -49,6 +49,7 @@ internal static class Coverage
             GroupFacts? facts = own.Find(group.Name);
             (CopyState state, string? problem) = record.Excludes(group.Name) ? (CopyState.Excluded, null)
                 : !record.IsPaired ? (CopyState.Unprotected, "This cluster has no standby.")
+                : record.IsStranger ? (CopyState.Unknown, null)
                 : gapOf[PartitionName.StoreOf(group.Name)].FirstOrDefault() is { } gap ? (CopyState.Unprotected, gap)
                 : StateOf(group, facts);
             bool hasCopy = state is CopyState.Copied or CopyState.Unknown;
@@ -75,8 +76,8 @@ internal static class Coverage
                         or { HasData: false } or { IsWritten: false }) => (CopyState.Excluded, null),
                 _ when !isAtSource => (
                     CopyState.Unprotected,
-                    "Only the standby has it, as when it was deleted on the primary. Delete it on the standby too, or "
-                    + "exclude it."),
+                    "Only the standby has it. If it was deleted on the primary, delete it on the standby too. If it "
+                    + "never reached the primary, create it there, and import its report with --allow-unproven."),
                 _ when group.Kind == GroupKind.StateMachine =>
                     (CopyState.Unprotected, GapOf(new(group.Name, group.Kind), own, null)),
                 ({ IsOtherCopy: true, Source: { } from }, _)

@@ -227,7 +227,9 @@ internal static class GroupRules
             return Set(state with { ClusterEpoch = cluster.Epoch, Epoch = source?.Epoch ?? state.Epoch });
         }
 
-        return cluster.IsFailingBack && state.Role != GeoRole.Standby ? FailBack(group, link) : null;
+        // An earlier failback has saved a group that the primary did not have then.
+        bool isSaved = state is { Role: GeoRole.Fenced, FailbackReportId: > 0 } && group.Other is { HasData: true };
+        return (cluster.IsFailingBack || isSaved) && state.Role != GeoRole.Standby ? FailBack(group, link) : null;
     }
 
     private static GroupStep? FailBack(GroupView group, Link link)

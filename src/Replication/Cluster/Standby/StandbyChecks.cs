@@ -88,6 +88,11 @@ internal static class StandbyChecks
             + (stores.Length > MaxNamed ? $" and {stores.Length - MaxNamed} more" : "");
     }
 
+    public static string Stranger(StandbyRecord record) =>
+        $"This cluster takes no writes, because it has the id or settings of the peer of {record.Peer} without its "
+        + "history, as after a restore. To make it the standby, run 'standby failback' here. To use it alone, run "
+        + "'standby delete' here.";
+
     public static LinkException NoPeer() => new(
         LinkError.NotFound,
         "This cluster has neither a standby nor a primary. Run 'standby create' on the cluster that is to follow.");

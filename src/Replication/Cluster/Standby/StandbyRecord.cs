@@ -33,6 +33,10 @@ internal sealed record StandbyRecord(long Version, long Pair, GeoRole Role, long
     /// settings from pairing the cluster again.</summary>
     public bool IsDeleted { get; init; }
 
+    /// <summary>Gets whether the cluster has the id or addresses of one of a pair, but not its history, as after a
+    /// restore. It is fenced, and has a pair of its own so that it cannot act for that cluster.</summary>
+    public bool IsStranger { get; init; }
+
     public StandbyTerms Terms { get; init; } = StandbyTerms.None;
 
     /// <summary>Gets whether a standby may take over by itself under these terms. A primary is armed before its

@@ -81,6 +81,24 @@ internal static class StandbyRules
 
     public static StandbyRecord Fence(StandbyRecord own, long epoch) => Demote(own, GeoRole.Fenced, epoch);
 
+    /// <summary>Gets the record of a cluster without a pair that another one takes for its peer.</summary>
+    public static StandbyRecord Estrange(
+        StandbyRecord own, StandbyRecord other, long pair, ClusterAddress self, ClusterAddress peer) =>
+        new(own.Version, pair, GeoRole.Fenced, other.Epoch)
+        {
+            Self = self,
+            Peer = peer,
+            IsStranger = true,
+            Excluded = other.Excluded,
+            ExclusionsVersion = other.ExclusionsVersion,
+        };
+
+    /// <summary>Tells whether a cluster without a pair has the id of the peer of one that takes writes, or is about to.
+    /// </summary>
+    public static bool IsDisplaced(StandbyRecord own, StandbyMessage message, Guid self) =>
+        own.Pair == 0 && message.Record is { IsPaired: true, IsStranger: false, Self: not null } other
+        && other.Peer!.ClusterId == self && (other.IsSource || other.IsArmed);
+
     public static StandbyRecord Promote(StandbyRecord own, long epoch, PromotionRecord how) => own with
     {
         Role = GeoRole.Primary,

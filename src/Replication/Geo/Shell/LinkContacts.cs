@@ -109,11 +109,14 @@ internal sealed class LinkContacts(LinkedReplica replica)
     /// <summary>Wakes a standby's leader if the source of its managed link has something to copy.</summary>
     public void CopyIfBehind(Link link)
     {
-        if (link.IsManaged && link.Name == replica.State.SourceName && Peers.HasNews(link))
+        if (link.IsManaged && link.Name == replica.State.SourceName && NeedsRound(link))
         {
             replica.Nudge();
         }
     }
+
+    /// <summary>Tells whether a managed link has something to copy, or an error that only a round can clear.</summary>
+    public bool NeedsRound(Link link) => Peers.HasNews(link) || Errors.Of(link, LinkJob.Copy) is not null;
 
     public async ValueTask<PeerState> ProbeAsync(Link link, CancellationToken cancellationToken, long timestamp = 0) =>
         (await CallAsync(link, new(LinkCall.Probe, link.Name) { Timestamp = timestamp }, cancellationToken)

@@ -114,7 +114,7 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
         if (state.ManagedLink is { } link && (state.SourceName ?? link.Name) == link.Name)
         {
             bool isDue = puller.HasWork && (state.SourceName is null
-                || (contacts.Peers.HasNews(link) && contacts.Errors.Of(link, LinkJob.Probe) is null));
+                || (contacts.NeedsRound(link) && contacts.Errors.Of(link, LinkJob.Probe) is null));
             return !isDue ? WarningInterval
                 : await TryAsync(link, LinkJob.Copy, () => puller.RunRoundAsync(stop), stop).ConfigureAwait(false)
                     ? Fast

@@ -64,7 +64,7 @@ internal sealed class ArbiterClient(StandbyContext context)
         {
             throw new LinkException(
                 (error as LinkException)?.Error ?? LinkError.Unavailable,
-                $"The arbiter at {arbiter.Cluster} does not serve: {error.Message}");
+                $"The arbiter at {arbiter.Cluster} does not serve its store '{arbiter.Store}': {error.Message}");
         }
     }
 }

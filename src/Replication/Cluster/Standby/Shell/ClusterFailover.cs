@@ -23,10 +23,11 @@ internal sealed class ClusterFailover(
     /// <summary>Decides an operator's failover. With an arbiter, the loop finishes it.</summary>
     public async Task BeginAsync(StandbyRecord record, StandbyMessage request, CancellationToken cancellationToken)
     {
-        if (record.IsFollower)
+        if (record.IsFollower || record.IsStranger)
         {
-            throw StandbyChecks.WrongState(
-                "This is a further standby, which cannot take over. Run 'standby delete' to make it writable.");
+            throw StandbyChecks.WrongState(record.IsStranger
+                ? StandbyChecks.Stranger(record)
+                : "This is a further standby, which cannot take over. Run 'standby delete' to make it writable.");
         }
 
         if (record.Role == GeoRole.Primary

@@ -41,7 +41,7 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
         wanted = wanted with { Excluded = Union(wanted.Excluded, record.IsPaired ? [] : record.Excluded) };
         ClusterFacts own = await survey.RunAsync(cancellationToken).ConfigureAwait(false);
         StandbyChecks.RequireUnused(own, id, wanted, definition.DiscardDivergentWrites);
-        if (record.Role == GeoRole.Fenced && !definition.DiscardDivergentWrites)
+        if (record is { Role: GeoRole.Fenced, IsStranger: false } && !definition.DiscardDivergentWrites)
         {
             throw new LinkException(
                 LinkError.NotEmpty,
@@ -71,7 +71,8 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
             throw StandbyChecks.WrongState(
                 $"A failback runs on the cluster that was replaced, but this one is {record.Role} and {record.Peer} is "
                 + (source.Record.Pair == 0 ? "empty. Run 'standby failover' here." : $"{source.Record.Role}.")
-                + (record.IsSource || source.Record.Pair == 0 ? "" : " Run 'standby failover' on one of them first."));
+                + (record.IsSource || source.Record.Pair == 0 ? ""
+                    : $" Run 'standby failover' {(record.IsStranger ? "there" : "on one of them")} first."));
         }
 
         StandbyDefinition again = new(record.Peer!) { Target = record.Self, DiscardDivergentWrites = true };
@@ -95,7 +96,15 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
         }
 
         // Fencing and a failback need this direction too.
-        await contact.CallAsync(target, new(StandbyCall.Heartbeat), cancellationToken).ConfigureAwait(false);
+        StandbyMessage there =
+            await contact.CallAsync(target, new(StandbyCall.Heartbeat), cancellationToken).ConfigureAwait(false);
+        if (StandbyRules.IsPeer(record, there) && !StandbyRules.IsPeer(record, request))
+        {
+            throw StandbyChecks.WrongState(
+                $"The standby at {target} is running, and this cluster only has its id and settings. Give this one "
+                + "an id and addresses of its own.");
+        }
+
         bool replaces = record.IsPaired && record.Peer!.ClusterId != request.From;
         if (replaces && !definition.ReplacesStandby
             && !await HasAddressesOfAsync(request.From!.Value, record.Peer!, cancellationToken).ConfigureAwait(false))
@@ -246,7 +255,7 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
             record =>
             {
                 if (record is { IsSource: true, IsPaired: true }
-                    || (record.Role, record.Pair) != (before.Role, before.Pair)
+                    || ((record.Role, record.Pair) != (before.Role, before.Pair) && !record.IsStranger)
                     || (record.Pair == primary.Pair && record.Epoch > primary.Epoch))
                 {
                     throw StandbyChecks.Changed();
@@ -331,14 +340,12 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
         if (namesThis && hasData && other.Record is not { IsDeleted: true, Promotion: null })
         {
             // A restored or rebuilt region must not go on beside the one that has the pair's history.
-            StandbyRecord fenced = new(record.Version, other.Record.Pair, GeoRole.Fenced, other.Record.Epoch)
-            {
-                Self = self with { ClusterId = context.ClusterId },
-                Peer = peer with { ClusterId = other.Reply.From!.Value },
-                Terms = other.Record.Terms,
-                Excluded = other.Record.Excluded,
-                ExclusionsVersion = other.Record.ExclusionsVersion,
-            };
+            StandbyRecord fenced = StandbyRules.Estrange(
+                record,
+                other.Record,
+                context.NextRandom(),
+                self with { ClusterId = context.ClusterId },
+                peer with { ClusterId = other.Reply.From!.Value });
             await context.TrySetAsync(fenced, cancellationToken).ConfigureAwait(false);
         }
         else if (other.Record is { Pair: not 0, Role: GeoRole.Primary }

@@ -119,7 +119,7 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
     /// <summary>The heartbeat loop. A follower also looks for the primary's successor.</summary>
     public async Task<TimeSpan> RunAsync(StandbyRecord record, CancellationToken cancellationToken)
     {
-        if (!record.IsPaired)
+        if (!record.IsPaired || record.IsStranger)
         {
             return StandbyContext.Idle;
         }
@@ -147,6 +147,13 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
             return Signed(StandbyMessage.Reply);
         }
 
+        // A cluster with settings finds this out by itself, and becomes the standby if it is empty.
+        await context.ChangeAsync(
+            own => context.Settings is null && StandbyRules.IsDisplaced(own, request, context.ClusterId)
+                ? StandbyRules.Estrange(
+                    own, request.Record!, context.NextRandom(), request.Record!.Peer!, request.Record.Self!)
+                : own,
+            cancellationToken).ConfigureAwait(false);
         ClusterFacts facts = await survey.RunAsync(cancellationToken, request.Confirms).ConfigureAwait(false);
         HashSet<long> known = [.. request.Known];
 
@@ -167,9 +174,9 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
         string? problem = reply.Record switch
         {
             _ when !own.IsPaired => "has been removed",
-            null or { Pair: 0 } => own.IsSource
-                ? "has lost its data. Run 'standby create' there"
-                : "has lost its data. Run 'standby failover' here, and 'standby create' there",
+            null or { Pair: 0 } or { IsStranger: true } => own.IsSource
+                ? "has lost its data, or was restored. Run 'standby create' there"
+                : "has lost its data, or was restored. Run 'standby failover' here, and 'standby create' there",
             { } other when other.Pair != own.Pair =>
                 "is no longer paired with this one. Run 'standby delete' here, or 'standby create' on the standby",
             { IsDeleted: true } => own.Role == GeoRole.Fenced
@@ -181,6 +188,7 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
         };
         if (problem is not null)
         {
+            _last = null;
             throw StandbyChecks.WrongState($"The cluster at {own.Peer} {problem}.");
         }
     }

@@ -92,6 +92,11 @@ internal sealed class StandbyContext(IStandbyNode node, StandbySettings? setting
             Environment.Logger.ClusterRoleIs(next.Role.ToString(), next.Epoch);
         }
 
+        if (next.Terms.Id != (old?.Terms.Id ?? 0))
+        {
+            Environment.Logger.ClusterArbiterIs(next.Terms.Arbiter?.Cluster.ToString() ?? "none");
+        }
+
         Changed.Raise();
         Wake();
         return next;

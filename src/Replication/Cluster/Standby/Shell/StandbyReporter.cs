@@ -141,6 +141,7 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
             ({ IsPaired: false }, _) => context.IsPairing && record.Pair != 0
                 ? $"The standby at {context.Settings!.Definition.Source} has not joined. See 'standby status' there."
                 : null,
+            ({ IsStranger: true }, _) => StandbyChecks.Stranger(record),
             ({ Claim: not null }, _) => "A failover waits for the end of the other cluster's lease.",
             ({ IsSource: false }, { IsSource: false }) when !record.IsFollower =>
                 "Neither cluster is the primary. Run 'standby failover' on the one to keep.",

@@ -68,7 +68,7 @@ internal sealed class StandbyUpdater(
             return record.IsDeleted ? null : throw StandbyChecks.NoPeer();
         }
 
-        string? failure = record.IsFollower ? null
+        string? failure = record.IsFollower || record.IsStranger ? null
             : await TryTellAsync(record, StandbyCall.Leave, cancellationToken).ConfigureAwait(false);
         if (failure is not null && record.Terms.Arbiter is not null && !isPeerStopped
             && !(record.IsSource && await pairing.ReleaseAsync(record, cancellationToken).ConfigureAwait(false)))
@@ -114,6 +114,7 @@ internal sealed class StandbyUpdater(
         Pair = record.IsSource ? record.Pair : context.NextRandom(),
         Role = GeoRole.Primary,
         IsDeleted = true,
+        IsStranger = false,
         IsFailingBack = false,
         Attempt = 0,
         Abandoned = Math.Max(record.Abandoned, record.Attempt),
