@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Replication.Geo;
 using Replication.Grpc.Api;
 using Replication.Grpc.Tests.Stores;
 using Replication.Kv;

@@ -1,7 +1,6 @@
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Standby;

@@ -2,7 +2,6 @@ using Replication.Geo;
 using Replication.Grpc.Tests.Remote;
 using Replication.Hosting;
 using Replication.Kv;
-using Replication.TestSupport;
 
 namespace Replication.Grpc.Tests.Standby;
 

@@ -9,7 +9,6 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Storage.Files;
-using Replication.TestSupport;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Standby;
