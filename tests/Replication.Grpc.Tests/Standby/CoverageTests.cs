@@ -16,6 +16,7 @@ public sealed class CoverageTests : RegionsTest
     {
         await PairAsync();
         await East.Host.CreateStoreAsync("later");
+        await East.Store("later").PutAsync("k", "1", durability: WriteDurability.GeoAcked());
         await East.Host.CreateStoreAsync("parts", GroupKind.KeyValueStore, new StoreLayout { Partitions = 3 });
         await East.Host.CreateStoreAsync("stream", GroupKind.ReplicatedLog, new StoreLayout { Replicas = 1 });
         PartitionedStore parts = await East.Host.OpenPartitionedStoreAsync("parts");
@@ -25,7 +26,6 @@ public sealed class CoverageTests : RegionsTest
         }
 
         await East.Host.OpenLog("stream").AppendAsync("record"u8.ToArray());
-        await East.PutCopiedAsync("k", "later");
 
         await East.IsCoveredAsync(groups: 7);
         await West.ReportsAsync(status => status.Groups.Sum(group => group.Revision) == 28);
@@ -59,7 +59,7 @@ public sealed class CoverageTests : RegionsTest
 
         List<GroupComparison> compared = await East.Standby.VerifyAsync().ToListAsync();
 
-        Assert.Equal([("events", false), ("kv", true)], compared.Select(group => (group.Group, group.Differs)));
+        Assert.True(compared is [{ Problem: null }, { Group: "kv", Differs: true }], string.Join(", ", compared));
         Assert.InRange(compared[1].Items, 4, 10);
     }
 

@@ -159,8 +159,10 @@ internal sealed class Confirmations(LinkedReplica replica, LinkContacts contacts
             {
                 reached = await PollAsync(last).ConfigureAwait(false);
             }
-            catch (LinkException error) when (error.Error == LinkError.Unavailable)
+            catch (LinkException error) when (error.Error == LinkError.Unavailable
+                || (error.Error == LinkError.NotFound && last.Link.IsManaged))
             {
+                // A standby cluster gets a new store a moment after the primary.
                 await replica.Group.DelayAsync(RetryDelay, stop).ConfigureAwait(false);
             }
 

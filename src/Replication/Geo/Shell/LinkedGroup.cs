@@ -186,6 +186,17 @@ internal sealed class LinkedGroup
     {
         Link? link = Find(_replica.State, name)
             ?? Find(await _replica.CatchUpAsync(cancellationToken).ConfigureAwait(false), name);
+        if (link is null && name == Link.ManagedName && !hasFallback
+            && _replica.Environment.Cluster.Role is { Role: GeoRole.Primary, Peer: not null } cluster
+            && !cluster.Excluded.Contains(PartitionName.StoreOf(_replica.Group.Name)))
+        {
+            // A new store gets its link in a moment.
+            await _replica.WaitAsync(
+                () => _replica.State.ManagedLink is not null, _replica.Environment.WriteTimeout, cancellationToken)
+                .ConfigureAwait(false);
+            link = _replica.State.ManagedLink;
+        }
+
         return link is not null || (hasFallback && name == Link.ManagedName)
             ? link
             : throw new ArgumentException($"'{_replica.Group.Name}' has no link '{name}' to acknowledge the write.");

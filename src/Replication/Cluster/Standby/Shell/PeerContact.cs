@@ -116,6 +116,29 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
         }
     }
 
+    /// <summary>Updates the <see cref="View"/> if the other cluster responds, and waits only briefly for it.</summary>
+    public async Task RefreshAsync(CancellationToken cancellationToken)
+    {
+        if (context.Now - View?.SentAt < 2 * StandbyContext.Interval)
+        {
+            await context.WaitAsync(TryBeatAsync(), StandbyContext.Interval / 2, cancellationToken)
+                .ConfigureAwait(false);
+        }
+
+        async Task TryBeatAsync()
+        {
+            try
+            {
+                await BeatAsync(cancellationToken).ConfigureAwait(false);
+            }
+            catch (Exception error)
+                when (error is ReplicationException or ObjectDisposedException or OperationCanceledException)
+            {
+                // The heartbeat loop reports an outage.
+            }
+        }
+    }
+
     /// <summary>The heartbeat loop. A follower also looks for the primary's successor.</summary>
     public async Task<TimeSpan> RunAsync(StandbyRecord record, CancellationToken cancellationToken)
     {

@@ -92,8 +92,11 @@ internal sealed class StandbyAgent
         _context.RepeatAsync(_lease.AskPromiseAsync, kind: null, isWoken: false, stop),
         _context.RepeatAsync(_lease.ConfirmAsync, kind: null, isWoken: false, stop));
 
-    public async Task<StandbyStatus> GetStatusAsync(CancellationToken cancellationToken) =>
-        _reporter.StatusOf(await _survey.AskAllAsync(cancellationToken).ConfigureAwait(false));
+    public async Task<StandbyStatus> GetStatusAsync(CancellationToken cancellationToken)
+    {
+        await _contact.RefreshAsync(cancellationToken).ConfigureAwait(false);
+        return _reporter.StatusOf(await _survey.AskAllAsync(cancellationToken).ConfigureAwait(false));
+    }
 
     /// <inheritdoc cref="LinkEnvironment.FindCopyAsync"/>
     public Task<GeoStatus?> FindCopyAsync(string group, CancellationToken cancellationToken) =>
