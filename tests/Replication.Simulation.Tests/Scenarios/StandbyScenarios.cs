@@ -153,7 +153,7 @@ public sealed class StandbyScenarios
     {
         scene.World.Network.Isolated.Add(scene.East);
         scene.Await(() => scene.Standby.IsSource);
-        _ = new SiteOutage(scene.World, scene.West, isDown: true);
+        SiteOutage stopped = new(scene.World, scene.West, isDown: true);
         scene.Commands.Failover(scene.East, new() { IsPrimaryStopped = true });
         scene.Await(() => scene.Primary.IsLeaseWaived);
         scene.Wait(1);
@@ -163,6 +163,12 @@ public sealed class StandbyScenarios
         scene.Wait(10);
 
         Assert.False(scene.Writes(scene.East));
+
+        // Both are primaries of one epoch, and the status advises this on the one to keep.
+        stopped.End();
+        scene.Wait(5);
+        scene.Commands.Failover(scene.West, Force);
+        scene.Await(() => scene.Primary.Role == GeoRole.Fenced && scene.Standby.IsSource);
     });
 
     private sealed class Scene(GeoWorld world, StandbyOperator commands)

@@ -152,7 +152,8 @@ internal sealed class PrimaryOracle
             }
             else if (store.Head is { HasData: true, Geo.Role: GeoRole.Standby })
             {
-                RequireCopied(store, site.Standby.DecidedAt[(record.Epoch, how.Rpo)], how.Rpo, "standby-rpo", "a failover");
+                long decidedAt = site.Standby.DecidedAt[(record.Epoch, how.Rpo)];
+                RequireCopied(store, decidedAt, how.Rpo, "standby-rpo", "a failover");
             }
             else if (former.Standby!.Lists(store))
             {

@@ -110,10 +110,10 @@ internal sealed class ClusterFailover(
     // Such a primary needs a new epoch. A lost peer contests nothing.
     private async Task<bool> IsContestedAsync(StandbyRecord record, StandbyMessage request, CancellationToken token)
     {
-        bool isContested = record.Terms.Arbiter is null
-            ? contact.View?.Record is { Role: GeoRole.Primary } peer && peer.Epoch == record.Epoch
-            : !context.Environment.Cluster.HasLease(record.Terms.Number, context.Now)
-                && !arbiter.IsOwn(await ReadOwnerAsync(record, request, token).ConfigureAwait(false), record.Epoch);
+        bool isContested = (contact.View?.Record is { Role: GeoRole.Primary } peer && peer.Epoch == record.Epoch)
+            || (record.Terms.Arbiter is not null
+                && !context.Environment.Cluster.HasLease(record.Terms.Number, context.Now)
+                && !arbiter.IsOwn(await ReadOwnerAsync(record, request, token).ConfigureAwait(false), record.Epoch));
         return !isContested || request.IsForced ? isContested : throw StandbyChecks.WrongState(
             "This cluster was the primary, but the other one may have replaced it. Check 'standby status' there. To "
             + "make this one the only primary, add --force.");
