@@ -117,7 +117,8 @@ internal sealed class PrimaryOracle
             site.Cluster.Probes.Reached(Probe.ClusterFailedBack);
         }
 
-        if (now.Role == GeoRole.Fenced && _world.Mode == FailoverMode.None)
+        // A new standby is a stranger if a heartbeat overtakes the reply to its request to join.
+        if (now is { Role: GeoRole.Fenced, IsStranger: false } && _world.Mode == FailoverMode.None)
         {
             Violate("standby-switchover", $"{site.Name} is fenced, although there was no failover");
         }

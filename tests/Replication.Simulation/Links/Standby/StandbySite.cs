@@ -35,7 +35,7 @@ internal sealed class StandbySite
 
     public StandbyRecord Record => _newest.Record ?? StandbyRecord.None;
 
-    public GeoRole? Role => Record.IsPaired ? Record.Role : null;
+    public GeoRole? Role => Record is { IsPaired: true, IsStranger: false } ? Record.Role : null;
 
     /// <summary>Gets the id of the terms under which it was last the primary; 0 if never.</summary>
     public long LedTerms { get; private set; }
