@@ -194,7 +194,7 @@ internal sealed record PlacementState
             Level = Level,
             Roster = Roster,
             LastRecovery = LastRecovery,
-                Standby = Standby,
+            Standby = Standby,
         },
         (state, group) => state.With(
             new PlacedGroup(group.Id, group.Name, group.Replicas, kept.Contains(group.Id) ? [node] : [])
