@@ -15,7 +15,9 @@ public sealed class OptionsBindingTests
     [InlineData(true)]
     public void Every_option_binds(bool errorOnUnknown)
     {
-        Dictionary<string, object> wanted = Flatten(new ReplicaHostOptions { StoreOverrides = { ["a"] = new() } }, "")
+        ReplicaHostOptions defaults = new() { StoreOverrides = { ["a"] = new() } };
+        (defaults.Standby.Clusters["east"], defaults.Standby.MaxLag) = ("", TimeSpan.Zero);
+        Dictionary<string, object> wanted = Flatten(defaults, "")
             .ToDictionary(option => option.Key, option => Different(option.Type, option.Value));
         wanted["GroupCommitRules:orders"] = new CopyRule(3);
         ReplicaHostOptions options = new();
@@ -111,6 +113,8 @@ public sealed class OptionsBindingTests
     private static IEnumerable<(string Key, Type Type, object? Value)> Flatten(object options, string prefix) =>
         options is IDictionary<string, CopyRule> rules
             ? rules.Select(rule => (prefix + rule.Key, typeof(CopyRule), (object?)rule.Value))
+            : options is IDictionary<string, string> clusters
+            ? clusters.Select(cluster => (prefix + cluster.Key, typeof(string), (object?)cluster.Value))
             : options is IDictionary<string, Replication.Kv.KeyValueStoreOptions> stores
             ? stores.SelectMany(store => Flatten(store.Value, $"{prefix}{store.Key}:"))
             : options.GetType().GetProperties(BindingFlags.Public | BindingFlags.Instance)
