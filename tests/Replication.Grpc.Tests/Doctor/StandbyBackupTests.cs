@@ -143,9 +143,10 @@ public sealed class StandbyBackupTests : IAsyncLifetime, IDisposable
             Assert.True(location.LastNumber > before + 3, primary[1].BackupStatus!.Error);
             Assert.InRange(all.Count(backup => backup.ScheduledBy != primary.Id), 0, 1);
             Assert.All(all, backup => Assert.Equal((0, null), (backup.Lineage, backup.Missing)));
-            Assert.All(
-                all.Where(backup => backup.Number > before || backup.ScheduledBy == primary.Id),
-                backup => Assert.True(backup.Number > before && backup.ScheduledBy == primary.Id));
+
+            // A former primary goes on until it sees its successor's first backup, and then adds no more.
+            Assert.All(all, backup => Assert.True(
+                backup.ScheduledBy == primary.Id ? backup.Number > before : backup.Number < location.LastNumber - 3));
         });
     }
 
