@@ -25,6 +25,7 @@ public sealed class RoleTests : RegionsTest
 
         ClusterPromotion promotion = await West.SwitchOverAsync();
 
+        Assert.Equal(GeoRole.Standby, (await East.Nodes.Client.Links("placed").GetStatusAsync()).Role);
         Assert.Equal((2, TimeSpan.Zero, 0), (promotion.Epoch, promotion.Rpo, promotion.Unavailable.Count));
         Assert.True(int.Parse((await West.Store().GetStringAsync("n"))!, null) >= await writers[0]);
         Assert.True(int.Parse((await West.Store("placed").GetStringAsync("n"))!, null) >= await writers[1]);

@@ -53,6 +53,37 @@ public sealed class StandbyScenarios
             promoted, new("store", copy with { Geo = copy.Geo with { Epoch = epoch } }, () => false, null))?.Action;
     });
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(3)]
+    public Task A_switchover_returns_when_the_former_primary_copies(int secondsApart) => Scene.Play(scene =>
+    {
+        scene.BeginSwitchover();
+        scene.Await(() => scene.Standby.IsSource);
+        scene.Cut(scene.East, scene.West);
+        scene.Wait(secondsApart);
+        Assert.Null(scene.Commands.LastSwitchover);
+        Assert.True(secondsApart == 0 || scene.Writes(scene.West));
+        scene.World.Network.Cuts.Clear();
+
+        scene.Await(() => scene.Commands.LastSwitchover is not null);
+
+        Assert.Equal(GeoRole.Standby, scene.Primary.Role);
+        Assert.Equal(GeoRole.Standby, scene.East.Groups[1].State.Role);
+    });
+
+    [Fact]
+    public Task A_switchover_returns_although_the_former_primary_is_lost() => Scene.Play(scene =>
+    {
+        scene.BeginSwitchover();
+        scene.Await(() => scene.Standby.IsSource);
+        scene.World.Network.Isolated.Add(scene.East);
+
+        scene.Await(() => scene.Commands.LastSwitchover is not null);
+
+        Assert.Equal(GeoRole.Draining, scene.East.Groups[1].State.Role);
+    });
+
     [Fact]
     public Task Removing_the_arbiter_does_not_finish_a_switchover_behind_the_primary() => Scene.Play(scene =>
     {

@@ -89,7 +89,7 @@ internal sealed record StandbyMessage(StandbyCall Call)
     /// <summary>Gets the switchover that is drained or awaited; 0 for a failover.</summary>
     public long Attempt { get; init; }
 
-    /// <summary>Gets how many waits in a row have seen no way for a failback to go on.</summary>
+    /// <summary>Gets how many waits in a row have seen no way for a failback or switchover to go on.</summary>
     public int Stalls { get; init; }
 
     public bool IsGranted { get; init; }

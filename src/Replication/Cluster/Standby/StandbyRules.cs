@@ -137,6 +137,11 @@ internal static class StandbyRules
             _ => false,
         });
 
+    /// <summary>Tells whether the former primary of a switchover, and each of its groups, has left the drain.</summary>
+    public static bool HasYielded(StandbyRecord own, StandbyRecord peer, ClusterFacts former) =>
+        peer.Epoch >= own.Epoch && former.Names.All(
+            name => own.Excludes(name) || former.Find(name) is { Link: null } or { State.Role: not GeoRole.Draining });
+
     /// <summary>Tells whether a standby may start to fail over by itself: each group of the primary refuses a node
     /// with an older lease, and has a copy here. Later groups find the primary armed.</summary>
     public static bool MayArm(StandbyRecord own, StandbyRecord peer, ClusterFacts primary, ClusterFacts standby) =>

@@ -13,6 +13,9 @@ internal sealed class StandbyOperator(GeoWorld world, PrimaryOracle oracle)
     /// <summary>Gets whether a command is still under way.</summary>
     public bool IsBusy => _calls.Exists(call => !call.Process.IsGone && !call.Call.IsCompleted);
 
+    /// <summary>Gets the result of the last switchover that has returned.</summary>
+    public ClusterPromotion? LastSwitchover { get; private set; }
+
     /// <summary>Does what the clusters cannot do by themselves to get back to a primary and a standby.</summary>
     public void Repair()
     {
@@ -70,7 +73,8 @@ internal sealed class StandbyOperator(GeoWorld world, PrimaryOracle oracle)
         }
     }
 
-    public void Switchover(Site site) => Call(site, "switchover", standby => standby.SwitchoverAsync());
+    public void Switchover(Site site) => Call(
+        site, "switchover", async standby => LastSwitchover = await standby.SwitchoverAsync().ConfigureAwait(false));
 
     public void Failover(Site site, FailoverOptions options) =>
         Call(site, $"failover, {options}", standby => standby.FailoverAsync(options));

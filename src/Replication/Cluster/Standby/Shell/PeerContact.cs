@@ -160,7 +160,10 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
             }
         }
 
-        return record.Role == GeoRole.Draining ? StandbyContext.Interval / 4 : StandbyContext.Interval;
+        // A drained group starts to copy only when a heartbeat shows that its successor is promoted.
+        bool isDraining = record.Role == GeoRole.Draining
+            || ManagedLinks().Any(each => each.Group.Replica.State is { Role: GeoRole.Draining, Attempt: > 0 });
+        return isDraining ? StandbyContext.Interval / 4 : StandbyContext.Interval;
     }
 
     public async Task<StandbyMessage> ServeAsync(StandbyMessage request, CancellationToken cancellationToken)

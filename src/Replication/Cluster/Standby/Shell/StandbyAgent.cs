@@ -243,19 +243,21 @@ internal sealed class StandbyAgent
                 throw new LinkException(LinkError.Invalid, $"The standby call {request.Call} is incomplete.");
             case var _ when !record.IsPaired:
                 throw StandbyChecks.NoPeer();
-            case { Call: StandbyCall.Switchover } when record.Role != GeoRole.Primary:
-                long attempt = await _switchover.BeginAsync(record, token).ConfigureAwait(false);
-                return await _reporter.AwaitPromotionAsync(attempt, token).ConfigureAwait(false);
+            case { Call: StandbyCall.Switchover }:
+                long attempt = record.Role == GeoRole.Primary
+                    ? record.Promotion?.Attempt ?? 0
+                    : await _switchover.BeginAsync(record, token).ConfigureAwait(false);
+                return await _reporter.AwaitPromotionAsync(attempt, stalls: 0, token).ConfigureAwait(false);
             case { Call: StandbyCall.Failover }:
                 await _failover.BeginAsync(record, request, token).ConfigureAwait(false);
-                return await _reporter.AwaitPromotionAsync(attempt: 0, token).ConfigureAwait(false);
+                return await _reporter.AwaitPromotionAsync(attempt: 0, stalls: 0, token).ConfigureAwait(false);
             case { Call: StandbyCall.Failback }:
                 await _pairing.FailBackAsync(record, token).ConfigureAwait(false);
                 return new(StandbyCall.AwaitFailback);
             case { Call: StandbyCall.AwaitFailback }:
                 return await _reporter.AwaitFailbackAsync(request.Stalls, token).ConfigureAwait(false);
             default:
-                return await _reporter.AwaitPromotionAsync(request.Attempt, token).ConfigureAwait(false);
+                return await _reporter.AwaitPromotionAsync(request.Attempt, request.Stalls, token).ConfigureAwait(false);
         }
     }
 }

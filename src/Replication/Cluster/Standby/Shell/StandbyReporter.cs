@@ -8,6 +8,7 @@ namespace Replication.Cluster.Standby.Shell;
 internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey, PeerContact contact)
 {
     private const int MaxStalls = 15;
+    private const int MaxWaitsForFormerPrimary = 10;
 
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan MaxGroupWait = TimeSpan.FromSeconds(3);
@@ -52,8 +53,9 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
         };
     }
 
-    /// <summary>Waits a moment for a switchover or failover, and then for the groups to follow.</summary>
-    public async Task<StandbyMessage> AwaitPromotionAsync(long attempt, CancellationToken cancellationToken)
+    /// <summary>Waits a moment for a switchover or failover, and then for the groups to follow. After a switchover,
+    /// that includes the groups of the former primary. Writes have resumed by then.</summary>
+    public async Task<StandbyMessage> AwaitPromotionAsync(long attempt, int stalls, CancellationToken cancellationToken)
     {
         Task changed = context.Changed.Next();
         StandbyRecord record = context.Record;
@@ -85,6 +87,12 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
             if (context.Now >= end || (isServing && own.Names.All(name => record.Excludes(name)
                 || own.Find(name) is { Link: null } or { HasData: false } or { State.Role: GeoRole.Primary })))
             {
+                if (attempt > 0 && stalls < MaxWaitsForFormerPrimary
+                    && !await AwaitFormerPrimaryAsync(record, cancellationToken).ConfigureAwait(false))
+                {
+                    return new(StandbyCall.AwaitPromotion) { Attempt = attempt, Stalls = stalls + 1 };
+                }
+
                 string[] unavailable =
                 [
                     .. own.Groups.Where(group => group is { Link: not null, HasData: false })
@@ -132,6 +140,22 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
                     ? LinkChecks.TooManyReports().Message
                     : own.Find(pending[0])?.Problem ?? "It has no leader."))
             : new(StandbyCall.AwaitFailback) { Stalls = isStalled ? stalls + 1 : 0 };
+    }
+
+    private async Task<bool> AwaitFormerPrimaryAsync(StandbyRecord record, CancellationToken cancellationToken)
+    {
+        for (Instant end = context.Now + StandbyContext.Interval; context.Now < end;)
+        {
+            await contact.RefreshAsync(cancellationToken).ConfigureAwait(false);
+            if (contact.View is { } peer && StandbyRules.HasYielded(record, peer.Record, peer.Facts))
+            {
+                return true;
+            }
+
+            await context.DelayAsync(Poll, cancellationToken).ConfigureAwait(false);
+        }
+
+        return false;
     }
 
     private IEnumerable<string> RoleProblems(StandbyRecord record, PeerView? peer)

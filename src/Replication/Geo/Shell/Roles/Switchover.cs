@@ -185,6 +185,13 @@ internal sealed class Switchover(LinkedReplica replica, LinkContacts contacts, A
             };
             source = (await contacts.CallAsync(link, request, cancellationToken).ConfigureAwait(false)).Sender!;
             await FinishAsync(link, source, cancellationToken).ConfigureAwait(false);
+            if (replica.State.Role == GeoRole.Primary
+                && contacts.Peers.LastReplyOf(link) is { Peer.Role: GeoRole.Draining })
+            {
+                // The link's own loop took over first, and may not have told the former primary yet.
+                await contacts.ProbeAsync(link, cancellationToken).ConfigureAwait(false);
+            }
+
             return source;
         }
         catch (LinkException error)
