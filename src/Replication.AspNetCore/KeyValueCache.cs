@@ -1,18 +1,15 @@
 using System.Buffers.Binary;
 using Microsoft.Extensions.Caching.Distributed;
 using Replication.Kv;
+using Replication.Partitioning;
+using Replication.Stores;
 
 namespace Replication;
 
 /// <summary>An <see cref="IDistributedCache"/> in a key-value store, with linearizable reads. Thread-safe.</summary>
 /// <remarks>Reading an entry with a sliding expiration also costs a write. The synchronous methods block a thread.
 /// On a standby, reads use its copy and renew nothing.</remarks>
-/// <param name="store">The store. The cache does not own it.</param>
-/// <param name="prefix">The start of the cache's keys in the store.</param>
-/// <param name="timeProvider">The clock for absolute expiration; null for the system clock.</param>
-public sealed class KeyValueCache(
-    IKeyValueStore store, string prefix = KeyValueCache.DefaultPrefix, TimeProvider? timeProvider = null)
-    : IDistributedCache
+public sealed class KeyValueCache : IDistributedCache
 {
     internal const string DefaultPrefix = LibraryKeys.Cache + "/";
 
@@ -22,37 +19,33 @@ public sealed class KeyValueCache(
     private const int HeaderBytes = DeadlineOffset + sizeof(long);
     private const long Never = long.MaxValue;
 
-    private readonly IKeyValueStore _store = store ?? throw new ArgumentNullException(nameof(store));
-    private readonly string _prefix = prefix ?? throw new ArgumentNullException(nameof(prefix));
+    private readonly HelperSource<PartitionedStore> _store;
+    private readonly string _prefix;
+    private readonly TimeProvider _time;
 
-    private long Now => (timeProvider ?? TimeProvider.System).GetUtcNow().UtcTicks;
+    /// <summary>Creates a cache, without calling the store.</summary>
+    /// <param name="store">The store. The cache does not own it.</param>
+    /// <param name="prefix">The start of the cache's keys in the store.</param>
+    /// <param name="timeProvider">The clock for absolute expiration; null for the system clock.</param>
+    public KeyValueCache(IKeyValueStore store, string prefix = DefaultPrefix, TimeProvider? timeProvider = null)
+        : this(prefix, HelperSources.Of(PartitionedStore.Of(store)), timeProvider)
+    {
+    }
+
+    internal KeyValueCache(string prefix, HelperSource<PartitionedStore> store, TimeProvider? timeProvider)
+    {
+        ArgumentNullException.ThrowIfNull(prefix);
+        (_store, _prefix, _time) = (store, prefix, timeProvider ?? TimeProvider.System);
+    }
+
+    private long Now => _time.GetUtcNow().UtcTicks;
 
     /// <inheritdoc/>
     public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
 
     /// <inheritdoc/>
-    public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
-    {
-        bool isCopy = false;
-        KeyValueReadResult entry = await StandbyReads.ReadAsync(async level =>
-        {
-            isCopy = level != ReadConsistency.Linearizable;
-            return await _store.GetAsync(KeyOf(key), level, token).ConfigureAwait(false);
-        }).ConfigureAwait(false);
-        if (entry.Value.Span is not ([Version, var isSliding, ..] and { Length: >= HeaderBytes })
-            || BinaryPrimitives.ReadInt64LittleEndian(entry.Value.Span[DeadlineOffset..]) <= Now)
-        {
-            return null;
-        }
-
-        // The lease ends with this value, so renewing it cannot extend or restore a replaced entry.
-        if (isSliding == 1 && entry.LeaseId != 0 && !isCopy)
-        {
-            await _store.KeepAliveAsync(entry.LeaseId, token).ConfigureAwait(false);
-        }
-
-        return entry.Value[HeaderBytes..].ToArray();
-    }
+    public Task<byte[]?> GetAsync(string key, CancellationToken token = default) =>
+        _store.CallAsync(store => ReadAsync(store.PartitionFor(KeyOf(key)), KeyOf(key), token), token);
 
     /// <inheritdoc/>
     public void Set(string key, byte[] value, DistributedCacheEntryOptions options) =>
@@ -82,7 +75,8 @@ public sealed class KeyValueCache(
         TimeSpan? ttl = idle == Never
             ? null
             : TimeSpan.FromSeconds(Math.Min(Math.Ceiling(new TimeSpan(idle).TotalSeconds), 365 * 86_400));
-        return _store.PutAsync(KeyOf(key), entry, ttl, cancellationToken: token);
+        string stored = KeyOf(key);
+        return _store.CallAsync(store => store.PutAsync(stored, entry, ttl, cancellationToken: token), token);
     }
 
     /// <inheritdoc/>
@@ -95,7 +89,31 @@ public sealed class KeyValueCache(
     public void Remove(string key) => RemoveAsync(key).GetAwaiter().GetResult();
 
     /// <inheritdoc/>
-    public Task RemoveAsync(string key, CancellationToken token = default) => _store.DeleteAsync(KeyOf(key), token);
+    public Task RemoveAsync(string key, CancellationToken token = default) =>
+        _store.CallAsync(store => store.DeleteAsync(KeyOf(key), token), token);
+
+    private async Task<byte[]?> ReadAsync(IKeyValueStore store, string key, CancellationToken token)
+    {
+        bool isCopy = false;
+        KeyValueReadResult entry = await StandbyReads.ReadAsync(async level =>
+        {
+            isCopy = level != ReadConsistency.Linearizable;
+            return await store.GetAsync(key, level, token).ConfigureAwait(false);
+        }).ConfigureAwait(false);
+        if (entry.Value.Span is not ([Version, var isSliding, ..] and { Length: >= HeaderBytes })
+            || BinaryPrimitives.ReadInt64LittleEndian(entry.Value.Span[DeadlineOffset..]) <= Now)
+        {
+            return null;
+        }
+
+        // The lease ends with this value, so renewing it cannot extend or restore a replaced entry.
+        if (isSliding == 1 && entry.LeaseId != 0 && !isCopy)
+        {
+            await store.KeepAliveAsync(entry.LeaseId, token).ConfigureAwait(false);
+        }
+
+        return entry.Value[HeaderBytes..].ToArray();
+    }
 
     private string KeyOf(string key) => _prefix + (key ?? throw new ArgumentNullException(nameof(key)));
 }

@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Replication.Configuration;
+using Replication.Stores;
 
 namespace Replication;
 
@@ -24,7 +25,7 @@ public static class KeyValueConfigurationExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentNullException.ThrowIfNull(store);
         StoreConfigurationSource source = new(prefix, optional);
-        source.Connect(store, loggerFactory);
+        source.Connect((work, _) => work([store]), loggerFactory);
         return builder.Add(source);
     }
 
@@ -32,7 +33,7 @@ public static class KeyValueConfigurationExtensions
     /// before it starts its hosted services and the web server.</summary>
     /// <param name="builder">The application.</param>
     /// <param name="prefix">The start of the keys. A slash is added unless it is empty or ends with '/' or ':'.</param>
-    /// <param name="storeName">The store; null if there is only one.</param>
+    /// <param name="storeName">The store, with or without partitions; null if there is only one.</param>
     /// <param name="optional">Whether to start without the settings until the store can be read. Leave it true for an
     /// embedded store, whose nodes must be running to form a quorum.</param>
     public static IHostApplicationBuilder AddKeyValueConfiguration(
@@ -42,7 +43,8 @@ public static class KeyValueConfigurationExtensions
         StoreConfigurationSource source = new(prefix, optional);
         builder.Configuration.Add(source);
         builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(
-            services => new StoreConfigurationLifetime(source, services, storeName)));
+            services => new StoreConfigurationLifetime(source, services, () =>
+                HelperSources.Store(builder.Services, services, storeName, "AddKeyValueConfiguration"))));
         return builder;
     }
 }

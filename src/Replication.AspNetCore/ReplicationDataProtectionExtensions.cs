@@ -7,6 +7,7 @@ using Microsoft.Extensions.Options;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Lifetime;
+using Replication.Partitioning;
 using Replication.Stores;
 
 namespace Replication;
@@ -18,7 +19,7 @@ public static class ReplicationDataProtectionExtensions
     /// <remarks>Unless <c>SetApplicationName</c> is called, the application's name isolates its payloads, instead of
     /// its content root, which may differ between instances.</remarks>
     /// <param name="builder">The builder, in an application with a node or a client.</param>
-    /// <param name="store">The store, which is not injectable. An embedded node creates it. For a client, it must
+    /// <param name="store">The store, with or without partitions. An embedded node creates it. For a client, it must
     /// exist.</param>
     /// <returns>The builder.</returns>
     public static IDataProtectionBuilder PersistKeysToReplication(
@@ -26,7 +27,16 @@ public static class ReplicationDataProtectionExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(store);
-        new ReplicationBuilder(builder.Services).AddKeyValueStore(store);
+        builder.Services.AddSingleton(new GroupRegistration(store, (definition, _) =>
+        {
+            if (!NamedServices.KeysOf<PartitionedStore>(builder.Services).Contains(store))
+            {
+                definition.KeyValueStores.Add(store);
+            }
+        }));
+        StartCheckService.Add(builder.Services, provider => Find(provider, store) is { } found
+            ? HelperChecks.Writer(provider, found, "Data Protection", KeyRingRepository.Prefix)
+            : StartCheck.None);
         AddRefresher(builder.Services);
         builder.Services.AddOptions<KeyManagementOptions>()
             .Configure<IServiceProvider>((options, provider) =>
@@ -55,19 +65,38 @@ public static class ReplicationDataProtectionExtensions
         }
     }
 
-    private static Func<IKeyValueStore> Opener(IServiceProvider provider, string name)
+    private static Func<HelperSource<PartitionedStore>> Opener(IServiceProvider provider, string name)
     {
+        HelperSource<PartitionedStore> store = Find(provider, name) ?? throw new InvalidOperationException(
+            "PersistKeysToReplication needs a cluster. Call AddReplicationNode or AddReplicationClient.");
+
         // The framework loads the keys while the host starts, which must not wait for a bootstrap.
+        return () => store.Turns.IsStarted ? store : throw new InvalidOperationException(ReplicationNode.NotStarted);
+    }
+
+    // These handles have no session, and those of a node never forward to another cluster.
+    private static HelperSource<PartitionedStore>? Find(IServiceProvider provider, string name)
+    {
         if (provider.GetService<ReplicationNode>() is { } node)
         {
-            return () => node.Host.OpenStore(name);
+            // Resolving a declared store makes calls wait for its creation.
+            IEnumerable<string> groups = provider.GetKeyedService<PartitionedStore>(name)?.Partitions
+                .Select(partition => partition.Name) ?? [name];
+            return new(
+                name, new(name, [.. groups.Select(group => NodeHandles.LocalStore(node, group))]),
+                token => node.Host.OpenPartitionedStoreAsync(name, token))
+            {
+                Turns = WorkTurns.OfPartitions(provider),
+            };
         }
 
-        IKeyValueStore store = provider.GetService<GeoReplicationClient>()?.KeyValueStore(name)
-            ?? provider.GetService<ReplicationClient>()?.KeyValueStore(name)
-            ?? throw new InvalidOperationException(
-                "PersistKeysToReplication needs a cluster. Call AddReplicationNode or AddReplicationClient.");
-        return () => store;
+        return provider.GetService<GeoReplicationClient>() is { } geo
+            ? new(name, PartitionedStore.Of(geo.KeyValueStore(name)),
+                token => geo.OpenPartitionedStoreAsync(name, token))
+            : provider.GetService<ReplicationClient>() is { } client
+            ? new(name, PartitionedStore.Of(client.KeyValueStore(name)),
+                token => client.OpenPartitionedStoreAsync(name, token))
+            : null;
     }
 
     private static void WarnIfUnencrypted(KeyManagementOptions options, IServiceProvider provider, string store)

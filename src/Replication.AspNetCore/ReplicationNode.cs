@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Errors;
@@ -47,6 +48,9 @@ public sealed class ReplicationNode
 
     /// <summary>Gets the producers of the injected logs, which may accept records before there is a host.</summary>
     internal ProducerSet Producers { get; }
+
+    /// <summary>Gets, for each declared store or log with partitions, a task that ends when it exists.</summary>
+    internal ConcurrentDictionary<string, Task> Creations { get; } = new(StringComparer.Ordinal);
 
     /// <summary>Gets or sets how long a conversion of the data directory delays the application's start.</summary>
     internal TimeSpan ConversionWait { get; set; } = TimeSpan.FromSeconds(10);

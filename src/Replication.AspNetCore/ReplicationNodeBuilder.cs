@@ -4,6 +4,8 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Replication.Hosting;
 using Replication.Kv;
+using Replication.Partitioning;
+using Replication.Primitives;
 using Replication.Standby;
 using Replication.StateMachines;
 using Replication.Stores;
@@ -76,6 +78,29 @@ public sealed class ReplicationNodeBuilder
         return AddTurns<IReplicatedLog>(name);
     }
 
+    /// <summary>Adds a store with partitions, injectable as <see cref="PartitionedStore"/>. The node creates it if it
+    /// is missing, with three replicas, and is not ready before.</summary>
+    /// <param name="name">Up to 118 letters, digits, '.', '_', '-' and '/', equal on all nodes.</param>
+    /// <param name="partitions">From 1 to 1,024. The start fails if the name exists with another number.</param>
+    /// <returns>This builder.</returns>
+    /// <exception cref="ArgumentException">The name or the number is invalid.</exception>
+    public ReplicationNodeBuilder AddPartitionedStore(string name, int partitions)
+    {
+        Services.AddPartitionedStore(
+            name, partitions, (provider, group) => NodeHandles.Store(Declared(provider, name).Node, group));
+        return Declare(name, GroupKind.KeyValueStore, partitions).AddTurns<IKeyValueStore>(name);
+    }
+
+    /// <summary>Adds a log with partitions, injectable as <see cref="PartitionedLog"/>. The node creates it if it is
+    /// missing, with three replicas, and is not ready before.</summary>
+    /// <inheritdoc cref="AddPartitionedStore"/>
+    public ReplicationNodeBuilder AddPartitionedLog(string name, int partitions)
+    {
+        Services.AddPartitionedLog(
+            name, partitions, (provider, group) => NodeHandles.Log(Declared(provider, name).Node, group));
+        return Declare(name, GroupKind.ReplicatedLog, partitions).AddTurns<IReplicatedLog>(name);
+    }
+
     /// <summary>Adds a state machine, injectable as <see cref="ReplicatedStateMachine{TMachine}"/> once the node has
     /// started.</summary>
     /// <typeparam name="T">The machine; see <see cref="ReplicationBuilder.AddStateMachine{T}"/>.</typeparam>
@@ -103,6 +128,23 @@ public sealed class ReplicationNodeBuilder
     public ReplicationNodeBuilder AddPrimaryHealthCheck()
     {
         Services.Configure<HealthCheckServiceOptions>(PrimaryHealthCheck.AddTo);
+        return this;
+    }
+
+    private static DeclaredPartitions Declared(IServiceProvider provider, string name) =>
+        provider.GetRequiredKeyedService<DeclaredPartitions>(name);
+
+    private ReplicationNodeBuilder Declare(string name, GroupKind kind, int partitions)
+    {
+        if (NamedServices.KeysOf<DeclaredPartitions>(Services).Contains(name))
+        {
+            throw new ArgumentException($"'{name}' cannot be both a store and a log. Rename one.", nameof(name));
+        }
+
+        Services.AddKeyedSingleton(name, (provider, _) => new DeclaredPartitions(
+            provider.GetRequiredService<ReplicationNode>(), provider.GetRequiredService<IWorkTurns>(), name, kind,
+            partitions));
+        StartCheckService.Add(Services, provider => Declared(provider, name).Check);
         return this;
     }
 

@@ -84,12 +84,21 @@ public static class ReplicationServiceCollectionExtensions
 
     /// <summary>Adds a <see cref="KeyValueCache"/> as the application's <see cref="IDistributedCache"/>.</summary>
     /// <param name="services">The services.</param>
-    /// <param name="storeName">An injectable store, embedded or remote; null if there is only one.</param>
+    /// <param name="storeName">An added store, with or without partitions; null if there is only one.</param>
     /// <param name="prefix">The start of the cache's keys in the store.</param>
     public static IServiceCollection AddKeyValueCache(
-        this IServiceCollection services, string? storeName = null, string prefix = KeyValueCache.DefaultPrefix) =>
-        services.AddSingleton<IDistributedCache>(provider => new KeyValueCache(
-            provider.GetRequiredKeyedService<IKeyValueStore>(storeName), prefix, provider.GetService<TimeProvider>()));
+        this IServiceCollection services, string? storeName = null, string prefix = KeyValueCache.DefaultPrefix)
+    {
+        const string User = "The distributed cache";
+        ArgumentNullException.ThrowIfNull(services);
+
+        // A store that is not registered fails only the cache, since the application may replace or never use it.
+        StartCheckService.Add(services, provider => HelperSources.TryStore(services, provider, storeName) is { } store
+            ? HelperChecks.Writer(provider, store, User, prefix)
+            : StartCheck.None);
+        return services.AddSingleton<IDistributedCache>(provider => new KeyValueCache(
+            prefix, HelperSources.Store(services, provider, storeName, User), provider.GetService<TimeProvider>()));
+    }
 
     private static ReplicationNodeOptions OptionsOf(IServiceProvider provider) =>
         provider.GetRequiredService<IOptions<ReplicationNodeOptions>>().Value;

@@ -180,6 +180,9 @@ public sealed class ReplicationClient : IDisposable
     internal Task<int?> GetPartitionCountAsync(string name, GroupKind? kind, CancellationToken token) =>
         RemotePartitions.CountAsync(_caller, Routes, name, kind, token);
 
+    internal Task<bool> IsGatewayAsync(string store, CancellationToken token) =>
+        RemoteStatus.IsGatewayAsync(_caller, store, token);
+
     /// <inheritdoc cref="ReplicaHost.ListStoresAsync"/>
     public Task<IReadOnlyList<StoreInfo>> ListStoresAsync(CancellationToken cancellationToken = default) =>
         _catalog.ListAsync("", cancellationToken);

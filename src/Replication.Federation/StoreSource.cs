@@ -1,16 +1,18 @@
+using System.Runtime.CompilerServices;
 using Replication.Access;
 using Replication.Kv;
+using Replication.Partitioning;
 
 namespace Replication.Federation;
 
 /// <summary>An embedded or remote store as a source. It does not own the store.</summary>
 public sealed class StoreSource : IFederatedSource
 {
-    private readonly IKeyValueHistory _store;
+    private readonly IKeyValueReader _store;
     private readonly Func<Principal, IKeyValueHistory>? _onBehalfOf;
 
     private StoreSource(
-        IKeyValueHistory store, SourceCapabilities capabilities, Func<Principal, IKeyValueHistory>? onBehalfOf)
+        IKeyValueReader store, SourceCapabilities capabilities, Func<Principal, IKeyValueHistory>? onBehalfOf)
     {
         ArgumentNullException.ThrowIfNull(store);
         (_store, Capabilities, _onBehalfOf) = (store, capabilities, onBehalfOf);
@@ -26,9 +28,19 @@ public sealed class StoreSource : IFederatedSource
         new(store, LevelsFrom(ReadLevel.Linearizable), onBehalfOf);
 
     /// <summary>Creates a source for the standby of a link, which has no linearizable reads.</summary>
-    /// <inheritdoc cref="Primary" path="/param"/>
+    /// <inheritdoc cref="Primary(IKeyValueHistory, Func{Principal, IKeyValueHistory})" path="/param"/>
     public static StoreSource Standby(IKeyValueHistory store, Func<Principal, IKeyValueHistory>? onBehalfOf = null) =>
         new(store, LevelsFrom(ReadLevel.BoundedStaleness), onBehalfOf);
+
+    /// <summary>Creates one source for all partitions of a store, which it reads as the process.</summary>
+    /// <remarks>It has no snapshots, and each page of a scan reads the current state of each partition.</remarks>
+    [OverloadResolutionPriority(-1)]
+    public static StoreSource Primary(PartitionedStore store) => Of(store, ReadLevel.Linearizable);
+
+    /// <summary>Creates one source for all partitions of a standby, which has no linearizable reads.</summary>
+    /// <inheritdoc cref="Primary(PartitionedStore)" path="/remarks"/>
+    [OverloadResolutionPriority(-1)]
+    public static StoreSource Standby(PartitionedStore store) => Of(store, ReadLevel.BoundedStaleness);
 
     /// <inheritdoc/>
     public IFederatedSource OnBehalfOf(Principal principal) =>
@@ -50,11 +62,16 @@ public sealed class StoreSource : IFederatedSource
         RangeQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(query);
+        if (_store is PartitionedReader partitions)
+        {
+            return await partitions.ReadRangeAsync(query, consistency, cancellationToken).ConfigureAwait(false);
+        }
+
         try
         {
-            if (query.Reverse || query.KeysOnly)
+            if ((query.Reverse || query.KeysOnly) && _store is IKeyValueHistory store)
             {
-                return await _store.ReadRangeAsync(query, consistency, cancellationToken).ConfigureAwait(false);
+                return await store.ReadRangeAsync(query, consistency, cancellationToken).ConfigureAwait(false);
             }
         }
         catch (KeyValueStoreException error) when (error.Error == StoreError.RevisionsUnavailable && !query.Reverse)
@@ -64,6 +81,13 @@ public sealed class StoreSource : IFederatedSource
 
         return await ScanPageAsync(query.Range.From, query.Range.To, query.Limit, consistency, cancellationToken)
             .ConfigureAwait(false);
+    }
+
+    private static StoreSource Of(PartitionedStore store, ReadLevel strongest)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        IEnumerable<ReadLevel> levels = LevelsFrom(strongest).Levels.Where(level => level != ReadLevel.Snapshot);
+        return new(new PartitionedReader(store), new(ScanSupport.ForwardAndReverse, levels), null);
     }
 
     private static SourceCapabilities LevelsFrom(ReadLevel strongest) =>

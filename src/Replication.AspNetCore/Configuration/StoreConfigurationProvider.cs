@@ -1,13 +1,15 @@
 using System.Text.Unicode;
+using System.Threading.Channels;
 using Microsoft.Extensions.Configuration;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Lifetime;
+using Replication.Partitioning;
 
 namespace Replication.Configuration;
 
-/// <summary>Lists the settings at one revision and watches from there. After any error it lists them again, and keeps
-/// the last settings meanwhile.</summary>
+/// <summary>Lists the settings at one revision of each partition, and watches from there. After any error it lists them
+/// again, and keeps the last settings meanwhile.</summary>
 internal sealed class StoreConfigurationProvider(StoreConfigurationSource source) : ConfigurationProvider, IDisposable
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
@@ -56,26 +58,14 @@ internal sealed class StoreConfigurationProvider(StoreConfigurationSource source
 
     public void Dispose() => StopAsync().GetAwaiter().GetResult();
 
-    private async Task RunAsync(IKeyValueHistory store, CancellationToken stop)
+    private async Task RunAsync(PartitionRun store, CancellationToken stop)
     {
         for (Backoff backoff = NewBackoff(); ; await backoff.DelayAsync(stop).ConfigureAwait(false))
         {
             try
             {
-                StorePosition position = await ListAsync(store, stop).ConfigureAwait(false);
-                _loaded.TrySetResult();
-                if (position.Revision == 0)
-                {
-                    // A store without revisions cannot be watched, so it is polled.
-                    continue;
-                }
-
-                await foreach (ChangeBatch batch in
-                    store.WatchAsync(new ChangeQuery(_range).ContinueAfter(position), stop).ConfigureAwait(false))
-                {
-                    (_error, backoff) = (null, NewBackoff());
-                    Apply(batch.Changes.Select(change => (change.Item, change.IsDelete)));
-                }
+                await store(all => FollowAsync(all, () => (_error, backoff) = (null, NewBackoff()), stop), stop)
+                    .ConfigureAwait(false);
             }
             catch (Exception error) when (!stop.IsCancellationRequested)
             {
@@ -95,14 +85,49 @@ internal sealed class StoreConfigurationProvider(StoreConfigurationSource source
         static Backoff NewBackoff() => new(100, 2000);
     }
 
-    private async Task<StorePosition> ListAsync(IKeyValueHistory store, CancellationToken stop)
+    private async Task FollowAsync(IReadOnlyList<IKeyValueHistory> partitions, Action advanced, CancellationToken stop)
     {
-        List<KeyValuePage> pages = await StandbyReads
-            .ReadAsync(level => store.EnumeratePagesAsync(new(_range), level, stop).ToListAsync(stop).AsTask())
-            .ConfigureAwait(false);
+        List<KeyValuePage>[] lists = await PartitionCalls.EachAsync(partitions, ListAsync, stop).ConfigureAwait(false);
         _entries.Clear();
-        Apply(pages.SelectMany(page => page.Items).Select(item => (item, false)));
-        return pages[0].Position;
+        Apply(lists.SelectMany(pages => pages).SelectMany(page => page.Items).Select(item => (item, false)));
+        _loaded.TrySetResult();
+        if (Array.Exists(lists, pages => pages[0].Revision == 0))
+        {
+            // A store without revisions cannot be watched, so it is polled.
+            return;
+        }
+
+        await foreach (ChangeBatch batch in PartitionCalls
+            .InterleaveAsync<ChangeBatch>(PartitionCalls.All(partitions.Count), WatchAsync, stop).ConfigureAwait(false))
+        {
+            advanced();
+            Apply(batch.Changes.Select(change => (change.Item, change.IsDelete)));
+        }
+
+        async Task WatchAsync(int index, ChannelWriter<ChangeBatch> output, CancellationToken end)
+        {
+            ChangeQuery query = new ChangeQuery(_range).ContinueAfter(lists[index][0].Position);
+            await foreach (ChangeBatch batch in partitions[index].WatchAsync(query, end).ConfigureAwait(false))
+            {
+                await output.WriteAsync(batch, end).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private async ValueTask<List<KeyValuePage>> ListAsync(IKeyValueHistory store, CancellationToken stop)
+    {
+        try
+        {
+            return await StandbyReads.ReadAsync(ReadAsync).ConfigureAwait(false);
+        }
+        catch (KeyValueStoreException error) when (error.Error == StoreError.NotMergeable)
+        {
+            // Keys that an active-active link merges have no linearizable reads.
+            return await ReadAsync(ReadConsistency.ConsistentPrefix).ConfigureAwait(false);
+        }
+
+        Task<List<KeyValuePage>> ReadAsync(ReadConsistency level) =>
+            store.EnumeratePagesAsync(new(_range), level, stop).ToListAsync(stop).AsTask();
     }
 
     private void Apply(IEnumerable<(KeyValueItem Item, bool IsDelete)> changes)

@@ -1,10 +1,11 @@
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Replication.Stores;
 
 namespace Replication.Lifetime;
 
 /// <summary>Liveness fails only on a fault, which a restart can fix. Readiness also needs current data.</summary>
-internal sealed class NodeHealthCheck(ReplicationNode node, IEnumerable<SingletonJobService> jobs, bool isReadiness)
-    : IHealthCheck
+internal sealed class NodeHealthCheck(ReplicationNode node, IServiceProvider services, bool isReadiness) : IHealthCheck
 {
     private const string Undecided =
         "This empty cluster does not know yet whether it is the primary. Run 'replication standby status'.";
@@ -17,16 +18,22 @@ internal sealed class NodeHealthCheck(ReplicationNode node, IEnumerable<Singleto
             : !node.IsStarted ? ReplicationNode.NotStarted
             : node is { Role: { Role: null }, AcceptsWrites: false } ? Undecided
             : await node.IsReadyAsync().WaitAsync(cancellationToken).ConfigureAwait(false)
-                ? await FindAwaitedSeedAsync(cancellationToken).ConfigureAwait(false)
+                ? await FindAwaitedHelperAsync(cancellationToken).ConfigureAwait(false)
             : "The node cannot serve current data. Its log gives the reason.";
         return problem is null
             ? HealthCheckResult.Healthy()
             : new HealthCheckResult(context.Registration.FailureStatus, problem, node.Fault);
     }
 
-    private async Task<string?> FindAwaitedSeedAsync(CancellationToken cancellationToken)
+    private async Task<string?> FindAwaitedHelperAsync(CancellationToken cancellationToken)
     {
-        foreach (SingletonJobService job in jobs)
+        if (services.GetService<StartCheckService>() is { } checks
+            && await checks.FindProblemAsync(cancellationToken).ConfigureAwait(false) is { } problem)
+        {
+            return problem;
+        }
+
+        foreach (SingletonJobService job in services.GetServices<SingletonJobService>())
         {
             if (await job.DelaysReadinessAsync(cancellationToken).ConfigureAwait(false))
             {

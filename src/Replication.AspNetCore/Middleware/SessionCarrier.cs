@@ -45,14 +45,23 @@ internal sealed class SessionCarrier
 
     /// <summary>Merges the tokens of a request.</summary>
     /// <exception cref="FormatException">One is malformed or has no valid signature.</exception>
-    /// <exception cref="InvalidOperationException">They cover too many stores.</exception>
     public SessionToken Read(HttpRequest request)
     {
         string[] texts = UsesCookies(request)
             ? [request.Cookies[_writeCookie] ?? "", request.Cookies[_readCookie] ?? ""]
             : request.Headers[_header!].ToString().Split(',', StringSplitOptions.TrimEntries);
-        return texts.Where(text => text.Length > 0).Aggregate(
-            SessionToken.Empty, (merged, text) => merged.Merge(_signer?.Verify(text) ?? SessionToken.Parse(text)));
+
+        // Overlapping requests on many partitions can bring more than fit. A full session reads linearizably.
+        StoreSession merged = new();
+        foreach (string text in texts.Where(text => text.Length > 0))
+        {
+            foreach (StorePosition position in (_signer?.Verify(text) ?? SessionToken.Parse(text)).Positions)
+            {
+                merged.Observe(position);
+            }
+        }
+
+        return merged.Token;
     }
 
     public void Write(HttpContext context, StoreSession session, SessionToken received)

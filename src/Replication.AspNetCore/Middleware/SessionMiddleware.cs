@@ -20,10 +20,10 @@ internal sealed class SessionMiddleware(
             {
                 session = Begin(context, _carrier.Read(context.Request));
             }
-            catch (Exception error) when (error is FormatException or InvalidOperationException)
+            catch (FormatException error)
             {
                 _carrier.ClearCookies(context);
-                string code = _carrier.IsSigned && error is FormatException ? "InvalidSignature" : "TokenMalformed";
+                string code = _carrier.IsSigned ? "InvalidSignature" : "TokenMalformed";
                 await RespondAsync(context, StatusCodes.Status400BadRequest, code, error.Message).ConfigureAwait(false);
                 return;
             }

@@ -10,6 +10,8 @@ internal sealed class NodeTurns(ReplicationNode node) : IWorkTurns
     // A lease and the end of a switchover's attempt raise no signal.
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
 
+    public bool IsStarted => node.IsStarted;
+
     public bool IsStandby(string group) =>
         node.Role is { Role: GeoRole.Standby or GeoRole.Fenced } && !node.IsExcluded(group);
 

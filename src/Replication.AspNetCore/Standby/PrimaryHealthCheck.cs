@@ -5,14 +5,14 @@ using Replication.Lifetime;
 namespace Replication.Standby;
 
 /// <summary>Tells a load balancer which region writes: the node is ready, and its cluster is the primary.</summary>
-internal sealed class PrimaryHealthCheck(ReplicationNode node, IEnumerable<SingletonJobService> jobs) : IHealthCheck
+internal sealed class PrimaryHealthCheck(ReplicationNode node, IServiceProvider services) : IHealthCheck
 {
     public const string Name = "replication-primary";
 
     public const string Refusal =
         "This cluster does not accept writes now. 'replication standby status' gives its role.";
 
-    private readonly NodeHealthCheck _readiness = new(node, jobs, isReadiness: true);
+    private readonly NodeHealthCheck _readiness = new(node, services, isReadiness: true);
 
     /// <summary>Adds the check, unless it is there.</summary>
     public static void AddTo(HealthCheckServiceOptions options)
@@ -23,7 +23,7 @@ internal sealed class PrimaryHealthCheck(ReplicationNode node, IEnumerable<Singl
         }
 
         static PrimaryHealthCheck Create(IServiceProvider provider) =>
-            new(provider.GetRequiredService<ReplicationNode>(), provider.GetServices<SingletonJobService>());
+            new(provider.GetRequiredService<ReplicationNode>(), provider);
     }
 
     public static bool Refuses(ReplicationNode node) => node is { IsStarted: true, AcceptsWrites: false };

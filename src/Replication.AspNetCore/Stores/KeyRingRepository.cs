@@ -3,6 +3,7 @@ using System.Xml.Linq;
 using Microsoft.AspNetCore.DataProtection.Repositories;
 using Replication.Errors;
 using Replication.Kv;
+using Replication.Partitioning;
 
 namespace Replication.Stores;
 
@@ -10,9 +11,12 @@ namespace Replication.Stores;
 /// <remarks>Instances that find no usable key each create one, use the newest that they see, and cache that for a day.
 /// The first would then refuse the others' cookies. So a key that lost this race is stored as the older one. It is also
 /// hidden from its creator, because the framework remembers the original date.</remarks>
-internal sealed class KeyRingRepository(Func<IKeyValueStore> open) : IXmlRepository
+internal sealed class KeyRingRepository(Func<HelperSource<PartitionedStore>> open) : IXmlRepository
 {
-    private const string Prefix = "key-ring/";
+    public const string Prefix = "key-ring/";
+
+    // The tag keeps the ring in one partition, so that a reader never misses an element before one that it sees.
+    private const string TaggedPrefix = "{key-ring}/";
     private const string Activation = "activationDate";
 
     // The clock skew that the framework allows between instances.
@@ -27,7 +31,7 @@ internal sealed class KeyRingRepository(Func<IKeyValueStore> open) : IXmlReposit
     {
         lock (_gate)
         {
-            List<Entry> entries = Read(open());
+            List<Entry> entries = Read();
             (_lastSeen, _newestRead) = (LastOf(entries), entries.LastOrDefault());
             return [.. entries.Select(entry => entry.Element).Where(element => !_hidden.Contains(IdOf(element)))];
         }
@@ -35,8 +39,10 @@ internal sealed class KeyRingRepository(Func<IKeyValueStore> open) : IXmlReposit
 
     /// <summary>Tells whether the store has lost the newest element that the framework has read.</summary>
     public async Task<bool> WasReplacedAsync(CancellationToken cancellationToken) => _newestRead is { } known
-        && known.Text != await open()
-            .GetStringAsync(KeyOf(known.Number), ReadConsistency.ConsistentPrefix, cancellationToken)
+        && known.Text != await open().CallAsync(
+            store => store.GetStringAsync(
+                KeyOf(store, known.Number), ReadConsistency.ConsistentPrefix, cancellationToken),
+            cancellationToken)
             .ConfigureAwait(false);
 
     public void StoreElement(XElement element, string friendlyName)
@@ -49,14 +55,14 @@ internal sealed class KeyRingRepository(Func<IKeyValueStore> open) : IXmlReposit
                 bool isStored;
                 do
                 {
-                    isStored = TryAppend(open(), new XElement(element));
+                    isStored = TryAppend(new XElement(element));
                 }
                 while (!isStored);
             }
             catch (NotPrimaryException error) when (error.IsFromStandby)
             {
                 // The primary rotates the keys. An error here would keep the framework from using the current one.
-                if (!IsRotation(element, Read(open())))
+                if (!IsRotation(element, Read()))
                 {
                     throw;
                 }
@@ -70,24 +76,39 @@ internal sealed class KeyRingRepository(Func<IKeyValueStore> open) : IXmlReposit
 
     private static string? IdOf(XElement element) => (string?)element.Attribute("id");
 
-    private static string KeyOf(long number) => $"{Prefix}{number:D10}";
+    private static string PrefixOf(PartitionedStore store) => store.Partitions.Count > 1 ? TaggedPrefix : Prefix;
+
+    private static string KeyOf(PartitionedStore store, long number) => $"{PrefixOf(store)}{number:D10}";
 
     private static bool IsRotation(XElement element, List<Entry> entries) => ActivationOf(element) is { } start
         && entries.Exists(entry => (DateTimeOffset?)entry.Element.Element("expirationDate") == start);
 
-    private static List<Entry> Read(IKeyValueStore store) =>
-    [
-        .. StandbyReads
-            .ReadAsync(level => store.EnumeratePagesAsync(new(KeyRange.Prefix(Prefix)), level).ToListAsync().AsTask())
-            .GetAwaiter().GetResult()
-            .SelectMany(page => page.Items)
-            .Select(item => new Entry(
-                long.Parse(item.Key.Span[Prefix.Length..], CultureInfo.InvariantCulture), item.ValueAsString())),
-    ];
-
-    private bool TryAppend(IKeyValueStore store, XElement element)
+    private static async Task<List<Entry>> ReadAsync(PartitionedStore store)
     {
-        List<Entry> entries = Read(store);
+        string prefix = PrefixOf(store);
+        List<KeyValuePage> pages = await StandbyReads.ReadAsync(level => store.PartitionFor(prefix)
+            .EnumeratePagesAsync(new(KeyRange.Prefix(prefix)), level).ToListAsync().AsTask()).ConfigureAwait(false);
+        return
+        [
+            .. pages.SelectMany(page => page.Items).Select(item => new Entry(
+                long.Parse(item.Key.Span[prefix.Length..], CultureInfo.InvariantCulture), item.ValueAsString())),
+        ];
+    }
+
+    private static async Task<bool> AddAsync(PartitionedStore store, string key, string text)
+    {
+        KeyValueTransaction add = new KeyValueTransaction()
+            .If(TxnCondition.CreateRevision(key, TxnComparison.Equal, 0)).Then(TxnOperation.Put(key, text));
+        return (await store.CommitAsync(add).ConfigureAwait(false)).EnsureCommitted().Succeeded;
+    }
+
+    private T Call<T>(Func<PartitionedStore, Task<T>> call) => open().CallAsync(call, default).GetAwaiter().GetResult();
+
+    private List<Entry> Read() => Call(ReadAsync);
+
+    private bool TryAppend(XElement element)
+    {
+        List<Entry> entries = Read();
         DateTimeOffset? rival = entries.Where(entry => entry.Number > _lastSeen)
             .Select(entry => ActivationOf(entry.Element))
             .FirstOrDefault(date => (date - ActivationOf(element))?.Duration() <= RaceWindow);
@@ -98,11 +119,7 @@ internal sealed class KeyRingRepository(Func<IKeyValueStore> open) : IXmlReposit
         }
 
         long number = LastOf(entries) + 1;
-        string key = KeyOf(number);
-        KeyValueTransaction append = new KeyValueTransaction()
-            .If(TxnCondition.CreateRevision(key, TxnComparison.Equal, 0))
-            .Then(TxnOperation.Put(key, element.ToString(SaveOptions.DisableFormatting)));
-        if (!store.CommitAsync(append).AsTask().GetAwaiter().GetResult().EnsureCommitted().Succeeded)
+        if (!Call(store => AddAsync(store, KeyOf(store, number), element.ToString(SaveOptions.DisableFormatting))))
         {
             return false;
         }

@@ -17,11 +17,11 @@ internal static class NodeHandles
 
     /// <summary>Creates a store that never forwards to another cluster.</summary>
     public static IKeyValueStore LocalStore(ReplicationNode node, string name) =>
-        new InvokedStore(name, new NodeInvoker<IKeyValueStore>(node, host => host.OpenStore(name)));
+        new InvokedStore(name, new NodeInvoker<IKeyValueStore>(node, name, host => host.OpenStore(name)));
 
     public static IReplicatedLog Log(ReplicationNode node, string name)
     {
-        NodeInvoker<IReplicatedLog> local = new(node, host => host.OpenLog(name)) { SubscriptionsWait = true };
+        NodeInvoker<IReplicatedLog> local = new(node, name, host => host.OpenLog(name)) { SubscriptionsWait = true };
         if (node.Route is not { } route)
         {
             return new InvokedLog(name, local, node.Producers);

@@ -5,6 +5,9 @@ namespace Replication;
 /// <summary>Keeps the hosted jobs, relays and consumers of an embedded node in the primary region.</summary>
 internal interface IWorkTurns
 {
+    /// <summary>Gets whether the node has started. A client always has.</summary>
+    bool IsStarted { get; }
+
     /// <summary>Tells whether the other cluster writes a group.</summary>
     bool IsStandby(string group);
 
@@ -31,6 +34,8 @@ internal static class WorkTurns
 
     private sealed class Unlimited : IWorkTurns
     {
+        public bool IsStarted => true;
+
         public bool IsStandby(string group) => false;
 
         public Task RunAsync(string group, Func<CancellationToken, Task> work, CancellationToken stop) => work(stop);

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Replication.Partitioning;
 using Replication.Patterns.Collections;
+using Replication.Stores;
 
 namespace Replication;
 
@@ -25,7 +26,7 @@ internal sealed class JsonCollectionService<T>(JsonCollection<T> collection, IWo
         {
             string name = $"outbox:{log.Name}";
             using SingletonJobService job =
-                new(store.PartitionFor($"job:{name}"), name, (_, token) => relay.RunAsync(store, token), logger);
+                new(HelperSources.Of(store), name, (_, token) => relay.RunAsync(store, token), logger);
             await job.RunAsync(stoppingToken).ConfigureAwait(false);
         }
 

@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Partitioning;
 using Replication.Patterns.Collections;
 using Replication.Stores;
 
@@ -16,10 +17,11 @@ public static class JsonCollectionServiceCollectionExtensions
     /// </summary>
     /// <typeparam name="T">The type of the values.</typeparam>
     /// <param name="services">The services.</param>
-    /// <param name="store">An injectable store, or the name of a partitioned one.</param>
+    /// <param name="store">An added store, with or without partitions.</param>
     /// <param name="prefix">The start of the keys, such as <c>orders/</c>. No other data may start with it.</param>
     /// <param name="outbox">An injectable log for the events of writes. One instance at a time relays them.</param>
-    /// <param name="partitioned">Whether the store was created with partitions.</param>
+    /// <param name="partitioned">Whether the store has partitions, and was not added with
+    /// <c>AddPartitionedStore</c>.</param>
     /// <returns>The services.</returns>
     [RequiresUnreferencedCode(ValueFormats.UsesReflection), RequiresDynamicCode(ValueFormats.UsesReflection)]
     public static IServiceCollection AddJsonCollection<T>(
@@ -48,14 +50,30 @@ public static class JsonCollectionServiceCollectionExtensions
         ArgumentException.ThrowIfNullOrEmpty(store);
         CollectionKeys.CheckPrefix(prefix);
         Reserve(services, store, prefix, typeof(T));
+        if (partitioned)
+        {
+            services.AddSingleton(new UndeclaredPartitions(store));
+        }
+
+        string user = $"Collection '{prefix}'";
+        HelperSource<PartitionedStore> StoreOf(IServiceProvider provider) =>
+            HelperSources.Store(services, provider, store, user);
+
         services.AddNamed(prefix, provider =>
-            new JsonCollection<T>(KeysOf(provider, store, prefix, partitioned), codec)
+            new JsonCollection<T>(KeysOf(StoreOf(provider), prefix), codec)
             {
                 Outbox = outbox is null ? null : LogOf(provider, outbox, prefix),
             });
+        StartCheckService.Add(services, provider => HelperChecks.Unpartitioned(provider, store, prefix));
+        if (outbox is not null)
+        {
+            StartCheckService.Add(services, provider => HelperChecks.Writer(
+                provider, StoreOf(provider), $"The outbox of store '{store}'",
+                [.. SingletonJobService.PrefixesOf($"outbox:{outbox}", runsOnce: false), OutboxRows.PrefixOf(outbox)]));
+        }
+
         return services.AddSingleton<IHostedService>(provider => new JsonCollectionService<T>(
-            provider.GetRequiredKeyedService<JsonCollection<T>>(prefix),
-            partitioned ? WorkTurns.OfPartitions(provider) : WorkTurns.Of<IKeyValueStore>(provider, store),
+            provider.GetRequiredKeyedService<JsonCollection<T>>(prefix), StoreOf(provider).Turns,
             provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Outbox") ?? NullLogger.Instance));
     }
 
@@ -76,23 +94,8 @@ public static class JsonCollectionServiceCollectionExtensions
         services.AddSingleton(new Reservation(store, prefix, type));
     }
 
-    private static CollectionKeys KeysOf(IServiceProvider provider, string store, string prefix, bool partitioned)
-    {
-        if (partitioned)
-        {
-            return provider.GetServices<PartitionedStoreOpener>().ToArray() is [var open]
-                ? new(store, prefix, token => open(store, token))
-                : throw new InvalidOperationException(
-                    $"Collection '{prefix}' cannot tell which cluster has store '{store}'. Register either a node or "
-                    + "a client, or construct the collection yourself.");
-        }
-
-        return provider.GetKeyedService<IKeyValueStore>(store) is { } found
-            ? CollectionKeys.Of(found, prefix)
-            : throw new InvalidOperationException(
-                $"Collection '{prefix}' needs a store that is not registered. Call AddKeyValueStore(\"{store}\") on "
-                + "the builder of the node or client, or pass partitioned: true.");
-    }
+    private static CollectionKeys KeysOf(HelperSource<PartitionedStore> store, string prefix) =>
+        new(store.Name, prefix, token => store.OpenAsync(token).AsTask());
 
     private static IReplicatedLog LogOf(IServiceProvider provider, string log, string prefix) =>
         provider.GetKeyedService<IReplicatedLog>(log) ?? throw new InvalidOperationException(

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Replication.Log;
 using Replication.Log.Machine;
+using Replication.Partitioning;
 using Replication.Stores;
 
 namespace Replication;
@@ -16,7 +17,8 @@ public static class LogConsumerServiceCollectionExtensions
     /// restarts from the committed position.</summary>
     /// <typeparam name="THandler">The handler, which is resolved in a new scope for each attempt.</typeparam>
     /// <param name="services">The services.</param>
-    /// <param name="log">A log that was added with <c>AddReplicatedLog</c>; null for the only one.</param>
+    /// <param name="log">An added log; null for the only one. Instances share its partitions, if it has any.
+    /// </param>
     /// <param name="name">The name under which the position is stored; null for that of the handler's class.</param>
     /// <param name="configure">Changes the consumer's settings.</param>
     /// <param name="deadLetterLog">Another added log, which takes records after their last retry.</param>
@@ -29,16 +31,9 @@ public static class LogConsumerServiceCollectionExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         name ??= typeof(THandler).Name;
-        services.TryAddScoped<THandler>();
-        services.TryAddSingleton(_ => new HostedNames());
-        return services.AddSingleton<IHostedService>(provider =>
-        {
-            IReplicatedLog source = Find(provider, log);
-            LogConsumerOptions options = Register(provider, source.Name, name, configure, deadLetterLog);
-            return new LogConsumerService<THandler>(
-                provider, source.Name, name, options, WorkTurns.Of<IReplicatedLog>(provider, source.Name),
-                source.CreateConsumer(name, options).RunAsync);
-        });
+        return Add<THandler>(
+            services, provider => HelperSources.Log(services, provider, log, $"Consumer '{name}'"), name, configure,
+            deadLetterLog);
     }
 
     /// <summary>Runs an instance of a named consumer of a partitioned log, as <see cref="AddLogConsumer"/> does.
@@ -59,48 +54,58 @@ public static class LogConsumerServiceCollectionExtensions
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrEmpty(log);
         name = LogControl.CheckName(name ?? typeof(THandler).Name);
+        return Add<THandler>(services, Find, name, configure, deadLetterLog);
+
+        HelperSource<PartitionedLog> Find(IServiceProvider provider) =>
+            new(log, null, HelperSources.LogOpenerOf(provider, log) ?? throw new InvalidOperationException(
+                $"AddPartitionedLogConsumer cannot tell which cluster has log '{log}'. Register either a node or a "
+                + "client, or call AddPartitionedLog and AddLogConsumer."))
+            {
+                Turns = WorkTurns.OfPartitions(provider),
+            };
+    }
+
+    private static IServiceCollection Add<
+        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] THandler>(
+        IServiceCollection services, Func<IServiceProvider, HelperSource<PartitionedLog>> find, string name,
+        Action<LogConsumerOptions>? configure, string? deadLetterLog)
+        where THandler : class, ILogHandler
+    {
+        string user = $"Consumer '{name}'";
         services.TryAddScoped<THandler>();
         services.TryAddSingleton(_ => new HostedNames());
+        StartCheckService.Add(services, provider => HelperChecks.Consumer(provider, find(provider), user));
         return services.AddSingleton<IHostedService>(provider =>
         {
-            PartitionedLogOpener open = provider.GetServices<PartitionedLogOpener>().ToArray() is [var only]
-                ? only
-                : throw new InvalidOperationException(
-                    $"AddPartitionedLogConsumer cannot tell which cluster has log '{log}'. Register either a node or a "
-                    + "client, or call PartitionedLog.CreateConsumer yourself.");
-            LogConsumerOptions options = Register(provider, log, name, configure, deadLetterLog).ValidatedCopy();
-            IWorkTurns turns = WorkTurns.OfPartitions(provider);
-            return new LogConsumerService<THandler>(provider, log, name, options, turns, async (handler, stop) =>
-                await (await open(log, stop).ConfigureAwait(false)).CreateConsumer(name, options)
-                    .RunAsync((_, record, token) => handler(record, token), stop).ConfigureAwait(false));
+            HelperSource<PartitionedLog> source = find(provider);
+            if (!provider.GetRequiredService<HostedNames>().Add((source.Name, LogControl.CheckName(name))))
+            {
+                // The two handlers would share one position, and each would miss the other's records.
+                throw new InvalidOperationException(
+                    $"Consumer '{name}' of log '{source.Name}' was added twice. Give each handler its own name.");
+            }
+
+            LogConsumerOptions options = new()
+            {
+                DeadLetterLog = deadLetterLog is null
+                    ? null
+                    : HelperSources.Log(services, provider, deadLetterLog, user).Registered!.PartitionFor(name),
+                Logger = provider.GetService<ILogger<LogConsumer>>(),
+            };
+            configure?.Invoke(options);
+            options = options.ValidatedCopy();
+            source.Registered?.CheckStart(options.Start);
+            return new LogConsumerService<THandler>(provider, source.Name, name, options, source.Turns, RunAsync);
+
+            Task RunAsync(Func<LogRecord, CancellationToken, ValueTask> handler, CancellationToken stop) =>
+                source.RunAsync(
+                    log => log.IsOrdinary
+                        ? log.Partitions[0].CreateConsumer(name, options).RunAsync(handler, stop)
+                        : log.CreateConsumer(name, options)
+                            .RunAsync((_, record, token) => handler(record, token), stop),
+                    stop);
         });
     }
-
-    private static LogConsumerOptions Register(
-        IServiceProvider provider, string log, string name, Action<LogConsumerOptions>? configure,
-        string? deadLetterLog)
-    {
-        if (!provider.GetRequiredService<HostedNames>().Add((log, name)))
-        {
-            // The two handlers would share one position, and each would miss the other's records.
-            throw new InvalidOperationException(
-                $"Consumer '{name}' of log '{log}' was added twice. Give each handler its own name.");
-        }
-
-        LogConsumerOptions options = new()
-        {
-            DeadLetterLog = deadLetterLog is null ? null : Find(provider, deadLetterLog),
-            Logger = provider.GetService<ILogger<LogConsumer>>(),
-        };
-        configure?.Invoke(options);
-        return options;
-    }
-
-    private static IReplicatedLog Find(IServiceProvider provider, string? name) =>
-        (name is null ? provider.GetService<IReplicatedLog>() : provider.GetKeyedService<IReplicatedLog>(name))
-        ?? throw new InvalidOperationException(
-            $"AddLogConsumer needs a log that is not registered. Call AddReplicatedLog(\"{name ?? "NAME"}\") on the "
-            + "builder of the node or client.");
 
     private sealed class HostedNames : HashSet<(string Log, string Consumer)>;
 }

@@ -1,7 +1,10 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
+using Replication.Cluster.Record.Shell;
+using Replication.Hosting;
 using Replication.Partitioning;
+using Replication.Primitives;
 
 namespace Replication.Stores;
 
@@ -19,6 +22,31 @@ internal static class NamedServices
             ? provider.GetRequiredKeyedService<IKeyValueReader>(name)
             : provider.GetRequiredService<IKeyValueStore>());
     }
+
+    /// <summary>Adds a partitioned store, whose handle needs no call to the cluster.</summary>
+    public static void AddPartitionedStore(
+        this IServiceCollection services, string name, int partitions,
+        Func<IServiceProvider, string, IKeyValueStore> create)
+    {
+        string[] groups = GroupsOf(name, partitions);
+        services.AddNamed(name, provider =>
+            Decorate(provider, new(name, Array.ConvertAll(groups, group => create(provider, group)))));
+    }
+
+    /// <summary>Adds a partitioned log, whose handle needs no call to the cluster.</summary>
+    public static void AddPartitionedLog(
+        this IServiceCollection services, string name, int partitions,
+        Func<IServiceProvider, string, IReplicatedLog> create)
+    {
+        string[] groups = GroupsOf(name, partitions);
+        services.AddNamed(
+            name, provider => new PartitionedLog(name, Array.ConvertAll(groups, group => create(provider, group))));
+    }
+
+    public static PartitionedStore Decorate(IServiceProvider provider, PartitionedStore store) =>
+        provider.GetService<StoreDecorator>() is { } decorate
+            ? new(store.Name, [.. store.Partitions.Select(decorate.Invoke)])
+            : store;
 
     public static void AddNamed<T>(this IServiceCollection services, string name, Func<IServiceProvider, T> create)
         where T : class
@@ -40,12 +68,13 @@ internal static class NamedServices
 
     /// <summary>Gets the names of a type's services if injecting it without a key fails, and otherwise none.</summary>
     public static string[] Ambiguous<T>(IServiceCollection services)
-        where T : class
-    {
-        ServiceDescriptor? plain =
-            services.LastOrDefault(service => service.ServiceType == typeof(T) && !service.IsKeyedService);
-        return plain?.ImplementationFactory?.Target is OnlyOne<T> && KeysOf<T>(services) is [_, _, ..] keys ? keys : [];
-    }
+        where T : class => !HasOwnDefault<T>(services) && KeysOf<T>(services) is [_, _, ..] keys ? keys : [];
+
+    /// <summary>Tells whether the application itself has registered a type without a key.</summary>
+    public static bool HasOwnDefault<T>(IServiceCollection services)
+        where T : class =>
+        services.LastOrDefault(service => service.ServiceType == typeof(T) && !service.IsKeyedService) is
+            { ImplementationFactory: null or { Target: not OnlyOne<T> } };
 
     /// <summary>Gets a type's name as C# writes it.</summary>
     public static string NameOf(Type type) => type.IsConstructedGenericType
@@ -61,11 +90,18 @@ internal static class NamedServices
         }
     }
 
-    private static string[] KeysOf<T>(IServiceCollection services) =>
+    public static string[] KeysOf<T>(IServiceCollection services) =>
     [
         .. services.Where(service => service.ServiceType == typeof(T))
             .Select(service => service.ServiceKey).OfType<string>().Distinct(),
     ];
+
+    private static string[] GroupsOf(string name, int partitions)
+    {
+        CatalogCalls.Check(name, GroupKind.KeyValueStore);
+        StoreLayout.Check(name, new() { Partitions = partitions });
+        return PartitionName.GroupsOf(name, partitions);
+    }
 
     private sealed class OnlyOne<T>(IServiceCollection services, string name)
         where T : class

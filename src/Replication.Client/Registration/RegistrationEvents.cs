@@ -25,4 +25,7 @@ internal static partial class RegistrationEvents
         "Several {Type} services are registered: {Names}. Injecting one without [FromKeyedServices(\"NAME\")] will "
         + "fail. To choose a default, register one of them again without a key.")]
     public static partial void InjectionIsAmbiguous(this ILogger logger, string type, string names);
+
+    [LoggerMessage(4040, LogLevel.Error, "A part of this service cannot work: {Reason}")]
+    public static partial void RegistrationRefused(this ILogger logger, string reason);
 }

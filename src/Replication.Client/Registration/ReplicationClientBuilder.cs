@@ -1,5 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Replication.Grpc;
+using Replication.Partitioning;
+using Replication.Primitives;
 using Replication.Stores;
 
 namespace Replication;
@@ -18,8 +20,7 @@ public sealed class ReplicationClientBuilder
     /// <returns>This builder.</returns>
     public ReplicationClientBuilder AddKeyValueStore(string name)
     {
-        Services.AddStore(name, provider => provider.GetService<GeoReplicationClient>()?.KeyValueStore(name)
-            ?? provider.GetRequiredService<ReplicationClient>().KeyValueStore(name));
+        Services.AddStore(name, provider => StoreOf(provider, name));
         return this;
     }
 
@@ -28,9 +29,41 @@ public sealed class ReplicationClientBuilder
     /// <returns>This builder.</returns>
     public ReplicationClientBuilder AddReplicatedLog(string name)
     {
-        Services.AddNamed<IReplicatedLog>(
-            name, provider => provider.GetService<GeoReplicationClient>()?.ReplicatedLog(name)
-                ?? provider.GetRequiredService<ReplicationClient>().ReplicatedLog(name));
+        Services.AddNamed(name, provider => LogOf(provider, name));
+        return this;
+    }
+
+    /// <summary>Adds a store with partitions, injectable as <see cref="PartitionedStore"/>. Does not create it.
+    /// </summary>
+    /// <param name="name">Its name in the cluster.</param>
+    /// <param name="partitions">Its number of partitions. The start fails if the cluster reports another.</param>
+    /// <returns>This builder.</returns>
+    /// <exception cref="ArgumentException">The name or the number is invalid.</exception>
+    public ReplicationClientBuilder AddPartitionedStore(string name, int partitions)
+    {
+        Services.AddPartitionedStore(name, partitions, StoreOf);
+        return AddCheck(name, GroupKind.KeyValueStore, partitions);
+    }
+
+    /// <summary>Adds a log with partitions, injectable as <see cref="PartitionedLog"/>. Does not create it.</summary>
+    /// <inheritdoc cref="AddPartitionedStore"/>
+    public ReplicationClientBuilder AddPartitionedLog(string name, int partitions)
+    {
+        Services.AddPartitionedLog(name, partitions, LogOf);
+        return AddCheck(name, GroupKind.ReplicatedLog, partitions);
+    }
+
+    private static IKeyValueStore StoreOf(IServiceProvider provider, string group) =>
+        provider.GetService<GeoReplicationClient>()?.KeyValueStore(group)
+        ?? provider.GetRequiredService<ReplicationClient>().KeyValueStore(group);
+
+    private static IReplicatedLog LogOf(IServiceProvider provider, string group) =>
+        provider.GetService<GeoReplicationClient>()?.ReplicatedLog(group)
+        ?? provider.GetRequiredService<ReplicationClient>().ReplicatedLog(group);
+
+    private ReplicationClientBuilder AddCheck(string name, GroupKind kind, int partitions)
+    {
+        StartCheckService.Add(Services, provider => HelperChecks.Layout(provider, name, kind, partitions));
         return this;
     }
 }

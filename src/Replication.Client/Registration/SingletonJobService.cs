@@ -4,13 +4,15 @@ using Microsoft.Extensions.Logging;
 using Replication.Coordination;
 using Replication.Errors;
 using Replication.Kv;
+using Replication.Partitioning;
+using Replication.Stores;
 
 namespace Replication;
 
 /// <summary>Runs work while it holds a lock, and competes for the lock again after any failure.</summary>
 /// <remarks>A failure must not stop the host: each embedded node would take over and stop in turn.</remarks>
 internal sealed class SingletonJobService(
-    IKeyValueStore store, string name, Func<LockHandle, CancellationToken, Task> work, ILogger logger)
+    HelperSource<PartitionedStore> store, string name, Func<LockHandle, CancellationToken, Task> work, ILogger logger)
     : BackgroundService
 {
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(30);
@@ -20,14 +22,16 @@ internal sealed class SingletonJobService(
     /// <summary>Gets whether the store records the first success, after which no instance runs the work.</summary>
     public bool RunsOnce { get; init; }
 
-    public IWorkTurns Turns { get; init; } = WorkTurns.Always;
-
     public string Name => name;
 
     private string DoneKey => $"{LibraryKeys.Seeded}/{name}";
 
+    /// <summary>Gets the keys of a job's lock and of a seed's mark.</summary>
+    public static string[] PrefixesOf(string name, bool runsOnce) =>
+        [$"{LibraryKeys.Locks}/job:{name}/", .. runsOnce ? [$"{LibraryKeys.Seeded}/{name}"] : (string[])[]];
+
     protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
-        Turns.RunAsync(store.Name, RunAsync, stoppingToken);
+        store.Turns.RunAsync(store.Name, RunAsync, stoppingToken);
 
     public async Task RunAsync(CancellationToken stoppingToken)
     {
@@ -37,7 +41,8 @@ internal sealed class SingletonJobService(
             try
             {
                 if (await IsDoneAsync(stoppingToken).ConfigureAwait(false)
-                    || await TakeTurnAsync(stoppingToken).ConfigureAwait(false))
+                    || await store.CallAsync(whole => TakeTurnAsync(whole, stoppingToken), stoppingToken)
+                        .ConfigureAwait(false))
                 {
                     return;
                 }
@@ -63,7 +68,7 @@ internal sealed class SingletonJobService(
     {
         try
         {
-            return RunsOnce && ExecuteTask is not { IsCompleted: true } && !Turns.IsStandby(store.Name)
+            return RunsOnce && ExecuteTask is not { IsCompleted: true } && !store.Turns.IsStandby(store.Name)
                 && !await HasMarkAsync(token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is ReplicationException or ArgumentException)
@@ -73,15 +78,18 @@ internal sealed class SingletonJobService(
     }
 
     private async Task<bool> HasMarkAsync(CancellationToken token) =>
-        await store.GetBytesAsync(DoneKey, ReadConsistency.Linearizable, token).ConfigureAwait(false) is not null;
+        await store.CallAsync(whole => whole.GetBytesAsync(DoneKey, ReadConsistency.Linearizable, token), token)
+            .ConfigureAwait(false) is not null;
 
     private async Task<bool> IsDoneAsync(CancellationToken token) =>
         RunsOnce && await Backoff.RetryAsync(() => HasMarkAsync(token), default, token).ConfigureAwait(false);
 
     // Returns whether the work is done for good.
-    private async Task<bool> TakeTurnAsync(CancellationToken stop)
+    private async Task<bool> TakeTurnAsync(PartitionedStore whole, CancellationToken stop)
     {
-        LockHandle held = await store.AcquireLockAsync($"job:{name}", cancellationToken: stop).ConfigureAwait(false);
+        // A seed's lock guards its mark, so the two share a partition.
+        IKeyValueStore locks = whole.PartitionFor(RunsOnce ? DoneKey : $"job:{name}");
+        LockHandle held = await locks.AcquireLockAsync($"job:{name}", cancellationToken: stop).ConfigureAwait(false);
         await using var release = held.ConfigureAwait(false);
         using var turn = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, stop);
         try
@@ -100,7 +108,7 @@ internal sealed class SingletonJobService(
             {
                 KeyValueTransaction record =
                     new KeyValueTransaction().If(held.Guard).Then(TxnOperation.Put(DoneKey, $"{held.FencingToken}"));
-                TransactionResult result = await store.CommitAsync(record, default, held.Lost).ConfigureAwait(false);
+                TransactionResult result = await locks.CommitAsync(record, default, held.Lost).ConfigureAwait(false);
                 return result.EnsureCommitted().Succeeded;
             }
 

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Coordination;
+using Replication.Partitioning;
 using Replication.Stores;
 
 namespace Replication;
@@ -18,7 +19,8 @@ public static class SingletonJobServiceCollectionExtensions
     /// again. No failure stops the host.</summary>
     /// <typeparam name="TJob">The job, which is resolved in a new scope for each run.</typeparam>
     /// <param name="services">The services.</param>
-    /// <param name="store">The injectable store that holds the job's lock; null for the only one.</param>
+    /// <param name="store">The store that holds the job's lock, with or without partitions; null for the only one.
+    /// </param>
     /// <param name="name">What identifies the job on all instances; null for the name of its class.</param>
     /// <returns>The services.</returns>
     /// <exception cref="ArgumentException">The name is empty, or another job has it.</exception>
@@ -47,35 +49,27 @@ public static class SingletonJobServiceCollectionExtensions
         }
 
         services.TryAddScoped<TJob>();
-        services.AddKeyedSingleton(name, (provider, _) =>
+        string user = $"Job '{name}'";
+        StartCheckService.Add(services, provider =>
         {
-            IKeyValueStore locks = Find(services, provider, store, name);
-            return new SingletonJobService(
-                locks, name, (held, token) => RunAsync<TJob>(provider, held, token),
-                provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Jobs") ?? NullLogger.Instance)
-            {
-                RunsOnce = runsOnce,
-                Turns = WorkTurns.Of<IKeyValueStore>(provider, locks.Name),
-            };
+            HelperSource<PartitionedStore> locks = HelperSources.Store(services, provider, store, user);
+            StartCheck check =
+                HelperChecks.Writer(provider, locks, user, SingletonJobService.PrefixesOf(name, runsOnce));
+
+            // Nothing creates such a store, so the job could wait for ever.
+            check.IsAwaited = locks.Registered is null;
+            return check;
+        });
+        services.AddKeyedSingleton(name, (provider, _) => new SingletonJobService(
+            HelperSources.Store(services, provider, store, user), name,
+            (held, token) => RunAsync<TJob>(provider, held, token),
+            provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Jobs") ?? NullLogger.Instance)
+        {
+            RunsOnce = runsOnce,
         });
         services.AddSingleton(provider => provider.GetRequiredKeyedService<SingletonJobService>(name));
         return services.AddSingleton<IHostedService>(
             provider => provider.GetRequiredKeyedService<SingletonJobService>(name));
-    }
-
-    private static IKeyValueStore Find(
-        IServiceCollection services, IServiceProvider provider, string? store, string job)
-    {
-        if (store is null && NamedServices.Ambiguous<IKeyValueStore>(services) is [var first, ..] names)
-        {
-            throw new InvalidOperationException(
-                $"Job '{job}' needs a store for its lock, and several are registered: {string.Join(", ", names)}. "
-                + $"Pass the one that it has used so far, such as store: \"{first}\".");
-        }
-
-        return provider.GetKeyedService<IKeyValueStore>(store) ?? throw new InvalidOperationException(
-            $"Job '{job}' needs a store that is not registered. Call AddKeyValueStore(\"{store ?? "NAME"}\") on the "
-            + "builder of the node or client.");
     }
 
     private static async Task RunAsync<TJob>(IServiceProvider provider, LockHandle held, CancellationToken token)

@@ -4,7 +4,8 @@ namespace Replication.Errors;
 internal sealed class PartitionedNameException(string name, int partitions) : ArgumentException(
     $"'{name}' has {partitions} partitions, and this call works on only one. Name a partition, such as "
     + $"'{name}#0/{partitions}', or use OpenPartitionedStoreAsync, OpenPartitionedLogAsync or "
-    + "OpenPartitionedLinksAsync. Keys with the same {tag} share a partition.")
+    + "OpenPartitionedLinksAsync. A service registers it with AddPartitionedStore or AddPartitionedLog. Keys with the "
+    + "same {tag} share a partition.")
 {
     public string Name => name;
 

@@ -32,6 +32,16 @@ internal static class RemoteStatus
         }
     }
 
+    /// <summary>Tells whether the endpoints are a gateway's, which has no node id. Any of them may respond.</summary>
+    public static async Task<bool> IsGatewayAsync(RemoteCaller caller, string store, CancellationToken token)
+    {
+        var result = await caller.CallAsync(KeyValueMethods.Status, new StatusRequest { Group = store }, token)
+            .ConfigureAwait(false);
+        return result is { Response: null, Error: null }
+            ? throw RemoteOutcomes.OfFailedRead(result, store, token)
+            : result.Response is { NodeId: 0 };
+    }
+
     public static RemoteGroupStatus Read(GroupStatus group) => new()
     {
         Group = group.Group,

@@ -145,7 +145,7 @@ internal static class OutboxRows
     }
 
     // Escaping leaves only ASCII, without slashes or braces.
-    private static string PrefixOf(string log) => $"{LibraryKeys.Outbox}/{Uri.EscapeDataString(log)}/";
+    public static string PrefixOf(string log) => $"{LibraryKeys.Outbox}/{Uri.EscapeDataString(log)}/";
 
     private static int TagOf(string store) => PartitionName.TryParse(store, out PartitionName name)
         ? Tags.GetOrAdd((name.Index, name.Count), static partition => Enumerable.Range(0, int.MaxValue)

@@ -23,6 +23,9 @@ public sealed class PartitionedLog
     /// <summary>Gets the partitions. Each is a full log with its own positions.</summary>
     public IReadOnlyList<IReplicatedLog> Partitions { get; }
 
+    /// <summary>Gets whether this is a log without partitions, as a helper sees it.</summary>
+    internal bool IsOrdinary => Partitions[0].Name == Name;
+
     /// <summary>Gets the partition of a key, from 0, as <see cref="PartitionKey"/> describes.</summary>
     /// <exception cref="ArgumentException">The key is empty.</exception>
     public int PartitionOf(string partitionKey)
@@ -119,6 +122,9 @@ public sealed class PartitionedLog
     /// <summary>Creates a named consumer, whose running instances share the partitions.</summary>
     public PartitionedConsumer CreateConsumer(string name, LogConsumerOptions? options = null) =>
         new(this, name, options ?? new());
+
+    /// <summary>Presents an ordinary log as a single partition.</summary>
+    internal static PartitionedLog Of(IReplicatedLog log) => new(log.Name, [log]);
 
     internal static async Task<PartitionedLog> OpenAsync(
         string name, Task<int?> count, Func<string, IReplicatedLog> open) =>

@@ -24,6 +24,9 @@ public sealed class PartitionedStore
     /// <summary>Gets the partitions. Each is a full store that refuses the keys of the others.</summary>
     public IReadOnlyList<IKeyValueStore> Partitions { get; }
 
+    /// <summary>Gets whether this is a store without partitions, as a helper sees it.</summary>
+    internal bool IsOrdinary => Partitions[0].Name == Name;
+
     /// <summary>Gets the partition of a key, from 0.</summary>
     public int PartitionOf(StoreBytes key) => KeyOwnership.PartitionOf(key.Memory.Span, Partitions.Count);
 
@@ -180,6 +183,13 @@ public sealed class PartitionedStore
         KeyRange range, PartitionedPosition? after = null, bool includePrevious = false,
         CancellationToken cancellationToken = default) =>
         new PartitionWatch(this, new(range) { IncludePrevious = includePrevious }).RunAsync(after, cancellationToken);
+
+    /// <summary>Presents an ordinary store as a single partition.</summary>
+    internal static PartitionedStore Of(IKeyValueStore store)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        return new(store.Name, [store]);
+    }
 
     internal static async Task<PartitionedStore> OpenAsync(
         string name, Task<int?> count, Func<string, IKeyValueStore> open) =>

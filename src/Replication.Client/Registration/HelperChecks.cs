@@ -1,0 +1,107 @@
+using Microsoft.Extensions.DependencyInjection;
+using Replication.Errors;
+using Replication.Grpc;
+using Replication.Hosting;
+using Replication.Kv;
+using Replication.Partitioning;
+using Replication.Primitives;
+
+namespace Replication.Stores;
+
+/// <summary>The reasons for which a registration can never work on its store or log.</summary>
+internal static class HelperChecks
+{
+    /// <summary>Checks that a helper can write with conditions or leases under some prefixes.</summary>
+    public static StartCheck Writer(
+        IServiceProvider provider, HelperSource<PartitionedStore> store, string user, params string[] prefixes) => new(
+        store.Name, store.Turns, async token =>
+            await RefuseGatewayAsync(provider, store.Name, store.Turns, user, token).ConfigureAwait(false)
+            ?? await store.CallAsync(whole => RefuseMergedAsync(whole, user, prefixes, token), token)
+                .ConfigureAwait(false));
+
+    public static StartCheck Consumer(IServiceProvider provider, HelperSource<PartitionedLog> log, string user) =>
+        new(log.Name, log.Turns, token => RefuseGatewayAsync(provider, log.Name, log.Turns, user, token));
+
+    /// <summary>Checks that a collection's store has no partitions, since it was not registered with them.</summary>
+    /// <remarks>A client routes the calls on single items by itself, so it is not refused.</remarks>
+    public static StartCheck Unpartitioned(IServiceProvider provider, string store, string prefix)
+    {
+        IWorkTurns turns = WorkTurns.Of<IKeyValueStore>(provider, store);
+        return new(store, turns, async token =>
+        {
+            try
+            {
+                if (turns != WorkTurns.Always && !provider.GetServices<UndeclaredPartitions>().Contains(new(store))
+                    && provider.GetKeyedService<IKeyValueStore>(store) is { } ordinary)
+                {
+                    await ordinary.GetBytesAsync(prefix, ReadConsistency.Eventual, token).ConfigureAwait(false);
+                }
+
+                return null;
+            }
+            catch (PartitionedNameException error)
+            {
+                return $"Collection '{prefix}' is in store '{store}', which has {error.Partitions} partitions. "
+                    + $"Register the store only with AddPartitionedStore(\"{store}\", {error.Partitions}).";
+            }
+        });
+    }
+
+    /// <summary>Checks the declaration of a partitioned store or log in a client's cluster.</summary>
+    public static StartCheck Layout(IServiceProvider provider, string name, GroupKind kind, int partitions) => new(
+        name, WorkTurns.Always, async token =>
+            await RefuseGatewayAsync(provider, name, WorkTurns.Always, $"'{name}', which has partitions,", token)
+                .ConfigureAwait(false)
+            ?? RefuseLayout(
+                (await provider.GetRequiredService<ReplicationClient>().ListStoresAsync(token).ConfigureAwait(false))
+                    .FirstOrDefault(store => store.Name == name),
+                kind, partitions));
+
+    public static string? RefuseLayout(StoreInfo? found, GroupKind kind, int partitions)
+    {
+        if (found is null || (found.Kind == kind && found.Partitions == partitions))
+        {
+            return null;
+        }
+
+        (string actual, string method) = (found.Kind == GroupKind.ReplicatedLog, found.Partitions) switch
+        {
+            (true, null) => ("a log without partitions", $"AddReplicatedLog(\"{found.Name}\")"),
+            (false, null) => ("a store without partitions", $"AddKeyValueStore(\"{found.Name}\")"),
+            (true, int count) => ($"a log with {count} partitions", $"AddPartitionedLog(\"{found.Name}\", {count})"),
+            (false, int count) =>
+                ($"a store with {count} partitions", $"AddPartitionedStore(\"{found.Name}\", {count})"),
+        };
+        return $"'{found.Name}' is declared as a {(kind == GroupKind.ReplicatedLog ? "log" : "store")} with "
+            + $"{partitions} partitions, but is {actual}, which cannot change. Call {method}, or choose another name.";
+    }
+
+    private static async Task<string?> RefuseGatewayAsync(
+        IServiceProvider provider, string name, IWorkTurns turns, string user, CancellationToken token) =>
+        turns == WorkTurns.Always && provider.GetService<GeoReplicationClient>() is null
+        && provider.GetService<ReplicationClient>() is { } client
+        && await client.IsGatewayAsync(name, token).ConfigureAwait(false)
+            ? $"{user} cannot work through a gateway, which serves only gets and scans. Set Endpoints to the nodes of "
+                + "a cluster."
+            : null;
+
+    // A partitioned store has no active-active link.
+    private static async Task<string?> RefuseMergedAsync(
+        PartitionedStore store, string user, string[] prefixes, CancellationToken token)
+    {
+        foreach (string prefix in store.IsOrdinary ? prefixes : [])
+        {
+            try
+            {
+                await store.GetBytesAsync($"{prefix}0", ReadConsistency.Linearizable, token).ConfigureAwait(false);
+            }
+            catch (KeyValueStoreException error) when (error.Error == StoreError.NotMergeable)
+            {
+                return $"{user} needs conditions or leases under '{prefix}' in store '{store.Name}', where an "
+                    + "active-active link merges keys. Give it a store in which no link merges them.";
+            }
+        }
+
+        return null;
+    }
+}
