@@ -97,6 +97,38 @@ public interface IKeyValueStore : IKeyValueHistory
         long afterId = 0, CancellationToken cancellationToken = default) =>
         throw new NotSupportedException($"{GetType().Name} does not implement {nameof(ListLeasesAsync)}.");
 
+    /// <summary>Adds an index, unless the store has it. The store builds it in the background, and keeps it right
+    /// whoever writes.</summary>
+    /// <returns>Its state. An index on few keys is complete at once.</returns>
+    /// <exception cref="ArgumentException">The prefix has keys of the library, or the index is unique and its prefix
+    /// spans partitions.</exception>
+    /// <exception cref="KeyValueStoreException">The store has 32 indexes, it or a linked cluster has not finished the
+    /// upgrade to release 0.5, or the index is unique and an active-active link merges its keys.</exception>
+    /// <exception cref="WriteFailedException">It may not exist. Retrying is harmless.</exception>
+    /// <exception cref="NotSupportedException">A custom store does not implement it.</exception>
+    ValueTask<IndexInfo> CreateIndexAsync(IndexDefinition index, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException($"{GetType().Name} does not implement {nameof(CreateIndexAsync)}.");
+
+    /// <summary>Removes an index, and keeps its items. Returns whether it existed.</summary>
+    /// <exception cref="WriteFailedException">It may still exist. Retrying is harmless.</exception>
+    /// <exception cref="NotSupportedException">A custom store does not implement it.</exception>
+    ValueTask<bool> DropIndexAsync(IndexDefinition index, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException($"{GetType().Name} does not implement {nameof(DropIndexAsync)}.");
+
+    /// <summary>Lists the indexes. A snapshot level gets the current ones.</summary>
+    /// <exception cref="NotSupportedException">A custom store does not implement it.</exception>
+    ValueTask<IndexListing> ListIndexesAsync(
+        ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException($"{GetType().Name} does not implement {nameof(ListIndexesAsync)}.");
+
+    /// <summary>Reads one page of items in the order of an index, from one state.</summary>
+    /// <exception cref="ArgumentException">A value does not fit its member.</exception>
+    /// <exception cref="KeyValueStoreException">The index does not exist, is still building, or is invalid.</exception>
+    /// <exception cref="NotSupportedException">A custom store does not implement it.</exception>
+    ValueTask<KeyValuePage> ReadIndexAsync(
+        IndexQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException($"{GetType().Name} does not implement {nameof(ReadIndexAsync)}.");
+
     /// <summary>Opens a session. A write that is retried with one of its request ids is executed once.</summary>
     /// <param name="timeout">The idle time after which it expires, 1 s to 365 days; null for the default.</param>
     /// <param name="cancellationToken">Ends the wait. An unused session expires by itself.</param>

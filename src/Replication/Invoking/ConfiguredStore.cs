@@ -29,6 +29,14 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
         RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken) =>
         ReadAsync(consistency, level => base.ReadRangeAsync(query, level, cancellationToken), Describe);
 
+    public override ValueTask<KeyValuePage> ReadIndexAsync(
+        IndexQuery query, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        ReadAsync(consistency, level => base.ReadIndexAsync(query, level, cancellationToken), Describe);
+
+    public override ValueTask<IndexListing> ListIndexesAsync(
+        ReadConsistency consistency, CancellationToken cancellationToken) => ReadAsync(
+            consistency, level => base.ListIndexesAsync(level, cancellationToken), list => (list.Level, list.Position));
+
     public override async ValueTask<ChangeBatch> ReadChangesAsync(
         ChangeQuery query, CancellationToken cancellationToken) =>
         Observe(await base.ReadChangesAsync(query, cancellationToken).ConfigureAwait(false));

@@ -171,6 +171,26 @@ public abstract class DelegatingKeyValueStore : IKeyValueStore
         _invoker.CallAsync((at, end) => at.ListLeasesAsync(afterId, end), cancellationToken);
 
     /// <inheritdoc/>
+    public virtual ValueTask<IndexInfo> CreateIndexAsync(
+        IndexDefinition index, CancellationToken cancellationToken = default) =>
+        _invoker.ChangeAsync((at, end) => at.CreateIndexAsync(index, end), cancellationToken);
+
+    /// <inheritdoc/>
+    public virtual ValueTask<bool> DropIndexAsync(
+        IndexDefinition index, CancellationToken cancellationToken = default) =>
+        _invoker.ChangeAsync((at, end) => at.DropIndexAsync(index, end), cancellationToken);
+
+    /// <inheritdoc/>
+    public virtual ValueTask<IndexListing> ListIndexesAsync(
+        ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        _invoker.CallAsync((at, end) => at.ListIndexesAsync(consistency, end), cancellationToken);
+
+    /// <inheritdoc/>
+    public virtual ValueTask<KeyValuePage> ReadIndexAsync(
+        IndexQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        _invoker.CallAsync((at, end) => at.ReadIndexAsync(query, consistency, end), cancellationToken);
+
+    /// <inheritdoc/>
     public virtual ValueTask<ClientSession> OpenSessionAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         _invoker.OpenSessionAsync((at, end) => at.OpenSessionAsync(timeout, end), cancellationToken);

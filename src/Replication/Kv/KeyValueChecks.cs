@@ -114,6 +114,26 @@ internal static class KeyValueChecks
         };
     }
 
+    /// <summary>Refuses an index that a store, or a partition of one, could never keep.</summary>
+    public static void CheckIndex(IndexDefinition index, PartitionName partition)
+    {
+        ArgumentNullException.ThrowIfNull(index);
+        if (LibraryKeys.Overlaps(index.PrefixBytes))
+        {
+            throw new ArgumentException(
+                $"The prefix of index {index} includes keys that the library uses. Choose one such as 'orders/'.");
+        }
+
+        if (index.IsUnique && partition.Count > 1
+            && KeyOwnership.PartitionOf(KeyRange.Prefix(index.PrefixBytes), partition.Count) is null)
+        {
+            throw new ArgumentException(
+                $"Index {index} cannot be unique, because its keys are spread over the {partition.Count} partitions "
+                + $"of store '{partition.Store}'. Keep them in one partition with a tag in the prefix, such as "
+                + "'{users}/', or make the unique value the item's id.");
+        }
+    }
+
     private static KeyValueWriteResult Undone(in ProposalCompletion completion) => new()
     {
         Outcome = completion.Outcome,

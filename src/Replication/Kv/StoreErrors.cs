@@ -1,4 +1,5 @@
 using Replication.Kv.History;
+using Replication.Kv.Indexes;
 using Replication.Kv.Links;
 using Replication.Kv.Machine;
 using Replication.Kv.Transactions;
@@ -9,6 +10,9 @@ namespace Replication.Kv;
 /// <summary>The messages of <see cref="KeyValueStoreException"/>.</summary>
 internal static class StoreErrors
 {
+    /// <summary>The detail of <see cref="StoreError.UpgradePending"/> for a new index.</summary>
+    public const long ForIndexes = 5;
+
     /// <summary>Describes an error.</summary>
     /// <param name="store">The store's name.</param>
     /// <param name="error">The error.</param>
@@ -41,8 +45,11 @@ internal static class StoreErrors
                 $"this node already serves {number} watches. Close some, use another node, or raise MaxWatchers.",
             StoreError.TooManyHolds => $"the limit of {HistoryWriter.MaxHolds} history holds is reached. Release some.",
             StoreError.NotMergeable => MergeRefusals.Explain((MergeRefusal)number),
-            StoreError.UpgradePending => "this operation needs release 0.3 here and in every linked cluster. Finish "
-                + "their upgrades, or delete the link to the older cluster.",
+            StoreError.UpgradePending =>
+                $"{(number == ForIndexes ? "an index needs release 0.5" : "this operation needs release 0.3")} here "
+                + "and in every linked cluster. Finish their upgrades, or delete the link to the older cluster.",
+            StoreError.TooManyIndexes =>
+                $"the limit of {number} indexes is reached. Drop one that is unused with 'replication index drop'.",
             _ => $"{subject} was refused ({error}).",
         };
         bool isRevision = error is StoreError.Compacted or StoreError.FutureRevision or StoreError.SessionNotReady;
@@ -54,8 +61,9 @@ internal static class StoreErrors
     {
         if (result.Body.Span is [(byte)KeyValueStatus.Refused, ..])
         {
-            (StoreError error, long number) = StoreResult.Read(result);
-            throw Of(store, error, number, subject);
+            long[] numbers = StoreResult.ReadNumbers(result);
+            throw IndexRefusal.Read(numbers)?.ToException(store)
+                ?? Of(store, (StoreError)numbers[0], numbers[1], subject);
         }
     }
 }

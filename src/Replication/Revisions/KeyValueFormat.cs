@@ -39,4 +39,7 @@ internal enum KeyValueStatus : byte
 
     /// <summary>A format 2 command was refused; see <see cref="StoreResult"/>. Nothing was changed.</summary>
     Refused = 5,
+
+    /// <summary>Indexes refused some of the merged puts of an entry. No caller sees it.</summary>
+    Mixed = 6,
 }

@@ -17,9 +17,13 @@ public sealed class KeyValueStoreException(StoreError error, string message) : R
     /// <summary>Gets the bound that the node can meet if <see cref="StoreError.TooStale"/>; null if unknown.</summary>
     public TimeSpan? Staleness { get; init; }
 
+    /// <summary>Gets the name of the index that refused the request; null if none did.</summary>
+    public string? IndexName { get; init; }
+
     /// <summary>Gets whether the same request may succeed later or on another node.</summary>
     public override bool IsSafeToRetry =>
-        error is StoreError.SessionNotReady or StoreError.TooStale or StoreError.TooManyWatchers;
+        error is StoreError.SessionNotReady or StoreError.TooStale or StoreError.TooManyWatchers
+            or StoreError.IndexNotReady;
 }
 
 /// <summary>Why a store refused a request. The numbers are part of the log and wire formats.</summary>
@@ -86,4 +90,22 @@ public enum StoreError
 
     /// <summary>The log has reached its limit of named consumers.</summary>
     TooManyConsumers = 19,
+
+    /// <summary>The write would give two items the same values in a unique index.</summary>
+    UniqueViolation = 20,
+
+    /// <summary>The indexed members of a written value have more than 1,024 bytes together.</summary>
+    IndexValueTooLarge = 21,
+
+    /// <summary>The index is still being built, or a unique index is not enforced yet.</summary>
+    IndexNotReady = 22,
+
+    /// <summary>The store has no index with this definition.</summary>
+    IndexNotFound = 23,
+
+    /// <summary>Duplicates or oversized items keep the index from serving lookups.</summary>
+    IndexInvalid = 24,
+
+    /// <summary>The store has reached its limit of 32 indexes.</summary>
+    TooManyIndexes = 25,
 }

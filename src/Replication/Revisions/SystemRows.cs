@@ -44,6 +44,16 @@ internal enum SystemTable : byte
 
     /// <summary>The two sides of each conflict. The last of the consecutive merge tables.</summary>
     MergeConflicts = 19,
+
+    /// <summary>By an index's slot, an item's values and its key without the prefix. The field is the values' length.
+    /// </summary>
+    IndexEntries = 24,
+
+    /// <summary>By a unique index's slot and values. The field is the number of items that have them.</summary>
+    IndexClaims = 25,
+
+    /// <summary>By a unique index's slot and the values that several items have.</summary>
+    IndexDuplicates = 26,
 }
 
 /// <summary>A row's key is its table, a big-endian number, and an optional suffix. Its fields take the place of the
@@ -52,12 +62,14 @@ internal static class SystemRows
 {
     public const int PrefixBytes = 1 + sizeof(long);
 
-    public static byte[] KeyOf(SystemTable table, long number, ReadOnlySpan<byte> suffix = default)
+    public static byte[] KeyOf(
+        SystemTable table, long number, ReadOnlySpan<byte> suffix = default, ReadOnlySpan<byte> rest = default)
     {
-        byte[] key = new byte[PrefixBytes + suffix.Length];
+        byte[] key = new byte[PrefixBytes + suffix.Length + rest.Length];
         key[0] = (byte)table;
         BinaryPrimitives.WriteInt64BigEndian(key.AsSpan(1), number);
         suffix.CopyTo(key.AsSpan(PrefixBytes));
+        rest.CopyTo(key.AsSpan(PrefixBytes + suffix.Length));
         return key;
     }
 

@@ -2,6 +2,7 @@ using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Kv.History;
+using Replication.Kv.Indexes;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
@@ -40,7 +41,8 @@ internal sealed class StoreRebuild(LsmEngine engine, GroupRecord record, GroupRe
         List<KeyRange> lostMetadata = [];
         IEnumerable<KeyValueRecord> metadata = tables.ReadMetadata(lostMetadata).Where(row =>
             row.Space != KeySpace.System
-            || (SystemTable)row.Key.Span[0] is not (SystemTable.LeasedKeys or SystemTable.TentativeOutcomes));
+            || ((SystemTable)row.Key.Span[0] is not (SystemTable.LeasedKeys or SystemTable.TentativeOutcomes)
+                && !IndexRows.IsOne(row.Key.Span)));
         Install(tables.Manifest, head, ReadKeys(tables).Concat(metadata));
         Losses.AddRange(_lostRows.Select(keys => new Loss(LossKind.Rows) { Keys = keys }));
         if (lostMetadata.Count > 0)
@@ -51,7 +53,9 @@ internal sealed class StoreRebuild(LsmEngine engine, GroupRecord record, GroupRe
 
         if (head is not null)
         {
-            MatchLeases(head with { }, tables.Manifest.Id.Index);
+            head = head with { };
+            MatchLeases(head, tables.Manifest.Id.Index);
+            MatchIndexes(head);
         }
     }
 
@@ -126,7 +130,9 @@ internal sealed class StoreRebuild(LsmEngine engine, GroupRecord record, GroupRe
         HistoryWriter history = new(Engine, head, leases!);
         if (Losses.Count > 0)
         {
-            Unlink(head, row => TableOf(row) is <= SystemTable.TentativeOutcomes or SystemTable.LeaseOwners);
+            Unlink(head, row => TableOf(row) is <= SystemTable.TentativeOutcomes or SystemTable.LeaseOwners
+                || IndexRows.IsOne(row.Key.Span));
+            IndexSet.DropStaged(head);
 
             // The state includes no old position, so watchers must list again and session tokens must fail.
             head.Epochs = Array.ConvertAll(head.Epochs, epoch => epoch with { AfterRevision = 0 });
@@ -167,10 +173,15 @@ internal sealed class StoreRebuild(LsmEngine engine, GroupRecord record, GroupRe
         }
 
         CommandKeys keys = new(command);
-        _hasDiverged = _hasDiverged || keys.ReadsHistory
+
+        // An index can refuse a write because of any other item.
+        bool isChecked = (_hasDiverged || _lostRows.Count + _lostValues.Count > 0) && Engine.Metadata is StoreHead head
+            && head.Indexes.Any(index => index is { IsLive: true, Definition.IsUnique: true }
+                && keys.Written.Exists(key => Overlaps(key, KeyRange.Prefix(index.Definition.PrefixBytes))));
+        _hasDiverged = _hasDiverged || isChecked || keys.ReadsHistory
             || keys.Read.Exists(read => _lostRows.Exists(lost => Overlaps(read, lost)))
             || keys.ValuesRead.Exists(read => _lostValues.Exists(lost => read.Contains(lost.Span)));
-        foreach (KeyRange written in _hasDiverged && keys.IsConditional ? keys.Written : [])
+        foreach (KeyRange written in _hasDiverged && (keys.IsConditional || isChecked) ? keys.Written : [])
         {
             if (_dependent.Add($"{Convert.ToHexString(written.From.Span)} {Convert.ToHexString(written.To.Span)}"))
             {
@@ -191,6 +202,20 @@ internal sealed class StoreRebuild(LsmEngine engine, GroupRecord record, GroupRe
 
             yield return record;
         }
+    }
+
+    // Makes the rows of each index again from the salvaged keys, as far as it had come.
+    private void MatchIndexes(StoreHead head)
+    {
+        IndexRows rows = new(Engine, head);
+        IndexSet.DropStaged(head);
+        head.Indexes = Array.ConvertAll(head.Indexes, index => index with { Duplicates = 0, Oversized = 0 });
+        foreach (Row row in head.Indexes is [] ? [] : Rows(KeySpace.User, head))
+        {
+            rows.Move(row.Key.Span, before: null, Engine.BorrowValue(row).Span);
+        }
+
+        Checkpoint(head);
     }
 
     // Gives every leased key a lease that lists it, and ends the TTLs of lost keys.

@@ -11,7 +11,7 @@ internal sealed class WriteDeduplicator(ICheckpointedStateMachine machine, Recen
     // Both are part of the format. A longer result can hold stored values, which access rules filter by the request,
     // so it is repeated only for the same command.
     private const int MaxShortBytes = 22;
-    private const int MaxKeptBytes = 512;
+    public const int MaxKeptBytes = 512;
 
     // The cache outlives the group, and must not keep it in memory.
     private readonly object _cacheKey = new();

@@ -18,7 +18,7 @@ public sealed class FolderLayerTests
         "Encryption+Storage",
         "Parsing Transport",
         "Groups",
-        "Revisions Cluster/Levels/Gates",
+        "Revisions Indexing Cluster/Levels/Gates",
         "Api Geo Cluster/Placement+Cluster/Nodes",
         "Kv Log Cluster/Record Cluster/Standby",
         "Invoking Backup Cluster/Recovery",

@@ -1,4 +1,5 @@
 using Replication.Geo.State;
+using Replication.Indexing;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
@@ -33,6 +34,7 @@ internal sealed class CopyContent(
         LinkPosition position = new(EpochsOf(head), revision, rows.Timestamp.Value)
         {
             Settings = head?.SettingsAt(revision),
+            Indexes = ShippedIndexes.Encode(head?.Indexes ?? [], revision),
             Segments = HistorySegments.Between(head?.Segments, 0, revision),
         };
         return new(position, store.Position, from => rows.Rows(KeySpace.User, from, default).Select(Ship));

@@ -1,6 +1,7 @@
 using Replication.Backup.Format;
 using Replication.Cluster.Levels;
 using Replication.Geo.State;
+using Replication.Indexing;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
@@ -36,6 +37,12 @@ internal static class StoreExport
 
         destination.Write(
             head.IsEtcd ? ChangeFrames.EtcdMark : head.Has(Feature.Deadlines) ? ChangeFrames.Format2Mark : []);
+        if (ShippedIndexes.Encode(head.Indexes, head.Revision) is { } indexes)
+        {
+            destination.Write(ChangeFrames.IndexesMark);
+            ChangeFrames.WriteBytes(destination, indexes);
+        }
+
         HistoryReader history = new(state, head, new HistoryCache(maxIndexBytes: 0));
         for (HistoryMark at = history.FindLast(mark => mark.Revision <= after); at.Offset < head.EndOffset;)
         {

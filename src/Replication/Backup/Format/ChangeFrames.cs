@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using Replication.Geo.State;
+using Replication.Indexing;
 using Replication.Kv.History;
 
 namespace Replication.Backup.Format;
@@ -17,10 +18,15 @@ internal static class ChangeFrames
     /// <summary>Gets what takes the place of <see cref="Format2Mark"/> for a store in etcd mode.</summary>
     public static ReadOnlySpan<byte> EtcdMark => [2, 1, 0, 0xFF];
 
+    /// <summary>Gets what follows either mark if the store has indexes. A frame of them comes next.</summary>
+    public static ReadOnlySpan<byte> IndexesMark => [2, 2, 0, 0xFF];
+
     /// <summary>Writes a frame. An empty one ends the data.</summary>
-    public static void Write(Stream destination, List<ShippedChange> changes)
+    public static void Write(Stream destination, List<ShippedChange> changes) =>
+        WriteBytes(destination, ShippedChange.Encode(changes));
+
+    public static void WriteBytes(Stream destination, ReadOnlyMemory<byte> frame)
     {
-        ReadOnlyMemory<byte> frame = ShippedChange.Encode(changes);
         Span<byte> length = stackalloc byte[sizeof(int)];
         BinaryPrimitives.WriteInt32LittleEndian(length, frame.Length);
         destination.Write(length);
@@ -28,13 +34,22 @@ internal static class ChangeFrames
     }
 
     /// <exception cref="InvalidDataException">The frame is malformed.</exception>
-    public static List<ShippedChange> Read(Stream source)
+    public static List<ShippedChange> Read(Stream source) =>
+        ShippedChange.Decode(ReadBytes(source, MaxFrameBytes)) ?? throw new InvalidDataException();
+
+    /// <summary>Reads the indexes at the end of the backup, if it has any.</summary>
+    /// <exception cref="InvalidDataException">The frame is malformed.</exception>
+    public static StoreIndex[] ReadIndexes(BlockingStream.Reader source) => !source.TrySkip(IndexesMark)
+        ? []
+        : ShippedIndexes.Decode(ReadBytes(source, ShippedIndexes.MaxBytes)) ?? throw new InvalidDataException();
+
+    private static byte[] ReadBytes(Stream source, int maxBytes)
     {
         Span<byte> head = stackalloc byte[sizeof(int)];
         source.ReadExactly(head);
         uint length = BinaryPrimitives.ReadUInt32LittleEndian(head);
-        byte[] frame = length <= MaxFrameBytes ? new byte[length] : throw new InvalidDataException();
+        byte[] frame = length <= maxBytes ? new byte[length] : throw new InvalidDataException();
         source.ReadExactly(frame);
-        return ShippedChange.Decode(frame) ?? throw new InvalidDataException();
+        return frame;
     }
 }

@@ -5,6 +5,7 @@ using Replication.Geo.State;
 using Replication.Groups.Applying;
 using Replication.Kv;
 using Replication.Kv.History;
+using Replication.Kv.Indexes;
 using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Primitives;
@@ -106,6 +107,8 @@ internal sealed class GroupRestore(
             TentativeFloor = id.Index.Value,
         };
 
+        IndexSet.DropStaged(head);
+
         // A fenced store of release 0.2 knows its successor's epoch only from the link.
         head.LearnEpoch(saved.Geo.Epoch);
         RestoreEpochs.Prepare(head, store, floors);
@@ -114,7 +117,7 @@ internal sealed class GroupRestore(
 
     public static bool IsStoreRow(KeyValueRecord record) => record.Space == KeySpace.System
         && (SystemTable)record.Key.Span[0] is SystemTable.History or SystemTable.Leases or SystemTable.LeasedKeys
-            or SystemTable.LeaseOwners;
+            or SystemTable.LeaseOwners or (>= SystemTable.IndexEntries and <= SystemTable.IndexDuplicates);
 
     private static NewerFormatException NeedsBuiltInEngine(GroupCopy copy) =>
         new($"Log '{copy.State.Name}' has headers, consumers or retention. Restore it with the built-in engine.");

@@ -1,8 +1,10 @@
 using Replication.Backup.Format;
 using Replication.Geo.State;
+using Replication.Indexing;
 using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
+using Replication.Kv.Indexes;
 using Replication.Kv.Leases;
 using Replication.Kv.Links;
 using Replication.Kv.Machine;
@@ -27,6 +29,7 @@ internal sealed class StoreReplay
     private readonly LeaseTable _leases;
     private readonly HistoryWriter _history;
     private readonly ShippedChangeWriter _shipped;
+    private readonly IndexRows _indexes;
     private LogId _id;
     private bool _hasIncrements;
 
@@ -40,6 +43,7 @@ internal sealed class StoreReplay
         (_engine, _head, _options, _attachmentAt, _id) = (engine, head, options, attachmentAt, engine.CheckpointId);
         _leases = new LeaseTable(engine, head, timers: null);
         _history = new HistoryWriter(engine, head, _leases);
+        _indexes = new(engine, head);
         _shipped = new(engine, head, _history, _leases, new RevisionWriter(engine, head, _history, _leases));
     }
 
@@ -70,6 +74,7 @@ internal sealed class StoreReplay
         }
 
         _head.OldestRevision = Math.Min(_head.OldestRevision, _head.Revision);
+        IndexSet.Adopt(_head, [.. ShippedIndexes.At(_head.Indexes, _head.Revision)]);
         return target.Timestamp;
     }
 
@@ -83,6 +88,7 @@ internal sealed class StoreReplay
         bool isFormat2 = isEtcd || frames.TrySkip(ChangeFrames.Format2Mark);
         _head.IsUpgraded |= isFormat2;
         _hasIncrements = true;
+        StoreIndex[] indexes = ChangeFrames.ReadIndexes(frames);
         while (ChangeFrames.Read(frames) is [_, ..] changes)
         {
             foreach (IGrouping<long, ShippedChange> revision in changes.GroupBy(change => change.Revision))
@@ -104,11 +110,17 @@ internal sealed class StoreReplay
         }
 
         // A standby for a prefix skips revisions.
-        through = Math.Min(through, _options.Revision ?? through);
-        if (_options.Timestamp is null && _head.Revision < through)
+        long reached = Math.Min(through, _options.Revision ?? through);
+        if (_options.Timestamp is null && _head.Revision < reached)
         {
-            _shipped.SkipTo(BeginEntry(default), through);
+            _shipped.SkipTo(BeginEntry(default), reached);
         }
+
+        // The backup does not tell when an index was dropped, so a restore to a point within it keeps that index.
+        IEnumerable<StoreIndex> kept = IsPastTarget || reached < through
+            ? ShippedIndexes.At(indexes, _head.Revision).Concat(_head.Indexes.Where(index => index.IsLive))
+            : indexes;
+        IndexSet.Adopt(_head, [.. kept.DistinctBy(index => index.Definition).Take(IndexDefinition.MaxPerStore)]);
     }
 
     /// <summary>Branches the history, restarts renewable leases and writes the last checkpoint.</summary>
@@ -168,6 +180,7 @@ internal sealed class StoreReplay
                 back with { Lease = old.LeaseId, LeaseTerm = old.LeaseTerm },
                 _engine.Find(KeySpace.User, back.Key.Span), _id.Index);
             _leases.Move(undo, _id.Index);
+            _indexes.Move(undo.Key.Span, undo.Before, undo.Value.Span);
             _engine.Write(
                 KeySpace.User, new KeyValueMutation(undo.Key, undo.Value, undo.IsDelete),
                 new KeyRevisions(old.CreateRevision, old.ModRevision, old.ChangeCount, old.LeaseId));

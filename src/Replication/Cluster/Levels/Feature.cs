@@ -61,4 +61,6 @@ internal enum Feature
 
     /// <summary>The catalog keeps a standby record, and groups follow it.</summary>
     StandbyClusters,
+
+    Indexes,
 }

@@ -142,7 +142,7 @@ internal static class GroupRules
 
     private static GroupStep Adopt(StandbyRecord cluster, GeoState state, Link link) => new(
         GroupAction.Set,
-        state.With(link with { IsManaged = true, IsPeerUpgraded = true, Arbiter = null }) with
+        state.With(link with { IsManaged = true, IsPeerUpgraded = true, PeerAllowsIndexes = true, Arbiter = null }) with
         {
             ClusterEpoch = cluster.Epoch,
             IsLeaseWaived = false,
@@ -157,6 +157,7 @@ internal static class GroupRules
         {
             IsManaged = true,
             IsPeerUpgraded = true,
+            PeerAllowsIndexes = true,
         };
         return cluster.IsFollower || state.Find(link.Name) is not null
             ? link with { Name = LinkRules.SpareName(link), Id = cluster.Pair ^ link.Self.ClusterId.GetHashCode() }

@@ -51,6 +51,14 @@ internal static class MeshChecks
                 $"{cluster} is in etcd mode, which needs one order of all writes. Use an active-passive link.");
         }
 
+        if (data.Metadata is GroupHead head && FirstUnique(head, wanted) is { } index)
+        {
+            throw new LinkException(
+                LinkError.Incompatible,
+                $"{cluster} has the unique index {index}, which cannot hold across clusters. Drop it, or merge "
+                + "other prefixes.");
+        }
+
         if (state.Links is [var other, ..])
         {
             throw new LinkException(
@@ -73,6 +81,10 @@ internal static class MeshChecks
                 $"{cluster} already has keys with the prefix '{rule.Prefix}'. Delete them, or merge another prefix.");
         }
     }
+
+    public static IndexDefinition? FirstUnique(GroupHead head, Mesh mesh) => Array.Find(head.Indexes, index =>
+        index is { IsLive: true, Definition.IsUnique: true }
+        && mesh.Overlaps(KeyRange.Prefix(index.Definition.PrefixBytes)))?.Definition;
 
     public static MergeRule? FirstUsed(EngineSnapshot data, Mesh mesh) => Array.Find(mesh.Rules, rule =>
         KeyRange.Prefix(rule.Prefix) is var range && data.Rows(KeySpace.User, range.From, range.To).Any());

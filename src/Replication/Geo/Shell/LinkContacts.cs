@@ -44,6 +44,7 @@ internal sealed class LinkContacts(LinkedReplica replica)
         Rpo = RecoveryPoint.Age,
         IsPaused = link.IsPaused,
         IsUpgraded = head.Has(Feature.ExtendedLinks),
+        AllowsIndexes = head.Has(Feature.Indexes),
         IsFailingBack = head.Geo.Role == GeoRole.Fenced ? head.Geo.IsFailingBack : null,
         HasStopped = link.IsManaged && head.Geo is { IsFailingBack: false, StoppedAfter: not null },
         Problem = Errors.Of(link, LinkJob.Copy),
@@ -229,9 +230,10 @@ internal sealed class LinkContacts(LinkedReplica replica)
             cancellationToken);
 
     private GeoState? NoteUpgrade(GeoState state, Link link, PeerState peer) =>
-        peer.IsUpgraded && replica.IsUpgraded && !link.IsPeerUpgraded
-            ? state.With(link with { IsPeerUpgraded = true })
-            : null;
+        peer.IsUpgraded && replica.IsUpgraded && !link.IsPeerUpgraded ? state.With(link with { IsPeerUpgraded = true })
+        : peer.AllowsIndexes && replica.AllowsIndexes && !link.PeerAllowsIndexes
+            ? state.With(link with { PeerAllowsIndexes = true })
+        : null;
 
     private LinkMessage Signed(LinkMessage request, Link link) =>
         request with { LinkId = link.Id, Sender = OwnState(link) };

@@ -329,7 +329,12 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, O
             throw new LinkException(LinkError.WrongState, LinkHealth.NoPrimary(replica.Head!, link, source));
         }
 
-        Link moved = link with { Peer = primary, IsPeerUpgraded = replica.IsUpgraded };
+        Link moved = link with
+        {
+            Peer = primary,
+            IsPeerUpgraded = replica.IsUpgraded,
+            PeerAllowsIndexes = replica.AllowsIndexes,
+        };
         LinkMessage request = new(LinkCall.Register, link.Name)
         {
             End = moved.Reversed(),
@@ -339,7 +344,12 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, O
             await contacts.CallAsync(primary, replica.Group.Name, request, cancellationToken).ConfigureAwait(false);
 
         // The new primary keeps the id of an earlier link of this name.
-        moved = moved with { Id = reply.LinkId, IsPeerUpgraded = moved.IsPeerUpgraded && reply.Sender!.IsUpgraded };
+        moved = moved with
+        {
+            Id = reply.LinkId,
+            IsPeerUpgraded = moved.IsPeerUpgraded && reply.Sender!.IsUpgraded,
+            PeerAllowsIndexes = moved.PeerAllowsIndexes && reply.Sender!.AllowsIndexes,
+        };
         if (await replica.TrySetAsync(state.With(moved), cancellationToken).ConfigureAwait(false))
         {
             await contacts.UnregisterAsync(link, cancellationToken, reply.Sender!.Epoch).ConfigureAwait(false);

@@ -40,7 +40,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         await replica.PrepareAsync(cancellationToken).ConfigureAwait(false);
 
         // A group that has just been created gets its format only during that wait.
-        link = link with { IsPeerUpgraded = link.IsPeerUpgraded && replica.IsUpgraded };
+        link = WithinOwnFormat(link);
         LinkMessage request = new(LinkCall.Register, link.Name) { End = link.Reversed() };
         LinkMessage reply =
             await contacts.CallAsync(link.Peer, Group, request, cancellationToken).ConfigureAwait(false);
@@ -77,7 +77,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         LinkChecks.RequireRoom(replica.State, link);
 
         // Members that run release 0.2 would drop these properties, and so store another state.
-        link = link with { IsPeerUpgraded = link.IsPeerUpgraded && replica.IsUpgraded };
+        link = WithinOwnFormat(link);
         if (link.Arbiter?.MaxLag is not null)
         {
             replica.RequireUpgrade("a lag limit");
@@ -103,6 +103,15 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
                 + $", which {link.Peer} cannot copy until it has "
                 + "finished its upgrade to release 0.3. Start and upgrade every member there, remove HoldUpgrade, and "
                 + "try again.");
+        }
+
+        if (!link.PeerAllowsIndexes && replica.Head!.Indexes.Any(index => index.IsLive))
+        {
+            throw new LinkException(
+                LinkError.Incompatible,
+                $"Store '{Group}' has indexes, so it can be linked only once this cluster and {link.Peer} have "
+                + "finished their upgrade to release 0.5. Start and upgrade every member, remove HoldUpgrade, and try "
+                + "again.");
         }
 
         // Clients prefer the higher epoch. It must not rise past a promotion over another link, which could not fence.
@@ -226,8 +235,15 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         {
             Arbiter = third,
             IsPeerUpgraded = source.IsUpgraded,
+            PeerAllowsIndexes = source.AllowsIndexes,
         };
     }
+
+    private Link WithinOwnFormat(Link link) => link with
+    {
+        IsPeerUpgraded = link.IsPeerUpgraded && replica.IsUpgraded,
+        PeerAllowsIndexes = link.PeerAllowsIndexes && replica.AllowsIndexes,
+    };
 
     // Creating a link again succeeds only if that link is what the caller asked for.
     private void RequireSame(Link current, Link wanted, ClusterAddress? target)

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using Replication.Geo.State;
+using Replication.Indexing;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -100,7 +101,12 @@ internal sealed class LinkShipper(LinkedReplica replica)
         Link link, SeedProgress? seed, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         seed ??= replica.Read((state, head) => new SeedProgress(
-            LinkedReplica.PositionOf(state, head) with { Settings = head.SettingsAt(head.Revision) }, []));
+            LinkedReplica.PositionOf(state, head) with
+            {
+                Settings = head.SettingsAt(head.Revision),
+                Indexes = ShippedIndexes.Encode(head.Indexes, head.Revision),
+            },
+            []));
         await replica.Data.HoldAsync(link.Id, HoldForSeed(seed.At.Revision), cancellationToken).ConfigureAwait(false);
         await replica.Group.LeaveStepAsync();
         using LinkReservation memory = replica.Environment.Sending.For(link.Peer.ClusterId);
@@ -159,6 +165,7 @@ internal sealed class LinkShipper(LinkedReplica replica)
         end = end with
         {
             Settings = head.SettingsAt(revision),
+            Indexes = ShippedIndexes.Encode(head.Indexes, revision),
             Segments = HistorySegments.Between(end.Segments, cursor.Revision, revision),
         };
         return LinkMessage.Reply with

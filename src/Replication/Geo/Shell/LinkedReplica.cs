@@ -54,8 +54,14 @@ internal sealed class LinkedReplica(
     /// <inheritdoc cref="Feature.LinkRecords"/>
     public bool KeepsRecords => Head.Has(Feature.LinkRecords);
 
-    public GroupProfile Profile =>
-        new(environment.ClusterId, data.Kind, environment.Limits) { IsUpgraded = IsUpgraded };
+    /// <summary>Gets whether the group's own format can store indexes.</summary>
+    public bool AllowsIndexes => Head.Has(Feature.Indexes);
+
+    public GroupProfile Profile => new(environment.ClusterId, data.Kind, environment.Limits)
+    {
+        IsUpgraded = IsUpgraded,
+        AllowsIndexes = AllowsIndexes,
+    };
 
     /// <summary>Gets where other clusters reach this group. Any node forwards to a placed one.</summary>
     public IReadOnlyList<Uri> Endpoints =>

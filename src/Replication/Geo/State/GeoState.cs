@@ -145,6 +145,11 @@ internal sealed record Link(
     [JsonPropertyName("IsPeerUpgraded")]
     public bool IsPeerUpgraded { get; init; }
 
+    /// <summary>Gets whether both ends are known to have format 6.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("PeerAllowsIndexes")]
+    public bool PeerAllowsIndexes { get; init; }
+
     /// <summary>Gets whether it belongs to a standby cluster, whose record decides the roles.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     [JsonPropertyName("IsManaged")]
@@ -194,6 +199,10 @@ internal sealed record LinkPosition(
     /// they differ from the last ones sent. Needs format 4.</summary>
     [JsonPropertyName("Settings")]
     public byte[]? Settings { get; init; }
+
+    /// <summary>Gets the <see cref="Indexing.ShippedIndexes"/> of a snapshot or a batch; null if it has none.</summary>
+    [JsonPropertyName("Indexes")]
+    public byte[]? Indexes { get; init; }
 
     /// <summary>Gets the identity of its history; null without one. Most messages carry only the last part.</summary>
     [JsonPropertyName("Segments")]

@@ -4,6 +4,7 @@ using MessagePack;
 using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Errors;
+using Replication.Indexing;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Primitives;
@@ -53,6 +54,13 @@ internal abstract record GroupHead : IEngineMetadata
 
     /// <summary>Gets or sets whether a recorded group has format 6. A restore clears it too.</summary>
     public bool IsSegmented { get; set; }
+
+    /// <summary>Gets or sets the indexes of a store, in the order of their slots.</summary>
+    public StoreIndex[] Indexes { get; set; } = [];
+
+    /// <summary>Gets whether this group and the other ends of its active-passive links can have indexes.</summary>
+    public bool AllowsIndexes =>
+        this.Has(Feature.Indexes) && Array.TrueForAll(Geo.Links, static link => link.PeerAllowsIndexes);
 
     /// <summary>Gets or sets whether this is a store in etcd mode, which is permanent and needs format 4.</summary>
     public bool IsEtcd { get; set; }

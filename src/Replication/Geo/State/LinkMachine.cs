@@ -51,6 +51,13 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
     /// <summary>Writes a page to the staging key space. Returns false, without effect, if it is invalid.</summary>
     protected abstract bool Stage(in ApplyContext context, List<ShippedChange> page);
 
+    /// <summary>Prepares for a page of a snapshot. Returns false if its position is invalid.</summary>
+    protected virtual bool BeginPage(LinkPosition? snapshot) => true;
+
+    protected virtual void StagingCleared()
+    {
+    }
+
     protected virtual bool CanSwitchTo(LinkPosition position) => true;
 
     /// <summary>Adjusts everything else after the staged keys have become the data.</summary>
@@ -118,6 +125,7 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
                     KeySpace.Staging,
                     state => state.Rows(KeySpace.Staging, default, default, withValues: false).Take(KeysPerClear));
                 DeleteRows(SystemTable.StagedLeases);
+                StagingCleared();
                 return true;
             case { Step: LinkStep.DeleteReport, Number: long report }:
                 DeleteRows(SystemTable.Divergence, ReportRowOf(report, 0), ReportRowOf(report + 1, 0));
@@ -139,7 +147,8 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
                 head.ContinueSegments(through.Segments, before, through.Revision);
                 return true;
             case { Step: LinkStep.Stage }:
-                return ShippedChange.Decode(TakePayload(command)) is { } page && Stage(context, page);
+                return ShippedChange.Decode(TakePayload(command)) is { } page
+                    && BeginPage(command.Progress?.Seed?.At) && Stage(context, page);
             case { Step: LinkStep.Switch, Position: { } position } when CanSwitchTo(position):
                 engine.SwapStaging();
                 (head.Revision, head.Epochs) = (position.Revision, position.Epochs);

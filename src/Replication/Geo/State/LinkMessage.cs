@@ -269,6 +269,10 @@ internal sealed record GroupProfile(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     [JsonPropertyName("IsUpgraded")]
     public bool IsUpgraded { get; init; }
+
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("AllowsIndexes")]
+    public bool AllowsIndexes { get; init; }
 }
 
 /// <summary>The hash of a page of a group's data.</summary>

@@ -38,6 +38,10 @@ internal sealed record PeerState(
     [JsonPropertyName("IsUpgraded")]
     public bool IsUpgraded { get; init; }
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("AllowsIndexes")]
+    public bool AllowsIndexes { get; init; }
+
     /// <summary>Gets whether a fenced cluster is failing back; null if it is not fenced or does not say.</summary>
     [JsonPropertyName("IsFailingBack")]
     public bool? IsFailingBack { get; init; }

@@ -1,5 +1,6 @@
 using Replication.Groups;
 using Replication.Groups.Scheduling;
+using Replication.Kv.Indexes;
 using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -8,7 +9,8 @@ using Replication.Transport;
 
 namespace Replication.Kv.Duties;
 
-/// <summary>What a store's group does on its own: format upgrades, history retention and lease expiry.</summary>
+/// <summary>What a store's group does on its own: format upgrades, history retention, expiry and index builds.
+/// </summary>
 internal sealed class StoreDuties : IGroupDuties
 {
     private static readonly TimeSpan ArbiterPoll = TimeSpan.FromMilliseconds(250);
@@ -19,6 +21,7 @@ internal sealed class StoreDuties : IGroupDuties
     private readonly LeaseLoader _loader;
     private readonly DeadlineExpiry _deadlines;
     private readonly ExactExpiry? _exact;
+    private readonly IndexDuty _indexes = new();
 
     public StoreDuties(KvStateMachine machine, KeyValueStoreOptions options, StoreEnvironment environment)
     {
@@ -64,6 +67,7 @@ internal sealed class StoreDuties : IGroupDuties
             bool awaitsArbiter = leads && head.IsPrimary && !isWritable;
             deadline = awaitsArbiter ? Instant.Min(deadline, turn.Now + ArbiterPoll) : deadline;
             deadline = leads ? Instant.Min(deadline, _retention.Run(group, turn, head, Machine.LogTime)) : deadline;
+            deadline = leads ? Instant.Min(deadline, _indexes.Run(group, head, turn.Now)) : deadline;
         }
 
         return deadline;

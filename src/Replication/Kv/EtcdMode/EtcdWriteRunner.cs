@@ -41,6 +41,13 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
         (_rangeKeys, _longestScan, _loadedBytes, _putBytes, _state.Index) = (0, 0, 0, 0, context.Id.Index);
         EtcdResult outcome = Evaluate(operation);
 
+        if (!IsRefused && _state.RefusalBy(writer) is { } refusal)
+        {
+            refusal.Write(result);
+            _state.Clear();
+            return;
+        }
+
         // Outside a transaction, etcd looks for the lease before the key.
         bool lacksBoth = outcome.Refusal == EtcdRefusal.KeyNotFound
             && operation is EtcdPut { KeepsLease: false, Lease: not 0 } put && leases.Find(put.Lease) is null;

@@ -3,6 +3,7 @@ using System.Buffers.Binary;
 using MessagePack;
 using Replication.Codecs;
 using Replication.Geo.State;
+using Replication.Indexing;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.Importing;
 using Replication.Kv.Leases;
@@ -20,6 +21,7 @@ internal sealed record StoreHead : GroupHead
     private const long EtcdTag = 50;
     private const long JumpEpochTag = 55;
     private const long ImportTag = 56;
+    private const long IndexTag = 60;
 
     /// <summary>Gets or sets the oldest revision that can be read.</summary>
     public long OldestRevision { get; set; }
@@ -176,6 +178,11 @@ internal sealed record StoreHead : GroupHead
         {
             NumberList.Write(ref writer, ImportTag, (long)phase, id, source, revision);
         }
+
+        foreach (StoreIndex index in Indexes)
+        {
+            NumberList.Write(ref writer, [IndexTag, .. index.ToNumbers()]);
+        }
     }
 
     protected override void ReadUpgradedField(long[] field)
@@ -195,6 +202,10 @@ internal sealed record StoreHead : GroupHead
         else if (field is [ImportTag, long phase, long id, long source, long revision])
         {
             Import = new((ImportPhase)phase, id, source, revision);
+        }
+        else if (field is [IndexTag, .. var numbers] && StoreIndex.FromNumbers(numbers) is { } index)
+        {
+            Indexes = [.. Indexes, index];
         }
         else
         {

@@ -2,6 +2,7 @@ using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
+using Replication.Kv.Indexes;
 using Replication.Kv.Leases;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
@@ -57,6 +58,7 @@ internal sealed class ImportMachine(IRevisionEngine engine, StoreHead head, Hist
 
     private long Clear(EngineSnapshot state, ImportState then)
     {
+        IndexSet.DropStaged(head);
         int deleted = 0;
         foreach ((KeySpace space, Row row) in Enumerable.Concat(
             state.Rows(SystemTable.StagedLeases).Select(each => (KeySpace.System, each)),
@@ -102,6 +104,7 @@ internal sealed class ImportMachine(IRevisionEngine engine, StoreHead head, Hist
 
         LogIndex index = context.Id.Index;
         engine.SwapStaging();
+        IndexSet.Rebuild(head);
         leases.RewriteAll(index, static _ => { }, then: () => AttachLeases(state, index));
         head.BeginEpoch(request.Id, new(long.MaxValue));
         leases.BeginEpoch();

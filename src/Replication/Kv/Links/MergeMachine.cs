@@ -88,7 +88,8 @@ internal sealed class MergeMachine(IRevisionEngine engine, StoreHead head, Revis
         }
 
         using EngineSnapshot state = engine.CaptureApplied();
-        if (head.Geo.Mesh is null && (MeshChecks.FirstUsed(state, next) is not null || MergeRows.All(state).Any()))
+        if (head.Geo.Mesh is null && (MeshChecks.FirstUsed(state, next) is not null || MergeRows.All(state).Any()
+            || MeshChecks.FirstUnique(head, next) is not null))
         {
             return false;
         }

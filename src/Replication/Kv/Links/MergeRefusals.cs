@@ -14,6 +14,7 @@ internal enum MergeRefusal
     CounterWrite = 5,
     SetWrite = 6,
     EtcdMode = 7,
+    UniqueIndex = 8,
 }
 
 /// <summary>Finds the requests whose meaning would not hold across the clusters of an active-active link.</summary>
@@ -43,6 +44,7 @@ internal static class MergeRefusals
         MergeRefusal.Read => "They cannot be read linearizably, with bounded staleness or within a write. Read at the "
             + "level 'session' or 'prefix', or set DefaultConsistency to 'linearizable,prefix'.",
         MergeRefusal.EtcdMode => "The store cannot also be in etcd mode. Delete the link, or serve another store.",
+        MergeRefusal.UniqueIndex => "A unique index cannot hold across clusters. Use an index that is not unique.",
         MergeRefusal.RegisterWrite => "A register allows only put and delete.",
         MergeRefusal.CounterWrite => "A counter allows only increment and delete, in separate requests.",
         _ => "A member of a set allows only delete, and put with an empty value.",

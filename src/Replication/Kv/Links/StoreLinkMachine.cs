@@ -1,8 +1,10 @@
 using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo.State;
+using Replication.Indexing;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
+using Replication.Kv.Indexes;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
@@ -19,6 +21,7 @@ internal sealed class StoreLinkMachine(
 {
     private readonly StoreHead _head = head;
     private readonly ShippedChangeWriter _shipped = new(engine, head, history, leases, writer);
+    private readonly IndexRows _indexes = writer.Indexes;
 
     protected override bool IsEmpty
     {
@@ -42,6 +45,12 @@ internal sealed class StoreLinkMachine(
             earliest = change.Revision;
         }
 
+        if (ShippedIndexes.Decode(through.Indexes) is not { } indexes)
+        {
+            return false;
+        }
+
+        IndexSet.Adopt(_head, indexes);
         _shipped.CommitAll(context, changes);
         if (_head.Revision < through.Revision)
         {
@@ -53,6 +62,24 @@ internal sealed class StoreLinkMachine(
         return true;
     }
 
+    // Staged indexes start with the first key of a snapshot, so that they are complete at the switch.
+    protected override bool BeginPage(LinkPosition? snapshot)
+    {
+        StoreIndex[]? indexes = ShippedIndexes.Decode(snapshot?.Indexes);
+        if (indexes is not null && indexes.Length + _head.Indexes.Length > 0
+            && Select(state => state.Rows(KeySpace.Staging, default, default, withValues: false).Take(1)) is [])
+        {
+            IndexSet.DropStaged(_head);
+            Array.ForEach(indexes, index => IndexSet.Add(_head, index, IndexPhase.Staged));
+        }
+
+        return indexes is not null;
+    }
+
+    protected override void StagingCleared() => IndexSet.DropStaged(_head);
+
+    protected override bool CanSwitchTo(LinkPosition position) => ShippedIndexes.Decode(position.Indexes) is not null;
+
     protected override bool Stage(in ApplyContext context, List<ShippedChange> page)
     {
         if (!page.TrueForAll(IsValid))
@@ -63,6 +90,12 @@ internal sealed class StoreLinkMachine(
         foreach (ShippedChange key in page)
         {
             KeyRevisions revisions = new(key.CreateRevision, key.Revision, key.ChangeCount, key.Lease);
+            if (_head.Indexes is not [])
+            {
+                Row? before = Engine.Find(KeySpace.Staging, key.Key.Span);
+                _indexes.Move(key.Key.Span, before, key.Value.Span, isStaged: true);
+            }
+
             Engine.Write(KeySpace.Staging, new KeyValueMutation(key.Key, key.Value, IsDelete: false), revisions);
             if (key.Lease != 0)
             {
@@ -80,6 +113,8 @@ internal sealed class StoreLinkMachine(
         _head.CompactedRevision = -1;
         (_head.JumpEpoch, _head.Import) = (1, default);
         CopyEtcdMode(position);
+        IndexSet.Switch(_head);
+        IndexSet.Adopt(_head, ShippedIndexes.Decode(position.Indexes)!);
         LogIndex index = context.Id.Index;
         leases.RewriteAll(index, lease => leases.Remove(lease.Id), then: () => AttachStagedKeys(index));
     }

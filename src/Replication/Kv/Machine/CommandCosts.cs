@@ -66,7 +66,7 @@ internal static class CommandCosts
         }
 
         StoreHead? head = revisions?.Head;
-        if (head is not null && (head.Geo.Mesh is not null || TrimReadsDisk(engine, head)))
+        if (head is not null && (head.Geo.Mesh is not null || head.Indexes is not [] || TrimReadsDisk(engine, head)))
         {
             return true;
         }
@@ -133,7 +133,8 @@ internal static class CommandCosts
     private static bool AddsRows(ReadOnlyMemory<byte> command) =>
         LinkCommand.IsOne(command.Span) ? LinkCommand.AddsData(command.Span) :
         StoreCommand.TryRead(command, out StoreCommand header) && (header.Kind == StoreCommandKind.Grant
-            || header.Kind == StoreCommandKind.GrantChosen
+            || header.Kind is StoreCommandKind.GrantChosen or StoreCommandKind.CreateIndex
+                or StoreCommandKind.BuildIndex
             || (header.Kind == StoreCommandKind.Import && ImportRequest.TryRead(header.Body)?.Step == ImportStep.Stage)
             || (header.Kind == StoreCommandKind.EtcdTransaction && EtcdCosts.AddsData(header.Body))
             || (header.Kind == StoreCommandKind.Transaction && TransactionCodec.TryRead(header.Body) is { } transaction

@@ -311,6 +311,10 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         {
             revisions.Writer.CommitEach(context, _changes.All, result);
         }
+        else if (revisions.Writer.RefusalOf(_changes) is { } refusal)
+        {
+            refusal.Write(result);
+        }
         else
         {
             revisions.Writer.Commit(context, _changes);

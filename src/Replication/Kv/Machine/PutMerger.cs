@@ -3,6 +3,7 @@ using MessagePack;
 using Replication.Codecs;
 using Replication.Geo.Merging;
 using Replication.Kv.History;
+using Replication.Kv.Indexes;
 using Replication.Kv.Links;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
@@ -13,8 +14,8 @@ namespace Replication.Kv.Machine;
 
 /// <summary>Makes a batch of single puts without a request id.</summary>
 /// <remarks>
-/// A put has no condition, so that none can make the batch fail. No key stands in it twice: a version is the index of
-/// an entry, and whoever demands one must be sure of the value.
+/// A put has no condition, and one that an index refuses fails alone.
+/// No key stands in it twice: a version is the index of an entry, and whoever demands one must be sure of the value.
 /// </remarks>
 /// <param name="revisions">The engine of a store with revisions, where each put stays a request of its own.</param>
 internal sealed class PutMerger(IRevisionEngine? revisions) : ICommandMerger
@@ -97,18 +98,21 @@ internal sealed class PutMerger(IRevisionEngine? revisions) : ICommandMerger
     public ReadOnlyMemory<byte> ResultOfEach(ReadOnlyMemory<byte> result, int part = 0)
     {
         int length = OneDone.Length + StoreResult.TrailerBytes;
-        return result.Span is not [(byte)CommandResultCode.Applied, (byte)KeyValueStatus.Done, ..] ? result
+        return MixedPutResults.IsOne(result.Span) ? MixedPutResults.ResultOf(result.Span, part)
+            : result.Span is not [(byte)CommandResultCode.Applied, (byte)KeyValueStatus.Done, ..] ? result
             : revisions is not null ? result.Slice(part * length, length) : OneDone;
     }
 
     /// <inheritdoc/>
     public ReadOnlySpan<byte> FirstResultOf(ReadOnlySpan<byte> result) =>
-        HasRevision(result) ? result[..(OneDone.Length + StoreResult.TrailerBytes)] : result;
+        HasRevision(result) ? result[..(OneDone.Length + StoreResult.TrailerBytes)]
+        : MixedPutResults.IsOne(result) ? result[..Math.Min(result.Length, WriteDeduplicator.MaxKeptBytes)]
+        : result;
 
     /// <inheritdoc/>
     public byte[] ResultAfter(ReadOnlySpan<byte> first, int part)
     {
-        byte[] result = first.ToArray();
+        byte[] result = MixedPutResults.IsOne(first) ? MixedPutResults.ResultOf(first, part) : first.ToArray();
         if (HasRevision(first))
         {
             // Each put takes the next revision.

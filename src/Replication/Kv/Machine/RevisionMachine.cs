@@ -5,6 +5,7 @@ using Replication.Geo.State;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
 using Replication.Kv.Importing;
+using Replication.Kv.Indexes;
 using Replication.Kv.Leases;
 using Replication.Kv.Links;
 using Replication.Kv.Transactions;
@@ -27,6 +28,7 @@ internal sealed class RevisionMachine
     private readonly LeaseTable _leases;
     private readonly TransactionRunner _transactions;
     private EtcdWriteRunner? _etcd;
+    private long _previousRevision;
     private (ReadOnlyMemory<byte> Body, EtcdOperation? Operation) _decoded;
     private HybridTimestamp _previousTimestamp;
 
@@ -49,6 +51,8 @@ internal sealed class RevisionMachine
     public RevisionWriter Writer { get; }
 
     public LinkMachine Links { get; }
+
+    private IndexMachine Indexes => field ??= new(_engine, Head, _history, Writer.Indexes);
 
     /// <summary>Turns revisions on if the command says so; otherwise returns null.</summary>
     public static RevisionMachine? TryEnable(
@@ -97,7 +101,7 @@ internal sealed class RevisionMachine
 
     public void BeginEntry(in ApplyContext context)
     {
-        _previousTimestamp = _engine.AppliedTimestamp;
+        (_previousTimestamp, _previousRevision) = (_engine.AppliedTimestamp, Head.Revision);
         _engine.Apply(context, []);
         _history.BeginEntry();
         Head.EnterTerm(context);
@@ -107,6 +111,11 @@ internal sealed class RevisionMachine
     public void EndEntry(in ApplyContext context)
     {
         _decoded = default;
+        if (Head.Indexes is not [])
+        {
+            Indexes.EndEntry(context, hasRevision: Head.Revision > _previousRevision);
+        }
+
         _history.EndEntry(context);
     }
 
@@ -164,7 +173,9 @@ internal sealed class RevisionMachine
             BeginEpoch(context, random, incarnation);
             StoreResult.Write(result, StoreError.None);
         }
-        else if (Execute(context, command.Kind, command.ReadNumbers()) is var (error, number))
+        else if ((command.Kind >= StoreCommandKind.CreateIndex
+            ? Indexes.Execute(context, command)
+            : Execute(context, command.Kind, command.ReadNumbers())) is var (error, number))
         {
             StoreResult.Write(result, error, number);
         }

@@ -1,5 +1,6 @@
 using System.Buffers;
 using Replication.Kv.History;
+using Replication.Kv.Indexes;
 using Replication.Kv.Leases;
 using Replication.Kv.Links;
 using Replication.StateMachines;
@@ -11,6 +12,15 @@ namespace Replication.Kv.Machine;
 internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, HistoryWriter history, LeaseTable leases)
 {
     public MergeMachine Merges => field ??= new(engine, head, this);
+
+    public IndexRows Indexes => field ??= new(engine, head);
+
+    public IndexCheck Check => field ??= new(engine, head, Indexes);
+
+    /// <summary>Tells why an index refuses a batch; null if none does.</summary>
+    public IndexRefusal? RefusalOf(BatchChanges batch) => head.Indexes is [] ? null
+        : batch.All.Length == 1 ? Check.Of(ChangeAt(batch.All, 0))
+        : Check.Of(ChangesOf(batch));
 
     /// <summary>Commits changes to distinct keys. If none has an effect, no revision is taken.</summary>
     /// <remarks>A faulty peer could repeat a key, so each is looked up again unless the caller has checked.</remarks>
@@ -61,6 +71,7 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
             if (change is { IsDelete: true, Before: { } row })
             {
                 leases.Move(change, context.Id.Index);
+                MoveEntries(change.Key.Span, row, default);
                 engine.Delete(row);
             }
             else
@@ -103,14 +114,33 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
     /// <summary>Commits merged puts one by one, and writes the result of each but for the last trailer.</summary>
     public void CommitEach(in ApplyContext context, ReadOnlySpan<KeyValueMutation> puts, IBufferWriter<byte> result)
     {
+        IndexRefusal?[]? refusals = null;
+        long before = head.Revision;
+        for (int i = 0; i < puts.Length; i++)
+        {
+            PendingChange change = ChangeAt(puts, i);
+            if (head.Indexes is not [] && Check.Of(change) is { } refusal)
+            {
+                (refusals ??= new IndexRefusal?[puts.Length])[i] = refusal;
+            }
+            else
+            {
+                Commit(context, [change]);
+            }
+        }
+
+        if (refusals is not null)
+        {
+            MixedPutResults.Write(result, head, refusals);
+            return;
+        }
+
         for (int i = 0; i < puts.Length; i++)
         {
             if (i > 0)
             {
-                StoreResult.WriteTrailer(result, head);
+                StoreResult.WriteTrailer(result, before + i, head.HistoryId);
             }
-
-            Commit(context, [ChangeAt(puts, i)]);
 
             // The session layer has already written the first result code.
             result.Write(PutMerger.OneDone.AsSpan(i == 0 ? 1 : 0));
@@ -125,13 +155,16 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
             : change.Value;
         KeyValueMutation mutation = new(change.Key, value, change.IsDelete) { IsLasting = true };
         KeyRevisions revisions = change.IsDelete ? default : change.RevisionsAt(head.Revision);
-        if (isBeforeCurrent)
+        Row? before = isBeforeCurrent ? change.Before : engine.Find(KeySpace.User, change.Key.Span);
+        MoveEntries(change.Key.Span, before, change.IsDelete ? default : value.Span);
+        engine.Replace(before, mutation, revisions);
+    }
+
+    private void MoveEntries(ReadOnlySpan<byte> key, in Row? before, ReadOnlySpan<byte> after)
+    {
+        if (head.Indexes is not [])
         {
-            engine.Replace(change.Before, mutation, revisions);
-        }
-        else
-        {
-            engine.Write(KeySpace.User, mutation, revisions);
+            Indexes.Move(key, before, after);
         }
     }
 

@@ -77,6 +77,18 @@ internal enum StoreCommandKind : byte
 
     /// <summary>See <see cref="Importing.ImportRequest"/>.</summary>
     Import = 35,
+
+    /// <summary>The body is a definition. The result is 1 if the index is new.</summary>
+    CreateIndex = 40,
+
+    /// <summary>The body is a definition. The result is 1 if the index existed.</summary>
+    DropIndex = 41,
+
+    /// <summary>The index's slot, and the bytes of the key from which it is built further.</summary>
+    BuildIndex = 42,
+
+    /// <summary>The slot of a dropped index, some of whose rows it deletes.</summary>
+    SweepIndex = 43,
 }
 
 /// <summary>A command of format 2, in MessagePack: format, kind, flags, the position that it follows (timestamp,

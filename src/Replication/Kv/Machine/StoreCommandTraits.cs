@@ -44,6 +44,10 @@ internal readonly record struct StoreCommandTraits(bool IsWrite, bool MayTakeLon
         StoreCommandKind.BeginSegment =>
             new(IsWrite: false, MayTakeLong: false, NeedsUpgrade: true) { LaterFormat = GroupFormat.Segmented },
         StoreCommandKind.Import => new(IsWrite: true, MayTakeLong: true, NeedsUpgrade: true),
+        StoreCommandKind.CreateIndex or StoreCommandKind.DropIndex =>
+            new(IsWrite: true, MayTakeLong: true, NeedsUpgrade: true) { LaterFormat = GroupFormat.Segmented },
+        StoreCommandKind.BuildIndex or StoreCommandKind.SweepIndex =>
+            new(IsWrite: false, MayTakeLong: true, NeedsUpgrade: true) { LaterFormat = GroupFormat.Segmented },
     };
 #pragma warning restore CS8524
 }

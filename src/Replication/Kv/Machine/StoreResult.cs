@@ -13,18 +13,25 @@ internal static class StoreResult
     public const int TrailerBytes = 2 * sizeof(long);
 
     /// <summary>Writes a status and a number: the command's result, or the detail of its error.</summary>
-    public static void Write(IBufferWriter<byte> result, StoreError error, long number = 0)
+    public static void Write(IBufferWriter<byte> result, StoreError error, long number = 0) =>
+        Write(result, [(long)error, number]);
+
+    /// <summary>Writes a status and numbers, of which the first is the error.</summary>
+    public static void Write(IBufferWriter<byte> result, ReadOnlySpan<long> numbers)
     {
         MessagePackWriter writer = new(result);
-        writer.Write((byte)(error == StoreError.None ? KeyValueStatus.Done : KeyValueStatus.Refused));
-        NumberList.Write(ref writer, (long)error, number);
+        writer.Write((byte)((StoreError)numbers[0] == StoreError.None ? KeyValueStatus.Done : KeyValueStatus.Refused));
+        NumberList.Write(ref writer, numbers);
         writer.Flush();
     }
 
-    public static void WriteTrailer(IBufferWriter<byte> result, StoreHead head)
+    public static void WriteTrailer(IBufferWriter<byte> result, StoreHead head) =>
+        WriteTrailer(result, head.Revision, head.HistoryId);
+
+    public static void WriteTrailer(IBufferWriter<byte> result, long revision, long historyId)
     {
         Span<byte> rest = result.GetSpan(TrailerBytes);
-        LittleEndian.Write(ref rest, head.Revision, head.HistoryId);
+        LittleEndian.Write(ref rest, revision, historyId);
         result.Advance(TrailerBytes);
     }
 
@@ -36,8 +43,13 @@ internal static class StoreResult
 
     public static (StoreError Error, long Number) Read(in CommandResult result)
     {
-        StrictReader reader = new(result.Body[1..]);
-        long[] numbers = NumberList.Read(ref reader);
+        long[] numbers = ReadNumbers(result);
         return ((StoreError)numbers[0], numbers[1]);
+    }
+
+    public static long[] ReadNumbers(in CommandResult result)
+    {
+        StrictReader reader = new(result.Body[1..]);
+        return NumberList.Read(ref reader);
     }
 }

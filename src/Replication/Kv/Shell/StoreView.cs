@@ -1,5 +1,7 @@
 using Replication.Geo.Merging;
+using Replication.Indexing;
 using Replication.Kv.History;
+using Replication.Kv.Indexes;
 using Replication.Kv.Links;
 using Replication.Primitives;
 using Replication.Storage.Engine;
@@ -113,12 +115,25 @@ internal readonly struct StoreView
         KeyValuePage page = query.CountOnly ? new() { Items = [], Count = Scan(query, cancellationToken).LongCount() }
             : layout is not null && _snapshot is EngineSnapshot ? Encode(query, layout, cancellationToken)
             : KeyValuePage.Take(Scan(query, cancellationToken), query.Limit);
-        return page with
+        return Described(page);
+    }
+
+    /// <summary>Reads a page of an index, given the positions that the query selects.</summary>
+    public KeyValuePage Page(IndexQuery query, KeyRange positions, CancellationToken cancellationToken)
+    {
+        RequireReadable(KeyRange.Prefix(query.Index.PrefixBytes));
+        EngineSnapshot state = _snapshot as EngineSnapshot ?? throw _replica.NoRevisions();
+        IndexLookup lookup = new(_replica.Name, state, query, cancellationToken);
+        return Described(KeyValuePage.Take(lookup.List(positions, _past), query.Limit));
+    }
+
+    public IndexListing ListIndexes()
+    {
+        StoreIndex[] indexes = (_snapshot as EngineSnapshot)?.Metadata is StoreHead head ? head.Indexes : [];
+        return new([.. indexes.Where(index => index.IsLive).Select(IndexSet.Describe)])
         {
             Level = _grant.Level,
-            Staleness = _grant.Staleness,
             Position = _position,
-            Node = _replica.Node,
         };
     }
 
@@ -146,6 +161,14 @@ internal readonly struct StoreView
         RequireReadable(query.Range);
         return new((EngineSnapshot)_snapshot, query, _past, cancellationToken);
     }
+
+    private KeyValuePage Described(KeyValuePage page) => page with
+    {
+        Level = _grant.Level,
+        Staleness = _grant.Staleness,
+        Position = _position,
+        Node = _replica.Node,
+    };
 
     private KeyValuePage Encode(RangeQuery query, ItemLayout layout, CancellationToken cancellationToken)
     {

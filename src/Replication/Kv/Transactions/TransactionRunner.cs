@@ -55,7 +55,12 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
             Fail(StoreError.TooManyLeases, head.Limits.Leases);
         }
 
-        if (_failure == default)
+        if (_failure == default && _state.RefusalBy(writer) is { } refused)
+        {
+            Fail(refused.Error, 0);
+            refused.Write(result);
+        }
+        else if (_failure == default)
         {
             TransactionCodec.WriteResult(result, holds, _results);
             head.LastLeaseId = _lastLeaseId;

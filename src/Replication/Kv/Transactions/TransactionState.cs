@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Replication.Cluster.Levels;
 using Replication.Kv.History;
+using Replication.Kv.Indexes;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
@@ -34,6 +35,8 @@ internal sealed class TransactionState(IRevisionEngine engine, StoreHead head)
     public ReadOnlySpan<PendingChange> Changes => CollectionsMarshal.AsSpan(_changes);
 
     public long HistoryBytes { get; private set; }
+
+    private bool HasAllRows => _runs is null && _oldBytes <= MaxKeptOldBytes;
 
     public void Clear()
     {
@@ -162,9 +165,13 @@ internal sealed class TransactionState(IRevisionEngine engine, StoreHead head)
         }
     }
 
+    /// <summary>Tells why an index refuses its final state; null if none does.</summary>
+    public IndexRefusal? RefusalBy(RevisionWriter writer) =>
+        head.Indexes is [] ? null : writer.Check.Of(HasAllRows ? _changes : ReadChanges());
+
     public void Commit(in ApplyContext context, RevisionWriter writer)
     {
-        if (_runs is null && _oldBytes <= MaxKeptOldBytes)
+        if (HasAllRows)
         {
             writer.Commit(context, Changes);
         }

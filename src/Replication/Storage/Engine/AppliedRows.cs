@@ -123,6 +123,19 @@ internal sealed class AppliedRows
         State[tree].Rows = Write(State[tree].Rows, key, BloomFilter.HashOf(key), Payload.Tombstone, [], isNew: false);
     }
 
+    /// <inheritdoc cref="IRevisionEngine.ReplaceMark"/>
+    public void ReplaceMark(ReadOnlyMemory<byte> key, bool exists, in KeyRevisions? fields)
+    {
+        ReadOnlySpan<byte> bytes = key.Span;
+        Span<byte> buffer = stackalloc byte[Row.MaxFieldBytes];
+        ReadOnlySpan<byte> payload = fields is { } numbers
+            ? Row.WriteFields(buffer, 0, State.Id.Index, State.Timestamp, numbers)
+            : Payload.Tombstone;
+        int tree = State.TreeOf(KeySpace.System);
+        Count(ref _counts[tree], (fields is null ? 0 : 1) - (exists ? 1 : 0), bytes.Length, 0);
+        State[tree].Rows = Write(State[tree].Rows, bytes, BloomFilter.HashOf(bytes), payload, [], isNew: !exists);
+    }
+
     public void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers)
     {
         int tree = State.TreeOf(space);

@@ -61,6 +61,9 @@ internal interface IRevisionEngine : IKeyValueEngine
     /// <summary>Deletes a user key of a store without looking it up again. The row must be its current one.</summary>
     void Delete(in Row row);
 
+    /// <summary>Writes a system row that has no value, without looking it up. Null fields delete it.</summary>
+    void ReplaceMark(ReadOnlyMemory<byte> key, bool exists, in KeyRevisions? fields);
+
     /// <summary>Appends a record to the stream of a key space. It never reads a row.</summary>
     /// <seealso cref="Manifests.StreamBounds"/>
     void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers);

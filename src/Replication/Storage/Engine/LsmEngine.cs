@@ -193,6 +193,12 @@ internal sealed class LsmEngine : IRevisionEngine
         _rows.Delete(row);
     }
 
+    public void ReplaceMark(ReadOnlyMemory<byte> key, bool exists, in KeyRevisions? fields)
+    {
+        Limiter.BeforeWrite(key.Length);
+        _rows.ReplaceMark(key, exists, fields);
+    }
+
     public void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers)
     {
         Limiter.BeforeWrite(value.Length);

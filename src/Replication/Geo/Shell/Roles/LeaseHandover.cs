@@ -59,7 +59,7 @@ internal static class LeaseHandover
                 ? LinkMessage.Reply with { Leases = leases.ReadLeases(state, asked.From, replica.BatchBytes) }
                 : LinkMessage.Reply);
 
-    /// <summary>Refuses to stream a deadline or etcd mode to a standby that cannot store it.</summary>
+    /// <summary>Refuses to stream a deadline, etcd mode or an index to a standby that cannot store it.</summary>
     public static LinkMessage RequireReadable(LinkMessage message, LinkMessage request) =>
         request.Sender?.IsUpgraded != true && ShippedChange.Decode(message.Payload)?.Exists(c => c.HasDeadline) == true
             ? throw new LinkException(
@@ -69,5 +69,8 @@ internal static class LeaseHandover
             ? throw new LinkException(
                 LinkError.Incompatible,
                 "The source is in etcd mode, which needs release 0.3. Finish the standby's upgrade.")
+        : request.Sender?.AllowsIndexes != true && (message.Position ?? message.Seed?.At)?.Indexes is not null
+            ? throw new LinkException(
+                LinkError.Incompatible, "The source has indexes, which need release 0.5. Finish the standby's upgrade.")
         : message;
 }

@@ -1,0 +1,31 @@
+using System.Buffers;
+using System.Text;
+using Replication.Indexing;
+using Replication.Kv.Machine;
+
+namespace Replication.Kv.Indexes;
+
+/// <summary>Why an index refuses a write. It never names another item or a value.</summary>
+internal sealed record IndexRefusal(StoreError Error, string Index)
+{
+    /// <summary>Writes it as a refusal whose further numbers are the bytes of the name.</summary>
+    public void Write(IBufferWriter<byte> result) =>
+        StoreResult.Write(result, [(long)Error, 0, .. Encoding.ASCII.GetBytes(Index)]);
+
+    /// <summary>Reads the numbers of a refusal; null if it is of another kind.</summary>
+    public static IndexRefusal? Read(long[] numbers) =>
+        numbers is [>= (long)StoreError.UniqueViolation and <= (long)StoreError.IndexNotReady, _, .. var name]
+            ? new((StoreError)numbers[0], Encoding.ASCII.GetString(Array.ConvertAll(name, each => (byte)each)))
+            : null;
+
+    public KeyValueStoreException ToException(string store) => new(Error, $"Store '{store}': " + Error switch
+    {
+        StoreError.UniqueViolation => $"unique index '{Index}' already has an item with the same values. Nothing was "
+            + "changed. Use other values, or change that item first.",
+        StoreError.IndexValueTooLarge => $"the members of index '{Index}' take more than {IndexEncoding.MaxBytes} "
+            + "bytes in this value. Nothing was changed. Shorten them, or index a hash of them.",
+        _ => $"unique index '{Index}' is being rebuilt, so the write cannot be checked yet. Nothing was changed. "
+            + "Retry; 'replication index list' shows the progress.",
+    })
+    { IndexName = Index is "" ? null : Index };
+}
