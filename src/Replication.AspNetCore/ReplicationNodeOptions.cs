@@ -45,6 +45,9 @@ public sealed class ReplicationNodeOptions
 
     internal bool IsInMemory { get; set; }
 
+    /// <summary>Gets or sets whether a node in memory opens no port.</summary>
+    internal bool IsClosed { get; set; }
+
     /// <summary>Gets the warnings about configured values, which the node logs at its start.</summary>
     internal List<string> Warnings { get; } = [];
 

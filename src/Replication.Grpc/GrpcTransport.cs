@@ -143,6 +143,11 @@ public sealed class GrpcTransport
     {
         ArgumentNullException.ThrowIfNull(handler);
         _handler = handler;
+        if (_options.IsClosed)
+        {
+            return;
+        }
+
         PeerListener peers = new(ListenerSettings(handler));
         await ListenAsync(new ServiceTable(), peers.RunAsync, cancellationToken).ConfigureAwait(false);
         _links.Start();

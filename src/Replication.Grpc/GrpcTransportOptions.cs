@@ -123,6 +123,9 @@ public sealed class GrpcTransportOptions
     /// half of the available file descriptors.</value>
     public int MaxClientConnections { get; set; }
 
+    /// <summary>Gets whether a node without peers opens no port at all.</summary>
+    internal bool IsClosed { get; init; }
+
     /// <summary>For the configuration binder only: sets <see cref="Listen"/>.</summary>
     [ConfigurationKeyName(nameof(Listen))]
     [EditorBrowsable(EditorBrowsableState.Never)]

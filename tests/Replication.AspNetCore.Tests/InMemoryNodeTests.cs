@@ -19,7 +19,7 @@ public sealed class InMemoryNodeTests : Applications
         // snippet: factory
         var time = new FakeTimeProvider();
         await using var factory = new WebApplicationFactory<Program>().WithWebHostBuilder(
-            web => web.ConfigureServices(services => services.UseInMemoryReplicationNode(time)));
+            web => web.ConfigureServices(services => services.UseIsolatedReplicationNode(time)));
         using HttpClient http = factory.CreateClient();
 
         Assert.Equal(HttpStatusCode.NotFound, (await http.GetAsync("/orders/1")).StatusCode);
@@ -102,7 +102,7 @@ public sealed class InMemoryNodeTests : Applications
             $"{SettingsOf(2)} Host:CommitRule=copies=3 Transport:CertificateFiles:CertificatePath=missing.pem "
             + "Host:EncryptionKey=missing.key",
             (services, section) =>
-                services.UseInMemoryReplicationNode(_time).AddReplicationNode(section).AddKeyValueStore("orders"));
+                services.UseIsolatedReplicationNode(_time).AddReplicationNode(section).AddKeyValueStore("orders"));
         await app.StartAsync();
         return app;
     }

@@ -112,7 +112,7 @@ internal static class NodeDefaults
     {
         (options.ClusterName, options.NodeId, options.Join) = (null, 0, false);
         options.Members.Clear();
-        options.Transport = new();
+        options.Transport = new() { IsClosed = options.IsClosed };
 
         // One node cannot meet a rule for several, and has no other clock to drift from.
         options.Host.CommitRule = CopyRule.Majority;
