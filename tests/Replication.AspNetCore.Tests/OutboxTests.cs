@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
+using Replication.Coordination;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Kv;
@@ -62,6 +63,74 @@ public sealed class OutboxTests : Applications
 
         Assert.True(error is null or WriteFailedException { Reason: RejectReason.SessionExpired }, $"{error}");
         Assert.Equal([1, 2], (await ValuesAsync(log)).Skip(foreignAppends));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(3)]
+    public async Task A_relay_that_resumes_as_its_lock_ends_appends_nothing_after_its_successor(int foreignAppends)
+    {
+        (IKeyValueStore store, IReplicatedLog log, JsonCollection<int> numbers) = await OpenAsync();
+        await numbers.AddAsync("a", 0, Events(1));
+        LockHandle held = await new RelayLock(store, log.Name).AcquireAsync(default);
+        int reads = 0;
+        Hooked paused = new(store, async () =>
+        {
+            if (++reads <= foreignAppends)
+            {
+                await log.AppendJsonAsync(0);
+            }
+            else if (reads == foreignAppends + 1)
+            {
+                _time.Advance(held.Lease.Ttl);
+                await using LockHandle next = await new RelayLock(store, log.Name).AcquireAsync(default);
+                await numbers.AddAsync("b", 0, Events(2));
+                await MoveAsync(store, log);
+            }
+        });
+
+        Exception? error = await Record.ExceptionAsync(() => MoveAsync(paused, log, held));
+
+        // On a slow machine, the relay may have given up before its pause.
+        Assert.True(error is null or WriteFailedException { Reason: RejectReason.SessionExpired }, $"{error}");
+        Assert.Equal(reads > foreignAppends ? [1, 2] : [], (await ValuesAsync(log)).Skip(foreignAppends));
+    }
+
+    [Fact]
+    public async Task A_relay_whose_lock_could_end_before_its_session_does_not_append_among_other_writers()
+    {
+        (IKeyValueStore store, IReplicatedLog log, JsonCollection<int> numbers) = await OpenAsync();
+        await numbers.AddAsync("a", 0, Events(1));
+        InterceptedStore unrenewed = new(store) { AfterKeepAlive = token => Task.Delay(Timeout.Infinite, token) };
+        await using LockHandle held = await unrenewed.AcquireLockAsync("relay", TimeSpan.FromSeconds(2));
+        await UntilAsync(() => held.Lease.Remaining < TimeSpan.FromSeconds(1));
+
+        await MoveAsync(new Hooked(store, () => log.AppendJsonAsync(0)), log, held);
+
+        Assert.DoesNotContain(1, await ValuesAsync(log));
+    }
+
+    [Fact]
+    public async Task A_hosted_relay_has_a_short_lease_unless_it_keeps_losing_it()
+    {
+        using LoggedEvents logged = new();
+        IHost app = Build(Timeouts, (services, section) => services.UseIsolatedReplicationNode(_time)
+            .AddSingleton<Microsoft.Extensions.Logging.ILoggerProvider>(logged)
+            .AddJsonCollection<int>("orders", "n/", outbox: "events")
+            .AddReplicationNode(section).AddKeyValueStore("orders").AddReplicatedLog("events"));
+        await app.StartAsync();
+        for (int turn = 1; turn <= 3; turn++)
+        {
+            await UntilAsync(() => logged.With(3793).Length >= turn);
+            _time.Advance(TimeSpan.FromSeconds(3));
+        }
+
+        await UntilAsync(() => logged.With(3793)[^1].EndsWith("15 s."));
+        await app.Services.GetRequiredService<JsonCollection<int>>().AddAsync("a", 0, Events(1));
+
+        await UntilAsync(async () => await ValuesAsync(app.Services.GetRequiredService<IReplicatedLog>()) is [1, ..]);
+        Assert.EndsWith(" 3 s.", logged.With(3793)[0]);
+        Assert.Equal(1, await Store(app).CountAsync("_locks/job:outbox:events/"));
     }
 
     [Fact]
@@ -268,9 +337,9 @@ public sealed class OutboxTests : Applications
     private static ValueTask<int[]> ValuesAsync(IReplicatedLog log) =>
         log.ReadAsync(1).Select(record => record.ReadJson<int>()).ToArrayAsync();
 
-    private static async Task MoveAsync(IKeyValueStore store, IReplicatedLog log)
+    private static async Task MoveAsync(IKeyValueStore store, IReplicatedLog log, LockHandle? held = null)
     {
-        using OutboxRelay relay = new(log, null);
+        using OutboxRelay relay = new(log, null) { Lock = held };
         using CancellationTokenSource limit = new(Patience);
         await relay.MoveBatchAsync(store, limit.Token);
     }

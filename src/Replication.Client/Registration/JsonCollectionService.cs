@@ -2,7 +2,6 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Replication.Partitioning;
 using Replication.Patterns.Collections;
-using Replication.Stores;
 
 namespace Replication;
 
@@ -24,10 +23,7 @@ internal sealed class JsonCollectionService<T>(JsonCollection<T> collection, IWo
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (store is not null)
         {
-            string name = $"outbox:{log.Name}";
-            using SingletonJobService job =
-                new(HelperSources.Of(store), name, (_, token) => relay.RunAsync(store, token), logger);
-            await job.RunAsync(stoppingToken).ConfigureAwait(false);
+            await relay.RunInTurnsAsync(store, stoppingToken).ConfigureAwait(false);
         }
 
         async Task OpenAsync() => store = await collection.Keys.OpenAsync(stoppingToken).ConfigureAwait(false);

@@ -72,7 +72,7 @@ public sealed class HandoverTests : Regions
         Assert.False(await held.ReleaseAsync());
         Assert.Null(await Store(west).TryAcquireLockAsync("own"));
 
-        // The jobs wait for the leases of the former holders, which would last 15 s.
+        // The jobs wait for the leases of the former holders, which would last up to 15 s.
         await PlaceAsync(west, "3");
         await Task.WhenAll(locks.Select(item => Store(west).RevokeLeaseAsync(item.LeaseId).AsTask()));
         await SeenAsync("west reports");

@@ -1,6 +1,7 @@
 using System.Text;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Coordination;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Partitioning;
@@ -19,8 +20,7 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger, T
     private const int MaxBatchEvents = 1000;
     private const int AttemptsAtEnd = 3;
 
-    // Shorter than the pause that costs a hosted relay its lock.
-    private static readonly TimeSpan BatchLifetime = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MaxBatchLifetime = TimeSpan.FromSeconds(5);
     private static readonly RetrySchedule Pauses = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(10));
 
     private readonly ILogger _logger = logger ?? NullLogger.Instance;
@@ -28,7 +28,29 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger, T
     // Partitions append in turn, or they would fail each other's conditions.
     private readonly SemaphoreSlim _turn = new(1);
 
+    /// <summary>Gets or sets the lock under which the relay runs; null if it has none.</summary>
+    public LockHandle? Lock { get; set; }
+
     public void Dispose() => _turn.Dispose();
+
+    /// <summary>Relays whenever this instance has the outbox's lock. Returns when it is stopped.</summary>
+    public async Task RunInTurnsAsync(PartitionedStore store, CancellationToken stop)
+    {
+        RelayLock turns = new(store.PartitionFor(RelayLock.NameOf(log.Name)), log.Name);
+        while (!stop.IsCancellationRequested)
+        {
+            try
+            {
+                await RepeatAsync(store.Name, () => TakeTurnAsync(store, turns, stop), stop).ConfigureAwait(false);
+            }
+            catch (Exception error) when (error is ObjectDisposedException or OperationCanceledException)
+            {
+                // The store or the node is stopping. Only the caller ends the loop.
+                await Task.Delay(Pauses.DelayOf(int.MaxValue), stop)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
 
     /// <summary>Relays until canceled. The failures of one partition do not stop the others.</summary>
     public Task RunAsync(PartitionedStore store, CancellationToken stop) =>
@@ -42,6 +64,23 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger, T
     }
 
     private SentEvents SentOf(OutboxQueue queue) => new(queue, log, _logger, time ?? TimeProvider.System);
+
+    private async Task TakeTurnAsync(PartitionedStore store, RelayLock turns, CancellationToken stop)
+    {
+        LockHandle held = Lock = await turns.AcquireAsync(stop).ConfigureAwait(false);
+        await using var release = held.ConfigureAwait(false);
+        using var turn = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, stop);
+        turn.CancelAfter(RelayLock.MaxTurnOf(held));
+        Started(_logger, store.Name, log.Name, held.Lease.Ttl.TotalSeconds);
+        try
+        {
+            await RunAsync(store, turn.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (turn.IsCancellationRequested)
+        {
+            // A pause of a few seconds costs the lock, and harms nothing.
+        }
+    }
 
     private async Task RunAsync(IKeyValueStore store, CancellationToken stop)
     {
@@ -106,6 +145,10 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger, T
         + "later events of the same item, and tries again every minute. Remove the cause, or delete the key: {Reason}")]
     private static partial void Held(ILogger logger, string store, string log, string key, string reason);
 
+    [LoggerMessage(3793, LogLevel.Information,
+        "This instance relays the outbox from store '{Store}' to log '{Log}', with a lease of {Seconds} s.")]
+    private static partial void Started(ILogger logger, string store, string log, double seconds);
+
     /// <summary>Repeats a step until it succeeds, and logs its failures.</summary>
     public async Task RepeatAsync(string store, Func<Task> step, CancellationToken stop)
     {
@@ -130,7 +173,14 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger, T
     // Other writers can move the end forever. A session that expires then keeps a paused relay's batch out instead.
     private async Task<Appended?> AppendAmongOthersAsync(OutboxQueue queue, LogInfo end, CancellationToken stop)
     {
-        ClientSession session = await log.OpenSessionAsync(BatchLifetime, stop).ConfigureAwait(false);
+        TimeSpan lifetime = Lock?.Lease.Ttl * 0.6 is { } share && share < MaxBatchLifetime ? share : MaxBatchLifetime;
+        ClientSession session = await log.OpenSessionAsync(lifetime, stop).ConfigureAwait(false);
+        if (Lock?.Lease.Remaining <= lifetime)
+        {
+            // A successor could start before the session ends. The caller tries again after a renewal, or stops.
+            return null;
+        }
+
         LogAppendCondition inHistory = new() { ExpectedHistoryId = end.HistoryId };
         return await TryAppendAsync(queue, inHistory, session.Next(), stop).ConfigureAwait(false);
     }

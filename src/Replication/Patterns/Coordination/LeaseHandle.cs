@@ -44,6 +44,9 @@ public sealed class LeaseHandle : IAsyncDisposable
         }
     }
 
+    /// <summary>Gets for how long the store keeps the lease at least, unless it is revoked.</summary>
+    internal TimeSpan Remaining => _renewer.Until(_renewer.Period);
+
     /// <summary>Cancels <see cref="Lost"/>, and tries for up to 5 s to revoke the lease.</summary>
     /// <returns>Whether the lease is known to be gone. Otherwise it expires by itself.</returns>
     public Task<bool> RevokeAsync() => _revoked.Value;

@@ -33,6 +33,8 @@ public sealed class LockHandle : IAsyncDisposable
     /// <inheritdoc cref="LeaseHandle.Lost" path="/remarks"/>
     public CancellationToken Lost => _lease.Lost;
 
+    internal LeaseHandle Lease => _lease;
+
     /// <summary>Cancels <see cref="Lost"/>, and tries for up to 5 s to release the lock.</summary>
     /// <returns>Whether the lock is known to be released. Otherwise it expires by itself.</returns>
     public async Task<bool> ReleaseAsync()

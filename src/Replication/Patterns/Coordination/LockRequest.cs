@@ -25,8 +25,13 @@ internal sealed class LockRequest(LockQueue queue, LocalContenders local, byte[]
 
     private TimeSpan Elapsed => Stopwatch.GetElapsedTime(_startedAt);
 
+    public static Task<LockHandle?> RunAsync(
+        LockQueue queue, byte[] value, TimeSpan? ttl, TimeSpan timeout, CancellationToken cancellationToken) =>
+        RunAsync(queue, value, () => ttl ?? DefaultTtl, timeout, cancellationToken);
+
+    /// <summary>Asks for the time to live of each new lease, which a caller needs when it has lost its place.</summary>
     public static async Task<LockHandle?> RunAsync(
-        LockQueue queue, byte[] value, TimeSpan? ttl, TimeSpan timeout, CancellationToken cancellationToken)
+        LockQueue queue, byte[] value, Func<TimeSpan> ttl, TimeSpan timeout, CancellationToken cancellationToken)
     {
         TimeSpan? limit = timeout == Timeout.InfiniteTimeSpan || timeout > MaxTimer ? null : timeout;
         ArgumentOutOfRangeException.ThrowIfLessThan(limit ?? default, TimeSpan.Zero, nameof(timeout));
@@ -34,7 +39,7 @@ internal sealed class LockRequest(LockQueue queue, LocalContenders local, byte[]
         LockRequest request = new(queue, local, value, limit);
         try
         {
-            return await request.AcquireAsync(ttl ?? DefaultTtl, cancellationToken).ConfigureAwait(false);
+            return await request.AcquireAsync(ttl, cancellationToken).ConfigureAwait(false);
         }
         catch (ReplicationException) when (request is { _hasWaited: true, _hasTimedOut: true })
         {
@@ -57,7 +62,7 @@ internal sealed class LockRequest(LockQueue queue, LocalContenders local, byte[]
             error is WriteFailedException or OperationCanceledException || lease.Age < lease.Period;
     }
 
-    private async Task<LockHandle?> AcquireAsync(TimeSpan ttl, CancellationToken cancellationToken)
+    private async Task<LockHandle?> AcquireAsync(Func<TimeSpan> ttl, CancellationToken cancellationToken)
     {
         // Callers that do not wait stay out of a busy queue, where they could keep each other from a free lock.
         if (timeout == TimeSpan.Zero
@@ -68,7 +73,7 @@ internal sealed class LockRequest(LockQueue queue, LocalContenders local, byte[]
 
         for (Backoff backoff = new(); ; await backoff.DelayAsync(cancellationToken).ConfigureAwait(false))
         {
-            LockHandle? handle = await TryWithNewLeaseAsync(ttl, cancellationToken).ConfigureAwait(false);
+            LockHandle? handle = await TryWithNewLeaseAsync(ttl(), cancellationToken).ConfigureAwait(false);
             if (handle is not null || _hasTimedOut)
             {
                 return handle;
