@@ -441,3 +441,17 @@ tests:
             exp_annotations:
               summary: Replicas are moving in cluster bad, but no move ends.
               runbook_url: docs/operate/troubleshooting.md#a-drain-or-rebalance-does-not-finish
+
+  - interval: 1m
+    input_series:
+      - {series: 'replication_outbox_oldest_age_seconds{replication_group_name="stuck"}', values: 0+60x10}
+      - {series: 'replication_outbox_oldest_age_seconds{replication_group_name="busy"}', values: 2x10}
+    alert_rule_test:
+      - {alertname: ReplicationOutboxLagging, eval_time: 5m}
+      - alertname: ReplicationOutboxLagging
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: warning, replication_group_name: stuck}
+            exp_annotations:
+              summary: Outbox events of store stuck have waited for more than a minute.
+              runbook_url: docs/operate/troubleshooting.md#outbox-events-wait

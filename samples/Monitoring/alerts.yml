@@ -192,6 +192,15 @@ groups:
           summary: "Groups of cluster {{ $labels.otel_scope_replication_cluster_id }} have no copy on the standby."
           runbook_url: docs/operate/troubleshooting.md#the-standby-cluster-does-not-protect-everything
 
+      - alert: ReplicationOutboxLagging
+        expr: |
+          max by (job, otel_scope_replication_cluster_id, replication_group_name) (replication_outbox_oldest_age_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Outbox events of store {{ $labels.replication_group_name }} have waited for more than a minute."
+          runbook_url: docs/operate/troubleshooting.md#outbox-events-wait
+
       - alert: ReplicationStandbyOutboxUnprotected
         expr: |
           max by (job, otel_scope_replication_cluster_id) (replication_standby_unprotected_outboxes) > 0

@@ -57,6 +57,7 @@ internal enum FindingKind
     NotAMember,
     TrimmedConsumer,
     LaggingConsumer,
+    LaggingOutbox,
     OverdueBackup,
     FailingBackup,
     BackupSettings,

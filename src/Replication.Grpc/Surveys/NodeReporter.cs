@@ -191,6 +191,16 @@ internal sealed class NodeReporter(
             report.StoppedAfter = cut;
         }
 
+        if (Host?.Outboxes.Find(group) is { } sample)
+        {
+            report.Outboxes.AddRange(sample.Logs.Select(log => new OutboxReport
+            {
+                Log = Uri.UnescapeDataString(log.Log),
+                Events = log.Events,
+                OldestAgeMs = (long)sample.AgeOf(log).TotalMilliseconds,
+            }));
+        }
+
         if (group is { Store: not null, Engine: LsmEngine engine, Client.IsWitness: false })
         {
             (report.KeyCount, report.DataBytes) = (engine.Keys, engine.DataBytes);

@@ -110,6 +110,14 @@ public static class MetricNames
     /// <summary>Gauge, on a leader: the records that were trimmed before a named consumer committed them.</summary>
     public const string ConsumerTrimmed = "replication.log.consumer.trimmed";
 
+    /// <summary>Gauge, on a primary store's leader: the outbox events that no relay has sent yet. It counts up to
+    /// 100,000 for each log.</summary>
+    public const string OutboxBacklog = "replication.outbox.backlog";
+
+    /// <summary>Gauge, seconds, on a primary store's leader: the age of the oldest unsent outbox event; 0 if there is
+    /// none.</summary>
+    public const string OutboxOldestAge = "replication.outbox.oldest_age";
+
     /// <summary>Counter, in a consumer's process: the trimmed records that it skipped.</summary>
     public const string ConsumerSkipped = "replication.log.consumer.skipped";
 

@@ -359,6 +359,8 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     internal HostScrub Scrub => _runtime.Scrub!;
 
+    internal OutboxMonitor Outboxes => _runtime.Outboxes;
+
     internal Transport.ITransport Network => _definition.Transport;
 
     internal HostedGroup? FindGroup(string group) => _groups.Find(group);

@@ -62,6 +62,7 @@ internal sealed class HostRuntime : IAsyncDisposable
         _logger = new QueuedLogger(parts.LoggerFactory.CreateLogger("Replication"));
         _threadPool = new ThreadPoolWatch(_logger);
         _links = new HostLinks(parts, _logger, () => _places.Values.Select(place => place.Hosted));
+        Outboxes = new(() => _places.Values.Select(place => place.Hosted), parts.TimeProvider);
         _clock = new MonotonicClock(parts.TimeProvider);
         _startedAt = _clock.Now;
         _members = new ClusterMembers(parts.Transport);
@@ -137,6 +138,8 @@ internal sealed class HostRuntime : IAsyncDisposable
 
     public HostClock WallClock { get; }
 
+    public OutboxMonitor Outboxes { get; }
+
     public ReplicationMetrics Metrics => _parts.Metrics;
 
     public bool IsDiskFull => _executors.Any(loop => loop.Executor.Turn.IsDiskFull);
@@ -182,6 +185,7 @@ internal sealed class HostRuntime : IAsyncDisposable
         _isStarted = true;
         new HostGauges(Metrics, () => _places.Values.Select(place => place.Hosted).Where(g => Metrics.Shows(g.Name)))
             .Register(_parts.Options, _log, _memory, () => _disk.AvailableBytes, () => Scrub);
+        Outboxes.Start(Metrics);
         await _parts.Transport.StartAsync(Router, cancellationToken).ConfigureAwait(false);
         _links.Start();
         Encryption?.Start(Failed, Faulted);
@@ -347,6 +351,7 @@ internal sealed class HostRuntime : IAsyncDisposable
             await Encryption.DisposeAsync().ConfigureAwait(false);
         }
 
+        await Outboxes.DisposeAsync().ConfigureAwait(false);
         await (Scrub?.StopAsync() ?? Task.CompletedTask).ConfigureAwait(false);
         await Dormant.StopAsync().ConfigureAwait(false);
         await _workers.StopAsync().ConfigureAwait(false);
