@@ -1,6 +1,9 @@
 using Microsoft.Extensions.Hosting;
 using Replication.Grpc;
+using Replication.Hosting;
 using Replication.Kv;
+using Replication.Partitioning;
+using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests;
 
@@ -22,6 +25,13 @@ public sealed class SharedCluster : ICollectionFixture<SharedCluster.Nodes>
             _client ??= Client(1);
             await Store(_nodes[0]).DeleteInStepsAsync(KeyRange.All);
             return remote ? _client.KeyValueStore("orders") : Store(_nodes[1]);
+        }
+
+        public async Task<PartitionedStore> CreatePartitionedAsync(string name, int partitions)
+        {
+            await ResetAsync(remote: true);
+            await _client!.CreateStoreAsync(name, GroupKind.KeyValueStore, new StoreLayout { Partitions = partitions });
+            return await _client.OpenPartitionedStoreAsync(name);
         }
 
         public void Dispose() => _client?.Dispose();

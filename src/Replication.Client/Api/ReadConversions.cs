@@ -109,6 +109,7 @@ internal static class ReadConversions
             Reverse = query.Reverse,
             KeysOnly = query.KeysOnly,
             CountOnly = query.CountOnly,
+            WithDeadlines = query.WithDeadlines,
         };
     }
 
@@ -118,6 +119,7 @@ internal static class ReadConversions
         Reverse = query.Reverse,
         KeysOnly = query.KeysOnly,
         CountOnly = query.CountOnly,
+        WithDeadlines = query.WithDeadlines,
     };
 
     public static ScanItem ToApi(this KeyValueItem item) => new()
@@ -129,6 +131,7 @@ internal static class ReadConversions
         ModRevision = item.ModRevision,
         ChangeCount = item.ChangeCount,
         LeaseId = item.LeaseId,
+        ExpiresAtUnixMs = item.ExpiresAt?.ToUnixTimeMilliseconds() ?? 0,
     };
 
     public static KeyValueItem ToStore(this ScanItem item) => new()
@@ -140,6 +143,7 @@ internal static class ReadConversions
         ModRevision = item.ModRevision,
         ChangeCount = item.ChangeCount,
         LeaseId = item.LeaseId,
+        LeaseTerm = -item.ExpiresAtUnixMs,
     };
 
     public static KeyValueReadResult ToStore(this GetResponse response) => new()

@@ -105,6 +105,19 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
     private static bool RefusesToken(KeyValueStoreException error) => error.Error
         is StoreError.SessionLost or StoreError.TokenForeign or StoreError.FutureRevision or StoreError.FutureTimestamp;
 
+    // A full session has no room for another store. The token that the write names is the one that it depends on.
+    private static SessionToken Merge(SessionToken? own, SessionToken session)
+    {
+        try
+        {
+            return own?.Merge(session) ?? session;
+        }
+        catch (InvalidOperationException) when (session.Positions.Length == SessionToken.MaxStores)
+        {
+            return own!;
+        }
+    }
+
     // A revoke reports no position. An empty transaction finds one without naming a key that a policy might deny.
     private async Task<StorePosition> FindPositionAsync(CancellationToken cancellationToken)
     {
@@ -190,7 +203,7 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
 
         // A retry with a request id must repeat the same command, but the token may have advanced by then.
         SessionToken token = session is not null && options.Request.IsNone ? session.Token : SessionToken.Empty;
-        options = token.IsEmpty ? options : options with { Session = options.Session?.Merge(token) ?? token };
+        options = token.IsEmpty ? options : options with { Session = Merge(options.Session, token) };
         try
         {
             T result = await write(options).ConfigureAwait(false);

@@ -1,3 +1,4 @@
+using Replication.Kv.Leases;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 
@@ -27,8 +28,12 @@ public readonly record struct KeyValueItem
     /// <summary>Gets the key's lease; 0 for none.</summary>
     public long LeaseId { get; init; }
 
-    /// <summary>Gets the term of the lease, if the item comes from history.</summary>
+    /// <summary>Gets the term of the lease, if the item comes from history or a read with deadlines.</summary>
     internal long LeaseTerm { get; init; }
+
+    /// <summary>Gets the key's deadline, if it has one and <see cref="LeaseTerm"/> is known.</summary>
+    internal DateTimeOffset? ExpiresAt =>
+        LeaseTerm < -LeaseRow.MaxTtl ? DateTimeOffset.FromUnixTimeMilliseconds(-LeaseTerm) : null;
 
     internal static KeyValueItem Of(in KeyValueRecord record) =>
         Of(record.Key, record.Value, record.Version, record.Revisions);

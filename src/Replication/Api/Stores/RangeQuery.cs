@@ -16,6 +16,10 @@ public sealed record RangeQuery(KeyRange Range)
     /// <summary>Gets whether the whole range is counted instead, whatever the limit.</summary>
     public bool CountOnly { get; init; }
 
+    /// <summary>Gets whether a page fills in <see cref="KeyValueItem.ExpiresAt"/>, which costs a read for each lease.
+    /// </summary>
+    internal bool WithDeadlines { get; init; }
+
     internal bool NeedsValues => !KeysOnly && !CountOnly;
 
     /// <summary>Gets the query for the page after one whose last key is given. To see the same state, run it with

@@ -138,7 +138,7 @@ internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, S
         };
 
     // Only an item from history has the term. Any other is current, so its lease still exists.
-    private static KeyValueItem WithLeaseTerm(EngineSnapshot state, in KeyValueItem item) =>
+    public static KeyValueItem WithLeaseTerm(EngineSnapshot state, in KeyValueItem item) =>
         item is { LeaseId: not 0, LeaseTerm: 0 }
             ? item with { LeaseTerm = LeaseRow.Of(state.Row(SystemTable.Leases, item.LeaseId)!.Value).Term }
             : item;

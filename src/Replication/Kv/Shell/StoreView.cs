@@ -113,6 +113,7 @@ internal readonly struct StoreView
     public KeyValuePage Page(RangeQuery query, ItemLayout? layout, CancellationToken cancellationToken)
     {
         KeyValuePage page = query.CountOnly ? new() { Items = [], Count = Scan(query, cancellationToken).LongCount() }
+            : query.WithDeadlines ? WithDeadlines(KeyValuePage.Take(Scan(query, cancellationToken), query.Limit))
             : layout is not null && _snapshot is EngineSnapshot ? Encode(query, layout, cancellationToken)
             : KeyValuePage.Take(Scan(query, cancellationToken), query.Limit);
         return Described(page);
@@ -169,6 +170,9 @@ internal readonly struct StoreView
         Position = _position,
         Node = _replica.Node,
     };
+    private KeyValuePage WithDeadlines(KeyValuePage page) => _snapshot is EngineSnapshot state
+        ? page with { Items = [.. page.Items.Select(item => StoreLinkData.WithLeaseTerm(state, item))] }
+        : page;
 
     private KeyValuePage Encode(RangeQuery query, ItemLayout layout, CancellationToken cancellationToken)
     {

@@ -23,6 +23,9 @@ internal static class ETags
         return $"\"{Convert.ToHexStringLower(hash.GetHashAndReset(), 0, HashBytes)}\"";
     }
 
+    public static string Of(TxnOperation put, long revision) =>
+        Of(new() { Key = put.Key, Value = put.Value, ModRevision = revision });
+
     /// <summary>Reads the value of an If-Match header. The quotes are optional.</summary>
     public static Predicate<KeyValueItem> Parse(string etag)
     {

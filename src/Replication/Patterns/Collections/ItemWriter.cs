@@ -3,54 +3,109 @@ using Replication.Kv;
 
 namespace Replication.Patterns.Collections;
 
-/// <summary>A new value, or null for a delete, with the outbox rows for a log.</summary>
-internal sealed record ItemWrite(byte[]? Value, string? Log, byte[][] Events);
+/// <summary>A new value, or null for a delete, with the outbox rows of its events.</summary>
+internal sealed record ItemWrite(byte[]? Value, (string Log, byte[] Row)[] Events);
 
-/// <summary>How a write ended, with the ETag of the value that it stored.</summary>
-internal readonly record struct ItemOutcome(JsonWriteStatus Status, string? ETag = null);
+/// <summary>How a write ended, with the put that it made.</summary>
+internal readonly record struct ItemOutcome(JsonWriteStatus Status, CommitOutcome Commit = default, ItemPut? Put = null)
+{
+    public bool IsConflict => Commit.IsConflict;
+}
 
 /// <summary>Writes one item and its events in one transaction.</summary>
-internal sealed class ItemWriter(IKeyValueStore store, byte[] key)
+internal sealed class ItemWriter(CollectionView view, IKeyValueStore store, byte[] key)
 {
-    // No store takes a larger transaction.
-    private const int MaxComparedBytes = 3 << 20;
+    public static async ValueTask<ItemWriter> OpenAsync(CollectionView view, byte[] key, CancellationToken token) =>
+        new(view, view.Apply((await view.Keys.OpenAsync(token).ConfigureAwait(false)).PartitionFor(key)), key);
 
     public async Task<ItemOutcome> AddAsync(ItemWrite write, CancellationToken token)
     {
-        KeyValueTransaction transaction = TransactionOf(write, leaseId: 0).If(TxnCondition.Absent(key));
-        return OutcomeOf(write, await store.CommitAsync(transaction, default, token).ConfigureAwait(false))
-            ?? new(JsonWriteStatus.AlreadyExists);
+        CollectionCommit commit = new();
+        commit.Require(TxnCondition.Absent(key));
+        ItemOutcome outcome = await SendAsync(commit, write, null, token).ConfigureAwait(false);
+        return outcome.IsConflict ? new(JsonWriteStatus.AlreadyExists) : outcome;
     }
 
     /// <summary>Writes what a function decides for the current item. It returns null for an ETag mismatch.</summary>
-    public async Task<ItemOutcome> ChangeAsync(Func<KeyValueItem, ItemWrite?> decide, CancellationToken token)
+    public Task<ItemOutcome> ChangeAsync(Func<KeyValueItem, ItemWrite?> decide, CancellationToken token) => RepeatAsync(
+        read => read.Item is not { } current ? Task.FromResult(new ItemOutcome(JsonWriteStatus.NotFound))
+            : decide(current) is not { } write ? Task.FromResult(new ItemOutcome(JsonWriteStatus.ETagMismatch))
+            : SendIfUnchangedAsync(read, write, token),
+        onMerged: null, token);
+
+    /// <summary>Deletes any version of the item.</summary>
+    public Task<ItemOutcome> DeleteAsync(ItemWrite write, CancellationToken token)
+    {
+        return RepeatAsync(
+            read => read.Item is null
+                ? Task.FromResult(new ItemOutcome(JsonWriteStatus.NotFound))
+                : SendIfUnchangedAsync(read, write, token),
+            DeleteMergedAsync, token);
+
+        // Without a condition, the events are stored even if the item is absent.
+        async Task<ItemOutcome> DeleteMergedAsync()
+        {
+            ItemOutcome outcome = await SendAsync(new(), write, null, token).ConfigureAwait(false);
+            return outcome.Commit.Result?.Results is [{ Count: 0 }] ? new(JsonWriteStatus.NotFound) : outcome;
+        }
+    }
+
+    /// <summary>Adds or replaces the item.</summary>
+    /// <param name="write">The new value.</param>
+    /// <param name="keep">Gives the value that replaces a version, if it depends on that version.</param>
+    /// <param name="token">Ends the wait.</param>
+    public Task<ItemOutcome> UpsertAsync(ItemWrite write, Func<KeyValueItem, byte[]>? keep, CancellationToken token)
+    {
+        return keep is not null ? RepeatAsync(KeepMembersAsync, onMerged: null, token)
+            : view.Expiry is null ? RepeatAsync(KeepExpiryAsync, PutAsync, token)
+            : PutAsync();
+
+        Task<ItemOutcome> PutAsync() => SendAsync(new(), write, null, token);
+
+        Task<ItemOutcome> KeepMembersAsync(ItemRead read) =>
+            SendIfUnchangedAsync(read, read.Item is { } item ? write with { Value = keep(item) } : write, token);
+
+        // Only the expiry depends on the read, so concurrent upserts of an item rarely conflict.
+        Task<ItemOutcome> KeepExpiryAsync(ItemRead read)
+        {
+            CollectionCommit commit = new();
+            commit.Require(TxnCondition.Lease(key, TxnComparison.Equal, read.Item?.LeaseId ?? 0));
+            if (view.Options.ExpiresAfter is not null)
+            {
+                commit.Require(read.Item is null ? TxnCondition.Absent(key) : TxnCondition.Exists(key));
+            }
+
+            return SendAsync(commit, write, read.Item, token);
+        }
+    }
+
+    private async Task<ItemOutcome> RepeatAsync(
+        Func<ItemRead, Task<ItemOutcome>> attempt, Func<Task<ItemOutcome>>? onMerged, CancellationToken token)
     {
         Backoff backoff = new(2, 200);
         long lostHistory = 0;
         while (true)
         {
             long start = Stopwatch.GetTimestamp();
-            KeyValueReadResult read =
-                await store.GetAsync(key, ReadConsistency.Linearizable, token).ConfigureAwait(false);
-            if (!read.Found)
+            ItemRead read;
+            try
             {
-                return new(JsonWriteStatus.NotFound);
+                read = await ItemRead.ReadAsync(store, key, ReadConsistency.Linearizable, token).ConfigureAwait(false);
             }
-
-            if (decide(new() { Key = key, Value = read.Value, ModRevision = read.ModRevision }) is not { } write)
+            catch (KeyValueStoreException error) when (error.Error == StoreError.NotMergeable)
             {
-                return new(JsonWriteStatus.ETagMismatch);
+                return await (onMerged ?? throw view.NotMergeable())().ConfigureAwait(false);
             }
 
             try
             {
-                if (OutcomeOf(write, await CommitIfUnchangedAsync(read, write, token).ConfigureAwait(false)) is { } end)
+                if (await attempt(read).ConfigureAwait(false) is { IsConflict: false } outcome)
                 {
-                    return end;
+                    return outcome;
                 }
             }
-            catch (KeyValueStoreException error) when (read.Position.HistoryId != lostHistory && error.Error
-                is StoreError.SessionLost or StoreError.TokenForeign or StoreError.FutureRevision)
+            catch (KeyValueStoreException error)
+                when (read.Position.HistoryId != lostHistory && CollectionCommit.IsHistoryLost(error))
             {
                 // The next read tells whether the item has survived.
                 lostHistory = read.Position.HistoryId;
@@ -60,42 +115,20 @@ internal sealed class ItemWriter(IKeyValueStore store, byte[] key)
         }
     }
 
-    // A failover since the read may have reused the revision, so the write names the history of the read. A quorum
-    // recovery can even keep another write under a revision of that history, which comparing the value detects.
-    private async Task<TransactionResult> CommitIfUnchangedAsync(
-        KeyValueReadResult read, ItemWrite write, CancellationToken token)
+    private Task<ItemOutcome> SendIfUnchangedAsync(ItemRead read, ItemWrite write, CancellationToken token)
     {
-        CommitOptions options = new() { Session = SessionToken.PinnedAt(read.Position) };
-        KeyValueTransaction transaction = AtRevision();
-        if (read.Value.Length + transaction.ThenOperations.Sum(each => (long)each.Value.Length) <= MaxComparedBytes)
-        {
-            try
-            {
-                transaction.If(TxnCondition.Value(key, TxnComparison.Equal, read.Value));
-                return await store.CommitAsync(transaction, options, token).ConfigureAwait(false);
-            }
-            catch (ArgumentException)
-            {
-                // Only the store knows its limits. The write may fit without the old value.
-                transaction = AtRevision();
-            }
-        }
-
-        return await store.CommitAsync(transaction, options, token).ConfigureAwait(false);
-
-        KeyValueTransaction AtRevision() =>
-            TransactionOf(write, read.LeaseId).If(TxnCondition.ModRevision(key, TxnComparison.Equal, read.ModRevision));
+        CollectionCommit commit = new();
+        commit.RequireUnchanged(read);
+        return SendAsync(commit, write, read.Item, token);
     }
 
-    private KeyValueTransaction TransactionOf(ItemWrite write, long leaseId) => new KeyValueTransaction()
-        .Then(write.Value is null ? TxnOperation.Delete(key) : TxnOperation.Put(key, write.Value, leaseId: leaseId))
-        .Then(write.Log is null ? [] : OutboxRows.PutsOf(store.Name, write.Log, write.Events));
-
-    private ItemOutcome? OutcomeOf(ItemWrite write, TransactionResult result)
+    private async Task<ItemOutcome> SendAsync(
+        CollectionCommit commit, ItemWrite write, KeyValueItem? current, CancellationToken token)
     {
-        KeyValueItem written = new() { Key = key, Value = write.Value, ModRevision = result.Revision };
-        return result.EnsureCommitted().Succeeded
-            ? new(JsonWriteStatus.Succeeded, write.Value is null ? null : ETags.Of(written))
-            : null;
+        ItemPut? put = write.Value is null ? null : view.PutOf(key, write.Value, current);
+        commit.Write(view, put?.Operation ?? TxnOperation.Delete(key));
+        commit.Publish(write.Events);
+        CommitOutcome outcome = await commit.SendAsync(store, token).ConfigureAwait(false);
+        return new(outcome.Status, outcome, put);
     }
 }

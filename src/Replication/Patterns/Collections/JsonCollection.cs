@@ -19,9 +19,6 @@ namespace Replication;
 [SuppressMessage("Naming", "CA1711", Justification = "A collection in the sense of a document database.")]
 public sealed class JsonCollection<T>
 {
-    private readonly CollectionKeys _keys;
-    private readonly ItemCodec<T> _codec;
-
     /// <summary>Creates a handle, without calling the store.</summary>
     /// <param name="store">The store. Its default read level and durability apply.</param>
     /// <param name="prefix">The start of the keys, such as <c>orders/</c>. No other data may start with it.</param>
@@ -62,21 +59,64 @@ public sealed class JsonCollection<T>
     {
     }
 
-    internal JsonCollection(CollectionKeys keys, ItemCodec<T> codec) => (_keys, _codec) = (keys, codec);
+    internal JsonCollection(CollectionKeys keys, ItemCodec<T> codec)
+        : this(new CollectionView(keys, codec.Options), codec)
+    {
+    }
+
+    internal JsonCollection(CollectionView view, ItemCodec<T> codec) =>
+        (View, Codec, Mapper) = (view, codec, new(view.Keys, codec));
 
     /// <summary>Gets the log that receives the events of writes; null if writes have no events.</summary>
     public IReplicatedLog? Outbox { get; init; }
 
-    internal CollectionKeys Keys => _keys;
+    internal CollectionView View { get; }
+
+    internal ItemCodec<T> Codec { get; }
+
+    internal ItemMapper<T> Mapper { get; }
+
+    internal CollectionKeys Keys => View.Keys;
+
+    /// <summary>Gets a view whose reads use a level, which each partition meets separately. Views are cheap, and can
+    /// be combined. Writes and transactions always read linearizably.</summary>
+    public JsonCollection<T> WithConsistency(ReadConsistency consistency) =>
+        With(View with { Consistency = consistency });
+
+    /// <summary>Gets a view whose writes use a durability level.</summary>
+    public JsonCollection<T> WithDurability(WriteDurability durability) => With(View with { Durability = durability });
+
+    /// <summary>Gets a view that reads at the Session level, and adds all its results to a session.</summary>
+    /// <param name="session">The session, which several collections and stores may share; null for a new one.</param>
+    public JsonCollection<T> WithSession(StoreSession? session = null) =>
+        With(View with { Session = session ?? new(), Consistency = default });
+
+    /// <summary>Gets a view whose writes make an item expire after a time, counted from each write.</summary>
+    public JsonCollection<T> WithExpiry(TimeSpan lifetime) =>
+        With(View with { Expiry = new(ItemExpiry.Check(lifetime, nameof(lifetime)), null) });
+
+    /// <summary>Gets a view whose writes make an item expire at a time, by the leader's clock.</summary>
+    public JsonCollection<T> WithExpiry(DateTimeOffset expiresAt) =>
+        With(View with { Expiry = new(null, ItemExpiry.Check(expiresAt)) });
+
+    /// <summary>Gets a view whose writes make an item permanent.</summary>
+    public JsonCollection<T> WithoutExpiry() => With(View with { Expiry = new(null, null) });
 
     /// <summary>Reads an item. Returns null if there is none.</summary>
     /// <exception cref="JsonException">The stored value does not match the type.</exception>
     public async Task<JsonItem<T>?> GetAsync(string id, CancellationToken cancellationToken = default)
     {
-        byte[] key = _keys.KeyOf(id);
-        PartitionedStore store = await _keys.OpenAsync(cancellationToken).ConfigureAwait(false);
-        KeyValueReadResult read = await store.GetAsync(key, default, cancellationToken).ConfigureAwait(false);
-        return read.Found ? ItemOf(new() { Key = key, Value = read.Value, ModRevision = read.ModRevision }) : null;
+        ItemRead read = await new CollectionReader(View).ReadAsync(id, cancellationToken).ConfigureAwait(false);
+        return read.Item is { } item ? Mapper.ItemOf(item, read.Facts) : null;
+    }
+
+    /// <summary>Reads up to 10,000 items, from one state of each partition.</summary>
+    /// <returns>The items that exist, each once and in the order of the ids. There is no further page.</returns>
+    public async Task<JsonPage<T>> GetManyAsync(IEnumerable<string> ids, CancellationToken cancellationToken = default)
+    {
+        (IReadOnlyList<KeyValueItem> items, ReadFacts facts) =
+            await new CollectionReader(View).ReadManyAsync(ids, cancellationToken).ConfigureAwait(false);
+        return Mapper.PageOf(items, facts, null);
     }
 
     /// <summary>Adds an item, unless its id exists.</summary>
@@ -87,13 +127,30 @@ public sealed class JsonCollection<T>
     public async Task<JsonWriteResult<T>> AddAsync(
         string id, T value, IEnumerable<OutboxEvent> events, CancellationToken cancellationToken = default)
     {
-        byte[] key = _keys.KeyOf(id);
-        ItemWrite write = WriteOf(key, _codec.Write(value), events);
-        ItemWriter writer = await WriterOfAsync(key, cancellationToken).ConfigureAwait(false);
-        return ResultOf(id, value, await writer.AddAsync(write, cancellationToken).ConfigureAwait(false));
+        ItemWrite write = new(Codec.Write(value), RowsOf(id, events));
+        ItemWriter writer = await WriterOfAsync(id, cancellationToken).ConfigureAwait(false);
+        return ItemMapper<T>.ResultOf(id, value, await writer.AddAsync(write, cancellationToken).ConfigureAwait(false));
     }
 
-    /// <summary>Replaces an item if it has an ETag. The key keeps its lease or time to live.</summary>
+    /// <summary>Adds an item, or replaces any version of it. An existing item keeps its expiry.</summary>
+    public Task<JsonWriteResult<T>> UpsertAsync(string id, T value, CancellationToken cancellationToken = default) =>
+        UpsertAsync(id, value, [], cancellationToken);
+
+    /// <summary>Adds or replaces an item, and adds events atomically.</summary>
+    public async Task<JsonWriteResult<T>> UpsertAsync(
+        string id, T value, IEnumerable<OutboxEvent> events, CancellationToken cancellationToken = default)
+    {
+        byte[] json = Codec.Write(value);
+        ItemWrite write = new(json, RowsOf(id, events));
+        Func<KeyValueItem, byte[]>? keep = Codec.Options.KeepUnknownMembersOnReplace
+            ? current => Codec.Replace(current, value, json, wasRead: false)
+            : null;
+        ItemWriter writer = await WriterOfAsync(id, cancellationToken).ConfigureAwait(false);
+        return ItemMapper<T>.ResultOf(
+            id, value, await writer.UpsertAsync(write, keep, cancellationToken).ConfigureAwait(false));
+    }
+
+    /// <summary>Replaces an item if it has an ETag. It keeps its expiry.</summary>
     /// <param name="id">The item's id.</param>
     /// <param name="value">The new value.</param>
     /// <param name="etag">As in <c>If-Match</c>: an ETag, several with commas, or <c>*</c> for any version.</param>
@@ -107,10 +164,15 @@ public sealed class JsonCollection<T>
         string id, T value, string etag, IEnumerable<OutboxEvent> events,
         CancellationToken cancellationToken = default)
     {
-        byte[] json = _codec.Write(value);
-        return ResultOf(id, value, await ChangeAsync(
-            id, current => _codec.Replace(current, value, json, wasRead: etag.Trim() != "*"), etag, events,
-            cancellationToken).ConfigureAwait(false));
+        byte[] json = Codec.Write(value);
+        Predicate<KeyValueItem> matches = ETags.Parse(etag);
+        var rows = RowsOf(id, events);
+        ItemWriter writer = await WriterOfAsync(id, cancellationToken).ConfigureAwait(false);
+        return ItemMapper<T>.ResultOf(
+            id, value, await writer.ChangeAsync(Decide, cancellationToken).ConfigureAwait(false));
+
+        ItemWrite? Decide(KeyValueItem current) =>
+            matches(current) ? new(Codec.Replace(current, value, json, wasRead: etag.Trim() != "*"), rows) : null;
     }
 
     /// <summary>Deletes an item if it has an ETag; <c>*</c> matches any version.</summary>
@@ -120,8 +182,16 @@ public sealed class JsonCollection<T>
 
     /// <summary>Deletes an item and adds events atomically, if it has an ETag.</summary>
     public async Task<JsonWriteResult<T>> DeleteAsync(
-        string id, string etag, IEnumerable<OutboxEvent> events, CancellationToken cancellationToken = default) =>
-        new() { Status = (await ChangeAsync(id, null, etag, events, cancellationToken).ConfigureAwait(false)).Status };
+        string id, string etag, IEnumerable<OutboxEvent> events, CancellationToken cancellationToken = default)
+    {
+        Predicate<KeyValueItem> matches = ETags.Parse(etag);
+        ItemWrite write = new(null, RowsOf(id, events));
+        ItemWriter writer = await WriterOfAsync(id, cancellationToken).ConfigureAwait(false);
+        Task<ItemOutcome> delete = etag.Trim() == "*"
+            ? writer.DeleteAsync(write, cancellationToken)
+            : writer.ChangeAsync(current => matches(current) ? write : null, cancellationToken);
+        return ItemMapper<T>.ResultOf(id, default!, await delete.ConfigureAwait(false));
+    }
 
     /// <summary>Replaces an existing item with a function of its value, and keeps the members that the type does not
     /// know.</summary>
@@ -141,16 +211,15 @@ public sealed class JsonCollection<T>
     {
         ArgumentNullException.ThrowIfNull(update);
         ArgumentNullException.ThrowIfNull(events);
-        byte[] key = _keys.KeyOf(id);
         T value = default!;
-        ItemWriter writer = await WriterOfAsync(key, cancellationToken).ConfigureAwait(false);
+        ItemWriter writer = await WriterOfAsync(id, cancellationToken).ConfigureAwait(false);
         ItemOutcome outcome = await writer.ChangeAsync(Apply, cancellationToken).ConfigureAwait(false);
-        return ResultOf(id, value, outcome);
+        return ItemMapper<T>.ResultOf(id, value, outcome);
 
         ItemWrite Apply(KeyValueItem current)
         {
-            (value, byte[] json) = _codec.Update(current, update);
-            return WriteOf(key, json, events(value));
+            (value, byte[] json) = Codec.Update(current, update);
+            return new(json, RowsOf(id, events(value)));
         }
     }
 
@@ -161,10 +230,9 @@ public sealed class JsonCollection<T>
     public async Task<JsonPage<T>> GetPageAsync(
         int pageSize = 100, string? continuationToken = null, CancellationToken cancellationToken = default)
     {
-        (IReadOnlyList<KeyValueItem> items, string? next) = await new CollectionReader(_keys)
+        (IReadOnlyList<KeyValueItem> items, ReadFacts facts, string? next) = await new CollectionReader(View)
             .ReadPageAsync(pageSize, continuationToken, cancellationToken).ConfigureAwait(false);
-        (List<JsonItem<T>> read, List<UnreadableItem> unreadable) = ReadEach(items, ItemOf, item => item);
-        return new() { Items = read, Unreadable = unreadable, ContinuationToken = next };
+        return Mapper.PageOf(items, facts, next);
     }
 
     /// <summary>Streams changes without gaps or duplicates, in order within each partition, until canceled.</summary>
@@ -174,12 +242,8 @@ public sealed class JsonCollection<T>
     /// <exception cref="KeyValueStoreException">The history after the token was compacted or lost.</exception>
     public IAsyncEnumerable<JsonChangeBatch<T>> WatchAsync(
         string? continuationToken = null, CancellationToken cancellationToken = default) =>
-        new CollectionReader(_keys).WatchAsync(continuationToken, cancellationToken).Select(batch =>
-        {
-            (List<JsonChange<T>> read, List<UnreadableItem> unreadable) =
-                ReadEach(batch.Changes, ChangeOf, change => change.Item with { ModRevision = change.Revision });
-            return new JsonChangeBatch<T> { Changes = read, Unreadable = unreadable, ContinuationToken = batch.Token };
-        });
+        new CollectionReader(View).WatchAsync(continuationToken, cancellationToken)
+            .Select(batch => Mapper.BatchOf(batch.Changes, batch.Token));
 
     /// <summary>Moves the store's events for <see cref="Outbox"/> to that log, until canceled. <c>AddJsonCollection</c>
     /// hosts this for you. Relays that overlap are safe, but repeat events.</summary>
@@ -188,84 +252,22 @@ public sealed class JsonCollection<T>
     public async Task RunOutboxRelayAsync(ILogger? logger = null, CancellationToken cancellationToken = default)
     {
         using OutboxRelay relay = new(RequireOutbox(), logger);
-        PartitionedStore store = await _keys.OpenAsync(cancellationToken).ConfigureAwait(false);
+        PartitionedStore store = await Keys.OpenAsync(cancellationToken).ConfigureAwait(false);
         await relay.RunAsync(store, cancellationToken).ConfigureAwait(false);
     }
 
-    private static JsonWriteResult<T> ResultOf(string id, T value, ItemOutcome outcome) => new()
-    {
-        Status = outcome.Status,
-        Item = outcome.ETag is null ? null : new() { Id = id, Value = value, ETag = outcome.ETag },
-    };
-
-    private async Task<ItemOutcome> ChangeAsync(
-        string id, Func<KeyValueItem, byte[]>? replace, string etag, IEnumerable<OutboxEvent> events,
-        CancellationToken token)
-    {
-        byte[] key = _keys.KeyOf(id);
-        Predicate<KeyValueItem> matches = ETags.Parse(etag);
-        ItemWrite write = WriteOf(key, null, events);
-        ItemWriter writer = await WriterOfAsync(key, token).ConfigureAwait(false);
-        return await writer.ChangeAsync(
-            current => matches(current) ? write with { Value = replace?.Invoke(current) } : null, token)
-            .ConfigureAwait(false);
-    }
-
-    private async ValueTask<ItemWriter> WriterOfAsync(byte[] key, CancellationToken token) =>
-        new((await _keys.OpenAsync(token).ConfigureAwait(false)).PartitionFor(key), key);
-
-    private ItemWrite WriteOf(byte[] key, byte[]? value, IEnumerable<OutboxEvent> events)
+    /// <summary>Encodes the events of an item for the outbox.</summary>
+    internal (string Log, byte[] Row)[] RowsOf(string id, IEnumerable<OutboxEvent> events)
     {
         ArgumentNullException.ThrowIfNull(events);
-        byte[][] rows = [.. events.Select(each => OutboxRows.Encode(each, Decode(key)))];
-        return new(value, rows.Length == 0 ? null : RequireOutbox().Name, rows);
+        return [.. events.Select(each => (RequireOutbox().Name, OutboxRows.Encode(each, Decode(Keys.KeyOf(id)))))];
     }
+
+    private JsonCollection<T> With(CollectionView view) => new(view, Codec) { Outbox = Outbox };
+
+    private ValueTask<ItemWriter> WriterOfAsync(string id, CancellationToken token) =>
+        ItemWriter.OpenAsync(View, Keys.KeyOf(id), token);
 
     private IReplicatedLog RequireOutbox() => Outbox ?? throw new InvalidOperationException(
-        $"Collection '{_keys.Prefix}' has no log for events. Pass outbox: to AddJsonCollection, or set Outbox.");
-
-    private (List<TResult> Read, List<UnreadableItem> Unreadable) ReadEach<TSource, TResult>(
-        IReadOnlyList<TSource> sources, Func<TSource, TResult> read, Func<TSource, KeyValueItem> itemOf)
-    {
-        (List<TResult> results, List<UnreadableItem> unreadable) = (new(sources.Count), []);
-        foreach (TSource source in sources)
-        {
-            try
-            {
-                results.Add(read(source));
-            }
-            catch (JsonException error) when (!_codec.Options.SkipUnreadableItems)
-            {
-                throw new JsonException(
-                    $"{error.Message} To read past such items, set JsonCollectionOptions.SkipUnreadableItems.",
-                    error.Path, error.LineNumber, error.BytePositionInLine, error.InnerException);
-            }
-            catch (JsonException error)
-            {
-                KeyValueItem item = itemOf(source);
-                unreadable.Add(new()
-                {
-                    Id = _keys.DisplayIdOf(item.Key),
-                    Key = item.Key,
-                    ETag = ETags.Of(item),
-                    Revision = item.ModRevision,
-                    Error = error.Message,
-                });
-            }
-        }
-
-        return (results, unreadable);
-    }
-
-    private JsonItem<T> ItemOf(KeyValueItem item) =>
-        new() { Id = _keys.IdOf(item.Key), Value = _codec.Read(item), ETag = ETags.Of(item) };
-
-    private JsonChange<T> ChangeOf(KeyValueChange change) => new()
-    {
-        Key = _keys.IdOf(change.Item.Key),
-        Value = change.IsDelete ? default : _codec.Read(change.Item),
-        ETag = change.IsDelete ? null : ETags.Of(change.Item),
-        IsDelete = change.IsDelete,
-        Revision = change.Revision,
-    };
+        $"Collection '{Keys.Prefix}' has no log for events. Pass outbox: to AddJsonCollection, or set Outbox.");
 }

@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Replication.Kv;
 
 namespace Replication;
 
@@ -14,6 +15,23 @@ public sealed class JsonItem<T>
 
     /// <summary>Gets what identifies this version, in quotes, as the HTTP header needs it.</summary>
     public required string ETag { get; init; }
+
+    /// <summary>Gets when the item expires; null if it has no deadline. A time to live or a lease that was set on the
+    /// raw key is not one.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public DateTimeOffset? ExpiresAt { get; init; }
+
+    /// <summary>Gets the level at which the item was read.</summary>
+    [JsonIgnore]
+    public ReadLevel Level { get; init; }
+
+    /// <inheritdoc cref="KeyValuePage.Staleness"/>
+    [JsonIgnore]
+    public TimeSpan? Staleness { get; init; }
+
+    /// <summary>Gets a token with which a session read sees at least this version.</summary>
+    [JsonIgnore]
+    public SessionToken SessionToken { get; init; } = SessionToken.Empty;
 }
 
 /// <summary>A version of an item that is not a value of its collection's type.</summary>
@@ -36,11 +54,11 @@ public sealed class UnreadableItem
     public required string Error { get; init; }
 }
 
-/// <summary>Consecutive items of a <see cref="JsonCollection{T}"/>.</summary>
+/// <summary>Items of a <see cref="JsonCollection{T}"/>.</summary>
 /// <typeparam name="T">The type of the values.</typeparam>
 public sealed class JsonPage<T>
 {
-    /// <summary>Gets the items, ordered by the UTF-8 bytes of their ids.</summary>
+    /// <summary>Gets the items. <c>GetPageAsync</c> orders them by the UTF-8 bytes of their ids.</summary>
     public required IReadOnlyList<JsonItem<T>> Items { get; init; }
 
     /// <summary>Gets the items that <see cref="JsonCollectionOptions.SkipUnreadableItems"/> left out.</summary>
@@ -49,6 +67,18 @@ public sealed class JsonPage<T>
 
     /// <summary>Gets the URL-safe token of the next page; null after the last.</summary>
     public string? ContinuationToken { get; init; }
+
+    /// <summary>Gets the level at which the page was read; the weakest of its partitions.</summary>
+    [JsonIgnore]
+    public ReadLevel Level { get; init; }
+
+    /// <inheritdoc cref="KeyValuePage.Staleness"/>
+    [JsonIgnore]
+    public TimeSpan? Staleness { get; init; }
+
+    /// <summary>Gets a token with which a session read sees at least this state.</summary>
+    [JsonIgnore]
+    public SessionToken SessionToken { get; init; } = SessionToken.Empty;
 }
 
 /// <summary>Changes of a <see cref="JsonCollection{T}"/>, in whole transactions.</summary>
@@ -79,6 +109,18 @@ public sealed class JsonWriteResult<T>
     /// <summary>Gets the item as written; null after a delete, or if the write did not succeed.</summary>
     public JsonItem<T>? Item { get; init; }
 
+    /// <summary>Gets the index of a <see cref="JsonWriteStatus.UniqueViolation"/>; otherwise null.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? IndexName { get; init; }
+
+    /// <inheritdoc cref="TransactionResult.Durability"/>
+    [JsonIgnore]
+    public WriteDurability Durability { get; init; }
+
+    /// <summary>Gets a token with which a session read sees the write; empty if it did not succeed.</summary>
+    [JsonIgnore]
+    public SessionToken SessionToken { get; init; } = SessionToken.Empty;
+
     /// <summary>Returns the status.</summary>
     public override string ToString() => Status.ToString();
 }
@@ -97,4 +139,7 @@ public enum JsonWriteStatus
 
     /// <summary>The item has another ETag.</summary>
     ETagMismatch = 3,
+
+    /// <summary>Another item has the same values in a unique index.</summary>
+    UniqueViolation = 4,
 }

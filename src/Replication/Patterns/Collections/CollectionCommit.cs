@@ -1,0 +1,111 @@
+using Replication.Kv;
+
+namespace Replication.Patterns.Collections;
+
+/// <summary>How a commit ended: with the store's result, or refused by a unique index.</summary>
+internal readonly record struct CommitOutcome(TransactionResult? Result, string? IndexName = null)
+{
+    /// <summary>Gets whether a condition did not hold, so that nothing changed.</summary>
+    public bool IsConflict => Result is { Succeeded: false };
+
+    public JsonWriteStatus Status => Result is null ? JsonWriteStatus.UniqueViolation : JsonWriteStatus.Succeeded;
+}
+
+/// <summary>One atomic write to the collections of a partition, with its events. Every write of a collection is sent
+/// from here.</summary>
+internal sealed class CollectionCommit
+{
+    // No store takes a larger transaction.
+    private const int MaxComparedBytes = 3 << 20;
+
+    private readonly List<CollectionView> _written = [];
+    private readonly List<TxnCondition> _conditions = [];
+    private readonly List<TxnCondition> _sameValues = [];
+    private readonly List<TxnOperation> _operations = [];
+    private readonly List<(string Log, byte[] Row)> _events = [];
+    private StorePosition _basis;
+
+    /// <summary>Tells whether a commit failed because the state that it had read is no longer in the history.</summary>
+    public static bool IsHistoryLost(KeyValueStoreException error) =>
+        error.Error is StoreError.SessionLost or StoreError.TokenForeign or StoreError.FutureRevision;
+
+    public void Require(params ReadOnlySpan<TxnCondition> conditions) => _conditions.AddRange(conditions);
+
+    /// <summary>Requires that a key is still as it was read, or still absent.</summary>
+    /// <remarks>A failover since the read may have reused the revision, so the write names the history of the read. A
+    /// quorum recovery can even keep another write under a revision of that history, which comparing the value detects.
+    /// </remarks>
+    public void RequireUnchanged(ItemRead read)
+    {
+        _basis = read.Position;
+        if (read.Item is { } item)
+        {
+            Require(TxnCondition.ModRevision(read.Key, TxnComparison.Equal, item.ModRevision));
+            _sameValues.Add(TxnCondition.Value(read.Key, TxnComparison.Equal, item.Value));
+        }
+        else
+        {
+            Require(TxnCondition.Absent(read.Key));
+        }
+    }
+
+    public void Write(CollectionView collection, TxnOperation operation)
+    {
+        _operations.Add(operation);
+        if (!_written.Exists(other => other.Keys == collection.Keys))
+        {
+            _written.Add(collection);
+        }
+    }
+
+    public void Publish(IEnumerable<(string Log, byte[] Row)> events) => _events.AddRange(events);
+
+    /// <exception cref="WriteFailedException">It was rejected, or its outcome is unknown.</exception>
+    public async Task<CommitOutcome> SendAsync(IKeyValueStore partition, CancellationToken token)
+    {
+        try
+        {
+            return new((await CommitAsync(partition, token).ConfigureAwait(false)).EnsureCommitted());
+        }
+        catch (KeyValueStoreException error) when (error.Error == StoreError.UniqueViolation)
+        {
+            return new(null, error.IndexName);
+        }
+        catch (KeyValueStoreException error) when (error.Error == StoreError.IndexValueTooLarge)
+        {
+            throw new ArgumentException(error.Message, error);
+        }
+        catch (KeyValueStoreException error) when (error.Error == StoreError.NotMergeable && _written is [var only])
+        {
+            throw only.NotMergeable();
+        }
+    }
+
+    private async Task<TransactionResult> CommitAsync(IKeyValueStore partition, CancellationToken token)
+    {
+        CommitOptions options = new() { Session = _basis == default ? null : SessionToken.PinnedAt(_basis) };
+        TxnOperation[] operations =
+        [
+            .. _operations,
+            .. _events.GroupBy(each => each.Log, each => each.Row)
+                .SelectMany(rows => OutboxRows.PutsOf(partition.Name, rows.Key, [.. rows])),
+        ];
+        long bytes = _sameValues.Sum(each => (long)each.Bytes.Length) + operations.Sum(each => (long)each.Value.Length);
+        if (_sameValues.Count > 0 && bytes <= MaxComparedBytes)
+        {
+            try
+            {
+                return await SendWith([.. _conditions, .. _sameValues]).ConfigureAwait(false);
+            }
+            catch (ArgumentException)
+            {
+                // Only the store knows its limits. The write may fit without the old values.
+            }
+        }
+
+        return await SendWith([.. _conditions]).ConfigureAwait(false);
+
+        ValueTask<TransactionResult> SendWith(TxnCondition[] conditions) =>
+            partition.CommitAsync(new KeyValueTransaction().If(conditions).Then(operations), options, token);
+    }
+}

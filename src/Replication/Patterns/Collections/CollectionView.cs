@@ -1,0 +1,63 @@
+using Replication.Invoking;
+using Replication.Kv;
+using Replication.Partitioning;
+
+namespace Replication.Patterns.Collections;
+
+/// <summary>The settings of one handle of a collection, which all its reads and writes use.</summary>
+internal sealed record CollectionView(CollectionKeys Keys, JsonCollectionOptions Options)
+{
+    public ReadConsistency Consistency { get; init; } = Options.Consistency;
+
+    public WriteDurability Durability { get; init; } = Options.Durability;
+
+    public StoreSession? Session { get; init; }
+
+    /// <summary>Gets the expiry that each write sets; null to keep that of an existing item.</summary>
+    public ItemExpiry? Expiry { get; init; }
+
+    /// <summary>Gets the clock from which expiries count.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    /// <summary>Opens the store for a read. Pass each partition to <see cref="Apply"/>.</summary>
+    public ValueTask<PartitionedStore> OpenForReadAsync(CancellationToken token) => Keys.OpenAsync(token);
+
+    /// <summary>Gives a partition this view's level, durability and session.</summary>
+    public IKeyValueStore Apply(IKeyValueStore partition)
+    {
+        // A full token may lack the partition. Only a session notices that, and then reads linearizably.
+        StoreSession? session = Session
+            ?? (Consistency.Token.Positions.Length == SessionToken.MaxStores ? new(Consistency.Token) : null);
+        return session is null && !Consistency.IsSpecified && Durability == default
+            ? partition
+            : new ConfiguredStore(partition)
+            {
+                Consistency = Consistency,
+                Durability = Durability,
+                Session = () => session,
+            };
+    }
+
+    /// <summary>Decides the put of an item, with its expiry.</summary>
+    /// <param name="key">The item's key.</param>
+    /// <param name="value">Its new JSON.</param>
+    /// <param name="current">The version that it replaces; null for a new item.</param>
+    public ItemPut PutOf(byte[] key, byte[] value, KeyValueItem? current)
+    {
+        if (Expiry is null && current is { } kept)
+        {
+            return new(TxnOperation.Put(key, value, leaseId: kept.LeaseId), kept.ExpiresAt);
+        }
+
+        DateTimeOffset? deadline = (Expiry ?? new(Options.ExpiresAfter, null)).DeadlineAt(Time.GetUtcNow());
+        return new(deadline is { } at ? TxnOperation.PutUntil(key, value, at) : TxnOperation.Put(key, value), deadline);
+    }
+
+    /// <summary>Restates the store's refusal of a merged key in terms of the collection.</summary>
+    public KeyValueStoreException NotMergeable() => new(
+        StoreError.NotMergeable,
+        $"An active-active link merges collection '{Keys.Prefix}' of store '{Keys.StoreName}', so it offers only what "
+        + "can merge: UpsertAsync without an expiry, DeleteAsync with the ETag \"*\", watches, and reads at the level "
+        + "Session or ConsistentPrefix (set JsonCollectionOptions.Consistency). The prefix must be a register. For "
+        + "conditions, updates and transactions, choose a prefix that is not merged.");
+}

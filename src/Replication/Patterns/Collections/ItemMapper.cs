@@ -1,0 +1,102 @@
+using System.Text.Json;
+using Replication.Kv;
+
+namespace Replication.Patterns.Collections;
+
+/// <summary>Turns what the store returns into the results of a collection.</summary>
+internal sealed class ItemMapper<T>(CollectionKeys keys, ItemCodec<T> codec)
+{
+    public JsonItem<T> ItemOf(KeyValueItem item, ReadFacts facts) => new()
+    {
+        Id = keys.IdOf(item.Key),
+        Value = codec.Read(item),
+        ETag = ETags.Of(item),
+        ExpiresAt = item.ExpiresAt,
+        Level = facts.Level,
+        Staleness = facts.Staleness,
+        SessionToken = facts.SessionToken,
+    };
+
+    public JsonPage<T> PageOf(IReadOnlyList<KeyValueItem> items, ReadFacts facts, string? continuationToken)
+    {
+        (List<JsonItem<T>> read, List<UnreadableItem> unreadable) =
+            ReadEach(items, item => ItemOf(item, facts), item => item);
+        return new()
+        {
+            Items = read,
+            Unreadable = unreadable,
+            ContinuationToken = continuationToken,
+            Level = facts.Level,
+            Staleness = facts.Staleness,
+            SessionToken = facts.SessionToken,
+        };
+    }
+
+    public JsonChangeBatch<T> BatchOf(IReadOnlyList<KeyValueChange> changes, string continuationToken)
+    {
+        (List<JsonChange<T>> read, List<UnreadableItem> unreadable) =
+            ReadEach(changes, ChangeOf, change => change.Item with { ModRevision = change.Revision });
+        return new() { Changes = read, Unreadable = unreadable, ContinuationToken = continuationToken };
+    }
+
+    public static JsonWriteResult<T> ResultOf(string id, T value, ItemOutcome outcome) =>
+        outcome.Commit.Result is not { } result
+        ? new() { Status = outcome.Status, IndexName = outcome.Commit.IndexName }
+        : new()
+        {
+            Status = outcome.Status,
+            Durability = result.Durability,
+            SessionToken = result.SessionToken,
+            Item = outcome.Put is not { } put ? null : new()
+            {
+                Id = id,
+                Value = value,
+                ETag = ETags.Of(put.Operation, result.Revision),
+                ExpiresAt = put.ExpiresAt,
+                Staleness = TimeSpan.Zero,
+                SessionToken = result.SessionToken,
+            },
+        };
+
+    private (List<TResult> Read, List<UnreadableItem> Unreadable) ReadEach<TSource, TResult>(
+        IReadOnlyList<TSource> sources, Func<TSource, TResult> read, Func<TSource, KeyValueItem> itemOf)
+    {
+        (List<TResult> results, List<UnreadableItem> unreadable) = (new(sources.Count), []);
+        foreach (TSource source in sources)
+        {
+            try
+            {
+                results.Add(read(source));
+            }
+            catch (JsonException error) when (!codec.Options.SkipUnreadableItems)
+            {
+                throw new JsonException(
+                    $"{error.Message} To read past such items, set JsonCollectionOptions.SkipUnreadableItems.",
+                    error.Path, error.LineNumber, error.BytePositionInLine, error.InnerException);
+            }
+            catch (JsonException error)
+            {
+                KeyValueItem item = itemOf(source);
+                unreadable.Add(new()
+                {
+                    Id = keys.DisplayIdOf(item.Key),
+                    Key = item.Key,
+                    ETag = ETags.Of(item),
+                    Revision = item.ModRevision,
+                    Error = error.Message,
+                });
+            }
+        }
+
+        return (results, unreadable);
+    }
+
+    private JsonChange<T> ChangeOf(KeyValueChange change) => new()
+    {
+        Key = keys.IdOf(change.Item.Key),
+        Value = change.IsDelete ? default : codec.Read(change.Item),
+        ETag = change.IsDelete ? null : ETags.Of(change.Item),
+        IsDelete = change.IsDelete,
+        Revision = change.Revision,
+    };
+}
