@@ -81,7 +81,10 @@ internal sealed class ForwardingStore : DelegatingKeyValueStore
         {
             try
             {
-                return await read(_local, level).ConfigureAwait(false);
+                if (!await IsAheadOfCopyAsync(level).ConfigureAwait(false))
+                {
+                    return await read(_local, level).ConfigureAwait(false);
+                }
             }
             catch (NotPrimaryException)
             {
@@ -103,6 +106,13 @@ internal sealed class ForwardingStore : DelegatingKeyValueStore
             return await read(_local, level).ConfigureAwait(false);
         }
     }
+
+    // Reads that continue at the revision of a forwarded one, as a transaction's do, must not depend on the link.
+    private async ValueTask<bool> IsAheadOfCopyAsync(ReadConsistency level) =>
+        level.Revision > 0 && _primary.IsRemote && !_route.IsPeerSilent
+        && level.Revision > (await _local
+            .ReadRangeAsync(new(KeyRange.All) { Limit = 1, KeysOnly = true }, ReadConsistency.ConsistentPrefix)
+            .ConfigureAwait(false)).Revision;
 
     private async ValueTask<T> ReadAtPrimaryAsync<T>(
         ReadConsistency level, Func<IKeyValueStore, ReadConsistency, ValueTask<T>> read)

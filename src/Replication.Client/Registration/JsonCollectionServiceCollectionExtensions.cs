@@ -60,7 +60,7 @@ public static class JsonCollectionServiceCollectionExtensions
             HelperSources.Store(services, provider, store, user);
 
         services.AddNamed(prefix, provider =>
-            new JsonCollection<T>(KeysOf(StoreOf(provider), prefix), codec)
+            new JsonCollection<T>(ViewOf(provider, KeysOf(StoreOf(provider), prefix), codec.Options), codec)
             {
                 Outbox = outbox is null ? null : LogOf(provider, outbox, prefix),
             });
@@ -93,6 +93,10 @@ public static class JsonCollectionServiceCollectionExtensions
 
         services.AddSingleton(new Reservation(store, prefix, type));
     }
+
+    private static CollectionView ViewOf(
+        IServiceProvider provider, CollectionKeys keys, JsonCollectionOptions options) =>
+        new(keys, options) { Time = provider.GetService<TimeProvider>() ?? TimeProvider.System };
 
     private static CollectionKeys KeysOf(HelperSource<PartitionedStore> store, string prefix) =>
         new(store.Name, prefix, token => store.OpenAsync(token).AsTask());

@@ -94,6 +94,7 @@ public static class LogConsumerServiceCollectionExtensions
             };
             configure?.Invoke(options);
             options = options.ValidatedCopy();
+            provider.GetKeyedService<Inbox>(name)?.Attach(options);
             source.Registered?.CheckStart(options.Start);
             return new LogConsumerService<THandler>(provider, source.Name, name, options, source.Turns, RunAsync);
 

@@ -10,10 +10,11 @@ internal static class LibraryKeys
     public const string Elections = "_elections";
     public const string Seeded = "_seeded";
     public const string Outbox = "_outbox";
+    public const string Handled = "_handled";
     public const string Cache = "_cache";
 
     private static readonly byte[][] Prefixes = Array.ConvertAll(
-        [Locks, Elections, Seeded, Outbox, Cache], (string root) => Encoding.UTF8.GetBytes($"{root}/"));
+        [Locks, Elections, Seeded, Outbox, Handled, Cache], (string root) => Encoding.UTF8.GetBytes($"{root}/"));
 
     /// <summary>Tells whether a key with a prefix can be the library's.</summary>
     public static bool Overlaps(byte[] prefix) =>

@@ -5,6 +5,12 @@ namespace Replication.Diagnostics;
 /// <summary>Log events of consumer instances, 3739 to 3749.</summary>
 internal static partial class ConsumerEvents
 {
+    [LoggerMessage(3738, LogLevel.Warning,
+        "Consumer '{Consumer}' of log '{GroupName}' goes back from position {Committed} to {Position}, because the "
+        + "store of its inbox may have lost the effects of these records.")]
+    public static partial void ConsumerReplays(
+        this ILogger logger, string consumer, string groupName, long committed, long position);
+
     [LoggerMessage(3739, LogLevel.Information,
         "Consumer '{Consumer}' of log '{GroupName}' waits until this cluster is the log's primary.")]
     public static partial void ConsumerOnStandby(this ILogger logger, string consumer, string groupName);

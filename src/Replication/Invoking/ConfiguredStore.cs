@@ -8,6 +8,8 @@ namespace Replication.Invoking;
 /// <summary>Applies a default read level, a durability level or a session to the calls on a store.</summary>
 internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValueStore(store)
 {
+    public IKeyValueStore Inner { get; } = store;
+
     public ReadConsistency Consistency { get; init; }
 
     public WriteDurability Durability { get; init; }

@@ -177,9 +177,25 @@ public sealed class LogConsumer
         LogConsumerClaim claim, long requestedAt, Func<LogRecord, CancellationToken, ValueTask> handler,
         CancellationToken stop)
     {
+        IConsumerCheckpoint? checkpoint = null;
+        if (_options.OpenCheckpoint is { } open)
+        {
+            checkpoint = await open(_log, claim, stop).ConfigureAwait(false);
+            if (checkpoint is null)
+            {
+                return false;
+            }
+
+            if (checkpoint.Start.Position < claim.Cursor.Position)
+            {
+                _options.Logger?.ConsumerReplays(Name, _log.Name, claim.Cursor.Position, checkpoint.Start.Position);
+                claim = claim with { Cursor = checkpoint.Start };
+            }
+        }
+
         bool isAtEnd = false;
         ExceptionDispatchInfo? trimmed = null;
-        ClaimKeeper keeper = new(_log, claim, requestedAt, _options);
+        ClaimKeeper keeper = new(_log, claim, requestedAt, _options, checkpoint);
         await using (keeper.ConfigureAwait(false))
         {
             using var end = CancellationTokenSource.CreateLinkedTokenSource(stop, keeper.Ended);

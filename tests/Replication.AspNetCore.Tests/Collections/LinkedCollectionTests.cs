@@ -31,6 +31,7 @@ public sealed class LinkedCollectionTests : Applications
             () => west.AddAsync("b", 1), () => west.ReplaceAsync("a", 2, "*"), () => west.DeleteAsync("a", etag),
             () => west.UpdateAsync("a", number => number), () => west.WithExpiry(Patience).UpsertAsync("a", 2),
             () => west.WithConsistency(default).GetAsync("a"), () => east.WithConsistency(default).GetPageAsync(),
+            () => east.TransactAsync(tx => DeleteAsync(tx, east)),
         })
         {
             var error = await Assert.ThrowsAsync<KeyValueStoreException>(refused);
@@ -41,6 +42,16 @@ public sealed class LinkedCollectionTests : Applications
         Assert.True((await east.DeleteAsync("a", "*")).Succeeded);
         Assert.Equal(JsonWriteStatus.NotFound, (await east.DeleteAsync("a", "*")).Status);
         await UntilAsync(async () => await west.GetAsync("a") is null);
+
+        // The store has the same name in both clusters.
+        await Assert.ThrowsAsync<ArgumentException>(
+            () => east.TransactAsync(tx => DeleteAsync(tx, new(Store(sites[1]), "local/"))));
+
+        static async Task<JsonTransactionDecision> DeleteAsync(JsonTransaction tx, JsonCollection<int> numbers)
+        {
+            tx.Delete(numbers, "a");
+            return tx.Commit();
+        }
     }
 
     [Fact]

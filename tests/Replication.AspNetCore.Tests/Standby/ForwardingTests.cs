@@ -63,6 +63,26 @@ public sealed class ForwardingTests : Regions
     }
 
     [Fact]
+    public async Task A_transaction_in_the_standby_region_does_not_wait_for_the_copy()
+    {
+        Options += options => options.Host.ReadTimeout = 10 * Patience;
+        (WebApplication east, WebApplication west) = await StartBothAsync();
+        await Node(west).Host.Links("orders").PauseAsync("standby");
+        JsonCollection<int> numbers = new(Store(west), "n/");
+        await numbers.AddAsync("b", 1);
+
+        await numbers.TransactAsync(async tx =>
+        {
+            Assert.Null(await tx.GetAsync(numbers, "a"));
+            tx.Add(numbers, "a", (await tx.GetAsync(numbers, "b"))!.Value);
+            return tx.Commit();
+        }).WaitAsync(Patience);
+
+        Assert.Equal(1, await Store(east).GetJsonAsync<int>("n/a"));
+        Assert.Equal(2, (await numbers.GetManyAsync(["a", "b"]).WaitAsync(Patience)).Items.Count);
+    }
+
+    [Fact]
     public async Task No_write_is_lost_or_repeated_in_a_switchover_and_a_client_session_ends()
     {
         (WebApplication east, WebApplication west) = await StartBothAsync();

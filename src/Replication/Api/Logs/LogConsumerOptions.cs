@@ -52,6 +52,13 @@ public sealed class LogConsumerOptions
     /// <summary>Gets or sets the clock; null for the system's.</summary>
     public TimeProvider? TimeProvider { get; set; }
 
+    /// <summary>Gets or sets what opens the checkpoint of a claim. It returns null to claim again.</summary>
+    internal Func<IReplicatedLog, LogConsumerClaim, CancellationToken, Task<IConsumerCheckpoint?>>? OpenCheckpoint
+    {
+        get;
+        set;
+    }
+
     internal TimeProvider Time => TimeProvider ?? TimeProvider.System;
 
     internal TimeSpan Tick => CommitInterval < ClaimTimeout / 4 ? CommitInterval : ClaimTimeout / 4;

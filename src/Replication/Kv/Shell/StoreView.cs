@@ -125,7 +125,7 @@ internal readonly struct StoreView
         RequireReadable(KeyRange.Prefix(query.Index.PrefixBytes));
         EngineSnapshot state = _snapshot as EngineSnapshot ?? throw _replica.NoRevisions();
         IndexLookup lookup = new(_replica.Name, state, query, cancellationToken);
-        return Described(KeyValuePage.Take(lookup.List(positions, _past), query.Limit));
+        return Described(WithDeadlines(KeyValuePage.Take(lookup.List(positions, _past), query.Limit)));
     }
 
     public IndexListing ListIndexes()
@@ -170,6 +170,7 @@ internal readonly struct StoreView
         Position = _position,
         Node = _replica.Node,
     };
+
     private KeyValuePage WithDeadlines(KeyValuePage page) => _snapshot is EngineSnapshot state
         ? page with { Items = [.. page.Items.Select(item => StoreLinkData.WithLeaseTerm(state, item))] }
         : page;

@@ -58,6 +58,9 @@ internal sealed class CollectionCommit
         }
     }
 
+    /// <summary>Adds a write to a key of the library.</summary>
+    public void Attach(TxnOperation? operation) => _operations.AddRange(operation is null ? [] : [operation]);
+
     public void Publish(IEnumerable<(string Log, byte[] Row)> events) => _events.AddRange(events);
 
     /// <exception cref="WriteFailedException">It was rejected, or its outcome is unknown.</exception>

@@ -20,7 +20,11 @@ internal sealed record CollectionView(CollectionKeys Keys, JsonCollectionOptions
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>Opens the store for a read. Pass each partition to <see cref="Apply"/>.</summary>
-    public ValueTask<PartitionedStore> OpenForReadAsync(CancellationToken token) => Keys.OpenAsync(token);
+    public ValueTask<PartitionedStore> OpenForReadAsync(CancellationToken token)
+    {
+        TransactionLoop.RequireOutside(Keys.StoreName);
+        return Keys.OpenAsync(token);
+    }
 
     /// <summary>Gives a partition this view's level, durability and session.</summary>
     public IKeyValueStore Apply(IKeyValueStore partition)
@@ -46,7 +50,11 @@ internal sealed record CollectionView(CollectionKeys Keys, JsonCollectionOptions
     {
         if (Expiry is null && current is { } kept)
         {
-            return new(TxnOperation.Put(key, value, leaseId: kept.LeaseId), kept.ExpiresAt);
+            // A deadline that the same transaction has set has no lease yet.
+            TxnOperation keep = kept is { LeaseId: 0, ExpiresAt: { } pending }
+                ? TxnOperation.PutUntil(key, value, pending)
+                : TxnOperation.Put(key, value, leaseId: kept.LeaseId);
+            return new(keep, kept.ExpiresAt);
         }
 
         DateTimeOffset? deadline = (Expiry ?? new(Options.ExpiresAfter, null)).DeadlineAt(Time.GetUtcNow());

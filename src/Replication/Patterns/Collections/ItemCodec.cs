@@ -42,10 +42,20 @@ internal sealed class ItemCodec<T>
     {
         T read = Read(current);
         Contract.CheckReadsBack(current.Value);
-        UnknownMembers? unknown = Options.KeepUnknownMembersOnUpdate ? Contract.FindUnknown(current.Value, read) : null;
+        UnknownMembers? unknown = FindUnknown(current, read);
         T value = update(read);
-        return (value, Contract.Keep(unknown, Write(value), value, KeyOf(current)));
+        return (value, Write(value, unknown, KeyOf(current)));
     }
+
+    /// <summary>Finds the members that an update keeps. The value must be as it was read.</summary>
+    public UnknownMembers? FindUnknown(KeyValueItem current, T read) =>
+        Options.KeepUnknownMembersOnUpdate ? Contract.FindUnknown(current.Value, read) : null;
+
+    public byte[] Write(T value, UnknownMembers? unknown, string key) =>
+        Contract.Keep(unknown, Write(value), value, key);
+
+    /// <summary>Refuses to write a value that came from an item, if reading that item lost a member.</summary>
+    public void CheckReadsBack(KeyValueItem current) => Contract.CheckReadsBack(current.Value);
 
     /// <summary>Gets what replaces an item.</summary>
     /// <param name="current">The stored item.</param>

@@ -142,4 +142,10 @@ public enum JsonWriteStatus
 
     /// <summary>Another item has the same values in a unique index.</summary>
     UniqueViolation = 4,
+
+    /// <summary>A transaction's function returned <see cref="JsonTransaction.Abort"/>.</summary>
+    Aborted = 5,
+
+    /// <summary>An <see cref="Inbox"/> has already committed a transaction for the event.</summary>
+    AlreadyHandled = 6,
 }

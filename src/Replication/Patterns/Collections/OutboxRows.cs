@@ -147,7 +147,8 @@ internal static class OutboxRows
     // Escaping leaves only ASCII, without slashes or braces.
     public static string PrefixOf(string log) => $"{LibraryKeys.Outbox}/{Uri.EscapeDataString(log)}/";
 
-    private static int TagOf(string store) => PartitionName.TryParse(store, out PartitionName name)
+    /// <summary>Gets a tag that selects the partition of a group's name.</summary>
+    public static int TagOf(string store) => PartitionName.TryParse(store, out PartitionName name)
         ? Tags.GetOrAdd((name.Index, name.Count), static partition => Enumerable.Range(0, int.MaxValue)
             .First(tag => PartitionKey.PartitionOf($"{tag}", partition.Count) == partition.Index))
         : 0;

@@ -8,14 +8,17 @@ internal sealed class ClaimKeeper : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly IReplicatedLog _log;
     private readonly ConsumerState _state;
+    private readonly IConsumerCheckpoint? _checkpoint;
     private readonly TimeProvider _time;
     private readonly long _requestedAt;
     private readonly CancellationTokenSource _ended;
     private readonly Task _committing;
 
-    public ClaimKeeper(IReplicatedLog log, LogConsumerClaim claim, long requestedAt, LogConsumerOptions options)
+    public ClaimKeeper(
+        IReplicatedLog log, LogConsumerClaim claim, long requestedAt, LogConsumerOptions options,
+        IConsumerCheckpoint? checkpoint = null)
     {
-        (_log, _time, _requestedAt) = (log, options.Time, requestedAt);
+        (_log, _time, _requestedAt, _checkpoint) = (log, options.Time, requestedAt, checkpoint);
         _state = new(claim, options.ClaimTimeout, TimeSpan.Zero);
         _ended = new(_state.TimeLeft(Now), _time);
         _committing = KeepAsync(options.Tick);
@@ -99,7 +102,8 @@ internal sealed class ClaimKeeper : IAsyncDisposable
             bool isAccepted;
             try
             {
-                isAccepted = await _log.CommitConsumerAsync(_state.Claim, cursor, release, token).ConfigureAwait(false);
+                isAccepted = (_checkpoint is null || await _checkpoint.SaveAsync(cursor, token).ConfigureAwait(false))
+                    && await _log.CommitConsumerAsync(_state.Claim, cursor, release, token).ConfigureAwait(false);
             }
             catch (Exception error) when (error is not Errors.NotPrimaryException && backoff.ShouldRetry(error))
             {

@@ -12,9 +12,11 @@ internal static class ReportKeys
     private static readonly byte[] Outbox = Encoding.UTF8.GetBytes($"{LibraryKeys.Outbox}/");
 
     /// <summary>Tells whether a change is never imported. The holder of a lost lock no longer has it, and the relay's
-    /// delete or mark would drop an event before the target has published it.</summary>
+    /// delete or mark would drop an event before the target has published it. A consumer's position
+    /// would claim effects that the import has skipped.</summary>
     public static bool IsInternal(ReadOnlySpan<byte> key, bool isDelete) =>
-        KeyOwnership.IsLockKey(key) || (isDelete && key.StartsWith(Outbox)) || SentMark.IsMark(key);
+        KeyOwnership.IsLockKey(key) || (isDelete && key.StartsWith(Outbox)) || SentMark.IsMark(key)
+        || InboxKeys.IsPosition(key);
 
     /// <summary>Gets where the key of an outbox row has its revision; 0 for any other key.</summary>
     public static int StampOf(ReadOnlySpan<byte> key) => key.StartsWith(Outbox) ? OutboxRows.StampOffsetOf(key) : 0;

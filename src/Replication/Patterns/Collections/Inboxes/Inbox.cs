@@ -1,0 +1,142 @@
+using Replication.Kv;
+using Replication.Log;
+using Replication.Log.Machine;
+using Replication.Partitioning;
+using Replication.Patterns.Collections;
+
+namespace Replication;
+
+/// <summary>Makes the effects of a consumer on the collections of one store happen once for each event. Thread-safe.
+/// </summary>
+/// <remarks>It records each event in the transaction of its effects. Its consumer also keeps its position in the store,
+/// and so goes back to the events whose effects a failover or a restore has lost.</remarks>
+public sealed class Inbox
+{
+    private readonly string _storeName;
+    private readonly Func<CancellationToken, ValueTask<PartitionedStore>> _open;
+    private readonly InboxLeases _leases;
+
+    /// <summary>Creates a handle, without calling the store.</summary>
+    /// <param name="store">The store of the effects.</param>
+    /// <param name="consumer">The consumer's name. Each name handles an event once.</param>
+    /// <param name="retention">How long at least an event is remembered: 1 s to 300 days, and 7 days by default.
+    /// </param>
+    public Inbox(IKeyValueStore store, string consumer, TimeSpan? retention = null)
+        : this(
+            new PartitionedStore((store ?? throw new ArgumentNullException(nameof(store))).Name, [store]), consumer,
+            retention)
+    {
+    }
+
+    /// <inheritdoc cref="Inbox(IKeyValueStore, string, TimeSpan?)"/>
+    public Inbox(PartitionedStore store, string consumer, TimeSpan? retention = null)
+        : this((store ?? throw new ArgumentNullException(nameof(store))).Name, _ => new(store), consumer, retention)
+    {
+    }
+
+    internal Inbox(
+        string storeName, Func<CancellationToken, ValueTask<PartitionedStore>> open, string consumer,
+        TimeSpan? retention) =>
+        (_storeName, _open, Consumer, _leases) = (storeName, open, LogControl.CheckName(consumer), new(retention));
+
+    /// <summary>Gets the name of the consumer.</summary>
+    public string Consumer { get; }
+
+    /// <summary>Gets whether a consumer keeps its position here.</summary>
+    internal bool HasConsumer { get; private set; }
+
+    /// <summary>Creates the consumer whose handler uses this inbox. <c>AddInbox</c> does this for you.</summary>
+    public LogConsumer CreateConsumer(IReplicatedLog log, LogConsumerOptions? options = null) =>
+        log.CreateConsumer(Consumer, Attach((options ?? new()).ValidatedCopy()));
+
+    /// <inheritdoc cref="CreateConsumer(IReplicatedLog, LogConsumerOptions?)"/>
+    public PartitionedConsumer CreateConsumer(PartitionedLog log, LogConsumerOptions? options = null)
+    {
+        ArgumentNullException.ThrowIfNull(log);
+        return log.CreateConsumer(Consumer, Attach((options ?? new()).ValidatedCopy()));
+    }
+
+    /// <summary>Runs a transaction for an event, unless one has committed for it. The result is then
+    /// <see cref="JsonWriteStatus.AlreadyHandled"/>.</summary>
+    /// <param name="record">The event. Its <c>event-id</c> header identifies it, or else its cursor.</param>
+    /// <param name="function">Writes the effects. It runs again after a conflict.</param>
+    /// <param name="cancellationToken">Cancels the reads, and ends the wait for the commit without undoing it.</param>
+    /// <exception cref="WriteFailedException">The commit was rejected, or its outcome is unknown. Retrying is safe.
+    /// </exception>
+    /// <exception cref="InvalidOperationException">The store has partitions, so the call needs a tag.</exception>
+    public Task<JsonTransactionResult> TransactAsync(
+        LogRecord record, Func<JsonTransaction, Task<JsonTransactionDecision>> function,
+        CancellationToken cancellationToken = default) =>
+        RunAsync(record, null, function, cancellationToken);
+
+    /// <summary>Runs a transaction for an event in one partition, unless one has committed for it there.</summary>
+    /// <param name="record">The event. Its <c>event-id</c> header identifies it, or else its cursor.</param>
+    /// <param name="tag">The tag of the items, or the prefix and id of the only one. It must follow from the event
+    /// alone, so that a second delivery finds the record of the first.</param>
+    /// <param name="function">Writes the effects. It runs again after a conflict.</param>
+    /// <param name="cancellationToken">Cancels the reads, and ends the wait for the commit without undoing it.</param>
+    public Task<JsonTransactionResult> TransactAsync(
+        LogRecord record, string tag, Func<JsonTransaction, Task<JsonTransactionDecision>> function,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(tag);
+        return RunAsync(record, tag, function, cancellationToken);
+    }
+
+    internal LogConsumerOptions Attach(LogConsumerOptions options)
+    {
+        HasConsumer = true;
+        options.OpenCheckpoint = async (log, claim, token) => await InboxCheckpoint.OpenAsync(
+            await _open(token).ConfigureAwait(false), log, claim, options, token).ConfigureAwait(false);
+        return options;
+    }
+
+    private async Task<JsonTransactionResult> RunAsync(
+        LogRecord record, string? tag, Func<JsonTransaction, Task<JsonTransactionDecision>> function,
+        CancellationToken token)
+    {
+        ArgumentNullException.ThrowIfNull(function);
+        PartitionedStore store = await _open(token).ConfigureAwait(false);
+        if (tag is null && store.Partitions.Count > 1)
+        {
+            throw new InvalidOperationException(
+                $"Store '{_storeName}' has partitions, and the inbox must know that of the event's effects. Pass the "
+                + "{tag} of their ids after the record.");
+        }
+
+        IKeyValueStore partition = tag is null ? store.Partitions[0] : store.PartitionFor(tag);
+        string name = InboxKeys.OfEvent(partition.Name, Consumer, record);
+        byte[] key = ValueFormats.Encode(name);
+        long lease = 0;
+        try
+        {
+            return await TransactAsync().ConfigureAwait(false);
+        }
+        catch (KeyValueStoreException error) when (error.Error == StoreError.LeaseNotFound && lease != 0)
+        {
+            // A failover has lost the lease, and nothing was written.
+            _leases.Forget(partition, lease);
+            return await TransactAsync().ConfigureAwait(false);
+        }
+
+        Task<JsonTransactionResult> TransactAsync() => store.TransactAsync(HandleAsync, token);
+
+        async Task<JsonTransactionDecision> HandleAsync(JsonTransaction transaction)
+        {
+            transaction.Snapshot.Require(_storeName, tag ?? name, key);
+            if ((await transaction.Snapshot.ReadAsync(name, key).ConfigureAwait(false)).Item is not null)
+            {
+                return new(transaction, JsonWriteStatus.AlreadyHandled, null);
+            }
+
+            JsonTransactionDecision decision = await function(transaction).ConfigureAwait(false);
+            if (decision is { Status: JsonWriteStatus.Succeeded })
+            {
+                lease = await _leases.TakeAsync(partition, token).ConfigureAwait(false);
+                decision.Attachment = TxnOperation.Put(key, "", leaseId: lease);
+            }
+
+            return decision;
+        }
+    }
+}

@@ -1,0 +1,136 @@
+using Replication.Kv;
+using Replication.Patterns.Collections;
+using Replication.Values;
+
+namespace Replication;
+
+/// <summary>One run of a transaction's function. It reads one state of a store, and collects writes to its
+/// collections. Thread-safe, and valid until the function returns.</summary>
+/// <remarks>Each method throws <see cref="ArgumentException"/> for an item of another store or partition. If a write
+/// finds its item present or absent against its expectation, the transaction's result says so and nothing is written.
+/// </remarks>
+public sealed class JsonTransaction
+{
+    private readonly Lock _gate = new();
+    private readonly Dictionary<string, TransactionItem> _items = [];
+    private readonly Dictionary<string, UnknownMembers?> _unknown = [];
+    private readonly List<(string Log, byte[] Row)> _events = [];
+    private volatile bool _isClosed;
+
+    internal JsonTransaction(TransactionSnapshot snapshot) => Snapshot = snapshot;
+
+    internal TransactionSnapshot Snapshot { get; }
+
+    internal TransactionMembers Members { get; } = new();
+
+    internal bool IsClosed => _isClosed;
+
+    /// <summary>Reads an item, as this transaction's writes have left it. Returns null if there is none.</summary>
+    /// <remarks>An item that this transaction has written has no valid ETag yet. The result has that.</remarks>
+    /// <exception cref="System.Text.Json.JsonException">The stored value does not match the type.</exception>
+    public async Task<JsonItem<T>?> GetAsync<T>(JsonCollection<T> collection, string id)
+    {
+        TransactionItem item;
+        lock (_gate)
+        {
+            item = Enlist(collection, id);
+        }
+
+        ItemRead read = await Snapshot.ReadAsync(item.Name, item.Key).ConfigureAwait(false);
+        lock (_gate)
+        {
+            if (item.Apply(read.Item).Item is not { } current)
+            {
+                return null;
+            }
+
+            JsonItem<T> result = collection.Mapper.ItemOf(current, read.Facts);
+            _unknown[item.Name] = collection.Codec.FindUnknown(current, result.Value);
+            return result;
+        }
+    }
+
+    /// <summary>Adds an item with events. The id must not exist.</summary>
+    public void Add<T>(JsonCollection<T> collection, string id, T value, params IEnumerable<OutboxEvent> events) =>
+        Put(collection, id, value, mustExist: false, events);
+
+    /// <summary>Replaces an existing item, with events. It keeps its expiry. If this transaction has read it, it also
+    /// keeps the members that the type does not know, as in <c>UpdateAsync</c>.</summary>
+    public void Replace<T>(JsonCollection<T> collection, string id, T value, params IEnumerable<OutboxEvent> events) =>
+        Put(collection, id, value, mustExist: true, events);
+
+    /// <summary>Adds an item as <see cref="Add"/> does, or replaces it as <see cref="Replace"/> does.</summary>
+    public void Upsert<T>(JsonCollection<T> collection, string id, T value, params IEnumerable<OutboxEvent> events) =>
+        Put(collection, id, value, mustExist: null, events);
+
+    /// <summary>Deletes an existing item, with events.</summary>
+    public void Delete<T>(JsonCollection<T> collection, string id, params IEnumerable<OutboxEvent> events)
+    {
+        lock (_gate)
+        {
+            TransactionItem item = Enlist(collection, id);
+            _events.AddRange(collection.RowsOf(id, events));
+            item.Add(new(collection.View, MustExist: true, null));
+            _unknown.Remove(item.Name);
+        }
+    }
+
+    /// <summary>Gets the value that the function returns to commit its writes.</summary>
+    public JsonTransactionDecision Commit() => new(this, JsonWriteStatus.Succeeded, null);
+
+    /// <summary>Gets the value that the function returns to write nothing.</summary>
+    /// <param name="reason">Becomes the result's <see cref="JsonTransactionResult.Reason"/>.</param>
+    public JsonTransactionDecision Abort(string? reason = null) => new(this, JsonWriteStatus.Aborted, reason);
+
+    /// <summary>Refuses further calls, and returns what the function has written.</summary>
+    internal (TransactionItem[] Items, (string Log, byte[] Row)[] Events) Close()
+    {
+        lock (_gate)
+        {
+            _isClosed = true;
+            return ([.. _items.Values.Where(item => item.IsWritten)], [.. _events]);
+        }
+    }
+
+    // The value is serialized at once, because the function may change it afterwards.
+    private void Put<T>(
+        JsonCollection<T> collection, string id, T value, bool? mustExist, IEnumerable<OutboxEvent> events)
+    {
+        lock (_gate)
+        {
+            TransactionItem item = Enlist(collection, id);
+            ItemCodec<T> codec = collection.Codec;
+            bool wasRead = _unknown.TryGetValue(item.Name, out UnknownMembers? unknown);
+            byte[] json = codec.Write(value, unknown, item.Name);
+            _events.AddRange(collection.RowsOf(id, events));
+            item.Add(new(collection.View, mustExist, current => current is { } stored ? Replace(stored) : json));
+
+            byte[] Replace(KeyValueItem stored)
+            {
+                if (!wasRead)
+                {
+                    return codec.Replace(stored, value, json, wasRead);
+                }
+
+                codec.CheckReadsBack(stored);
+                return json;
+            }
+        }
+    }
+
+    private TransactionItem Enlist<T>(JsonCollection<T> collection, string id)
+    {
+        ArgumentNullException.ThrowIfNull(collection);
+        if (_isClosed)
+        {
+            throw new InvalidOperationException(
+                "The transaction has ended. Use it only inside its function, and await every read there.");
+        }
+
+        byte[] key = collection.Keys.KeyOf(id);
+        string name = collection.Keys.Prefix + id;
+        Snapshot.Require(collection.Keys.StoreName, name, key);
+        Members.Add(collection.View, key);
+        return _items.TryGetValue(name, out TransactionItem? item) ? item : _items[name] = new(name, key);
+    }
+}

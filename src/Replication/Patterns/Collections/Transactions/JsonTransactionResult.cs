@@ -1,0 +1,58 @@
+using Replication.Kv;
+
+namespace Replication;
+
+/// <summary>What a transaction's function returns: <see cref="JsonTransaction.Commit"/> or
+/// <see cref="JsonTransaction.Abort"/>.</summary>
+public sealed class JsonTransactionDecision
+{
+    internal JsonTransactionDecision(JsonTransaction transaction, JsonWriteStatus status, string? reason) =>
+        (Transaction, Status, Reason) = (transaction, status, reason);
+
+    internal JsonTransaction Transaction { get; }
+
+    internal JsonWriteStatus Status { get; }
+
+    internal string? Reason { get; }
+
+    /// <summary>Gets or sets a write of the library that commits with the items.</summary>
+    internal TxnOperation? Attachment { get; set; }
+}
+
+/// <summary>The outcome of a transaction on collections.</summary>
+public sealed class JsonTransactionResult
+{
+    /// <summary>Gets whether the transaction took effect, or why not.</summary>
+    public required JsonWriteStatus Status { get; init; }
+
+    /// <summary>Gets whether all its writes and events were committed. Otherwise nothing changed.</summary>
+    public bool Succeeded => Status == JsonWriteStatus.Succeeded;
+
+    /// <summary>Gets the reason that the function gave to <see cref="JsonTransaction.Abort"/>; otherwise null.
+    /// </summary>
+    public string? Reason { get; init; }
+
+    /// <summary>Gets the prefix and id of the item that already exists or was not found; otherwise null.</summary>
+    public string? Key { get; init; }
+
+    /// <inheritdoc cref="JsonWriteResult{T}.IndexName"/>
+    public string? IndexName { get; init; }
+
+    /// <inheritdoc cref="TransactionResult.Durability"/>
+    public WriteDurability Durability { get; init; }
+
+    /// <summary>Gets a token with which a session read sees what the transaction wrote or read.</summary>
+    public SessionToken SessionToken { get; init; } = SessionToken.Empty;
+
+    internal IReadOnlyDictionary<string, string>? ETags { get; init; }
+
+    /// <summary>Gets the new ETag of an item; null unless the transaction has committed a value for it.</summary>
+    public string? ETagOf<T>(JsonCollection<T> collection, string id)
+    {
+        ArgumentNullException.ThrowIfNull(collection);
+        return ETags?.GetValueOrDefault(collection.Keys.Prefix + id);
+    }
+
+    /// <summary>Returns the status.</summary>
+    public override string ToString() => Status.ToString();
+}

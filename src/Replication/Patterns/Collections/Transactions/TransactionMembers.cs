@@ -1,0 +1,80 @@
+using Replication.Invoking;
+using Replication.Kv;
+using Replication.Kv.History;
+
+namespace Replication.Patterns.Collections;
+
+/// <summary>The collections that a transaction has used. It runs on the handle that started it, and must still honor
+/// their durability levels and sessions, also those of the store views on which they were built.</summary>
+internal sealed class TransactionMembers
+{
+    private readonly Dictionary<CollectionView, byte[]> _keys = [];
+    private readonly Dictionary<CollectionView, IKeyValueStore> _handles = [];
+
+    public IEnumerable<StoreSession> Sessions =>
+        _handles.Values.SelectMany(ViewsOf).Select(view => view.Session()).OfType<StoreSession>().Distinct();
+
+    public void Add(CollectionView collection, byte[] key) => _keys.TryAdd(collection, key);
+
+    /// <summary>Explains the store's refusal of a merged key; null if it is unknown which collection has one.</summary>
+    public KeyValueStoreException? NotMergeable() =>
+        _keys.Keys.DistinctBy(view => view.Keys.Prefix).ToArray() is [var only] ? only.NotMergeable() : null;
+
+    /// <summary>Finds the collections' own handles, and checks that they lead to the transaction's store.</summary>
+    public async Task OpenAsync(IKeyValueStore partition, StorePosition position, CancellationToken token)
+    {
+        foreach ((CollectionView collection, byte[] key) in _keys)
+        {
+            IKeyValueStore own = (await collection.Keys.OpenAsync(token).ConfigureAwait(false)).PartitionFor(key);
+            _handles[collection] = collection.Apply(own);
+            if (RootOf(own) == RootOf(partition))
+            {
+                continue;
+            }
+
+            // Two clusters can have stores of the same name.
+            KeyValueReadResult read =
+                await RootOf(own).GetAsync(key, ReadConsistency.ConsistentPrefix, token).ConfigureAwait(false);
+            if (read.Position.HistoryId != 0
+                && HistoryIds.LineageOf(read.Position.HistoryId) != HistoryIds.LineageOf(position.HistoryId))
+            {
+                throw new ArgumentException(
+                    $"Collection '{collection.Keys.Prefix}' is in another cluster's store '{own.Name}' than the "
+                    + "transaction. A transaction cannot span clusters.");
+            }
+        }
+    }
+
+    /// <summary>Gets the handle that commits the writes of some collections.</summary>
+    public IKeyValueStore Configure(IKeyValueStore partition, IEnumerable<CollectionView> writers)
+    {
+        WriteDurability[] levels =
+        [
+            .. writers.Distinct().Select(writer => _handles[writer]).Append(partition)
+                .Select(handle => ViewsOf(handle).Select(view => view.Durability).FirstOrDefault(IsRaised))
+                .Where(IsRaised).DistinctBy(level => level.ToString()),
+        ];
+        if (levels.Length > 1)
+        {
+            throw new ArgumentException(
+                $"The transaction's collections need the durability levels '{levels[0]}' and '{levels[1]}', but a "
+                + "commit has one. Give them the same level, in their options or with WithDurability.");
+        }
+
+        return Sessions.Aggregate(
+            levels is [var level] ? partition.WithDurability(level) : partition, KeyValueViewExtensions.WithSession);
+    }
+
+    private static bool IsRaised(WriteDurability level) => level != WriteDurability.Quorum;
+
+    private static IKeyValueStore RootOf(IKeyValueStore handle) => ViewsOf(handle).LastOrDefault()?.Inner ?? handle;
+
+    // The outermost comes first.
+    private static IEnumerable<ConfiguredStore> ViewsOf(IKeyValueStore handle)
+    {
+        for (; handle is ConfiguredStore view; handle = view.Inner)
+        {
+            yield return view;
+        }
+    }
+}

@@ -1,0 +1,159 @@
+using System.Collections.Concurrent;
+using Replication.Errors;
+using Replication.Hosting;
+using Replication.Primitives;
+using Replication.Testing.Checkers;
+using Replication.Testing.Checkers.Transactions;
+using Replication.Testing.Histories;
+using Xunit.Abstractions;
+
+namespace Replication.Tests.Collections;
+
+/// <summary>Checks the history of transactions on collections, while leaders are cut off, crash and restart.</summary>
+public sealed class TransactionFaultTests(ITestOutputHelper output)
+{
+    private const int Clients = 6;
+    private const int ActiveKeys = 4;
+    private const int CommitsPerPhase = 150;
+
+    private readonly List<HistoryEvent> _history = [];
+    private readonly ConcurrentDictionary<int, IKeyValueStore> _stores = [];
+    private int _commits;
+    private int _elements;
+    private volatile bool _isDone;
+
+    [Fact]
+    public async Task Transactions_are_strictly_serializable_under_faults()
+    {
+        int rounds = int.TryParse(Environment.GetEnvironmentVariable("FAULT_ROUNDS"), out int more) ? more : 1;
+        await using TestCluster cluster = await TestCluster.StartAsync(options =>
+            (options.WriteTimeout, options.ReadTimeout) = (TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1)));
+        cluster.Hosts.ToList().ForEach(Use);
+        Task clients = Task.WhenAll(Enumerable.Range(0, Clients).Select(id => Task.Run(() => RunClientAsync(id))));
+        try
+        {
+            for (int round = 0; round < rounds; round++)
+            {
+                await ProgressAsync();
+                cluster.Network.Isolate((await cluster.LeaderAsync()).NodeId);
+                await ProgressAsync();
+                cluster.Network.Heal();
+
+                int leader = (await cluster.LeaderAsync()).NodeId.Value;
+                cluster.Disks[leader] = await cluster.CutPowerAsync(leader);
+                await ProgressAsync();
+                Use(await cluster.StartNodeAsync(leader));
+
+                ReplicaHost follower = await cluster.FollowerAsync();
+                await cluster.StopNodeAsync(follower);
+                Use(await cluster.StartNodeAsync(follower.NodeId.Value));
+            }
+
+            await ProgressAsync();
+        }
+        finally
+        {
+            _isDone = true;
+            await clients;
+        }
+
+        Verdict verdict = TransactionCheck.ListAppend(History.FromEvents(_history)).Verdict;
+        output.WriteLine($"{string.Join(", ", _history.CountBy(each => each.Type))}: {verdict}");
+        Assert.True(verdict.Validity == Validity.Valid, verdict.ToString());
+
+        void Use(ReplicaHost host) => _stores[host.NodeId.Value] = host.OpenStore(TestCluster.Store);
+
+        Task ProgressAsync()
+        {
+            int goal = Volatile.Read(ref _commits) + CommitsPerPhase;
+            return Wait.UntilAsync(() => Volatile.Read(ref _commits) >= goal || clients.IsFaulted);
+        }
+    }
+
+    private static HistoryValue StepOf(string kind, int key, HistoryValue value) =>
+        HistoryValue.FromList(HistoryValue.FromText(kind), key, value);
+
+    private static async Task<HistoryValue> RunStepAsync(
+        JsonTransaction tx, JsonCollection<int[]> lists, int key, int? element)
+    {
+        int[]? list = (await tx.GetAsync(lists, $"{key}"))?.Value;
+        if (element is not int added)
+        {
+            return StepOf("r", key, HistoryValue.FromList([.. (list ?? []).Select(each => (HistoryValue)each)]));
+        }
+
+        tx.Upsert(lists, $"{key}", [.. list ?? [], added]);
+        return StepOf("append", key, added);
+    }
+
+    private async Task RunClientAsync(int client)
+    {
+        Random random = new(client);
+        for (int process = client; !_isDone; await Task.Delay(1))
+        {
+            // The keys move on, so that lists stay short and many reads find no item.
+            int first = Volatile.Read(ref _commits) / 4;
+            bool writes = random.Next(3) > 0;
+            (int Key, int? Element)[] steps =
+            [
+                .. Enumerable.Range(0, random.Next(2, 5)).Select(_ => (
+                    first + random.Next(ActiveKeys),
+                    writes && random.Next(2) == 0 ? Interlocked.Increment(ref _elements) : (int?)null)),
+            ];
+            if (await RunAsync(process, _stores[1 + (client % 3)], steps) == HistoryEventType.Info)
+            {
+                process += Clients;
+            }
+        }
+    }
+
+    private async Task<HistoryEventType> RunAsync(int process, IKeyValueStore store, (int Key, int? Element)[] steps)
+    {
+        // The collections' own level must not weaken a transaction.
+        JsonCollectionOptions options = new() { Consistency = Replication.Kv.ReadConsistency.Eventual };
+        JsonCollection<int[]>[] lists = [new(store, "even/", options), new(store, "odd/", options)];
+        HistoryValue[] planned = Array.ConvertAll(steps, step =>
+            step.Element is int added ? StepOf("append", step.Key, added) : StepOf("r", step.Key, default));
+        HistoryValue[] seen = [.. planned];
+        Record(HistoryEventType.Invoke, planned);
+        try
+        {
+            JsonTransactionResult result = await lists[0].TransactAsync(
+                async tx =>
+                {
+                    foreach ((int at, (int key, int? element)) in steps.Index())
+                    {
+                        seen[at] = await RunStepAsync(tx, lists[key % 2], key, element);
+                    }
+
+                    return tx.Commit();
+                },
+                TimeSpan.FromSeconds(1));
+            Assert.True(result.Succeeded);
+            Interlocked.Increment(ref _commits);
+            return Record(HistoryEventType.Ok, seen);
+        }
+        catch (Exception error) when (error is ReplicationException or ObjectDisposedException)
+        {
+            bool isUnknown = error is WriteFailedException { Outcome: WriteOutcome.Indeterminate };
+            return Record(isUnknown ? HistoryEventType.Info : HistoryEventType.Fail, planned);
+        }
+
+        HistoryEventType Record(HistoryEventType type, HistoryValue[] value)
+        {
+            lock (_history)
+            {
+                _history.Add(new()
+                {
+                    Index = _history.Count,
+                    Type = type,
+                    Process = process,
+                    F = "txn",
+                    Value = HistoryValue.FromList(value),
+                });
+            }
+
+            return type;
+        }
+    }
+}
