@@ -98,6 +98,7 @@ public sealed class GatewayServer : IAsyncDisposable
             .Add(new GatewayKeyValueService(api, _time, _logger))
             .Add(new GatewayMembershipService(api))
             .Add(new GatewayHistoryService())
+            .Add(new GatewayLeaseService())
             .Add(new GatewayExplainService(api));
         TlsSettings tls = new(() => _certificates.Current, _time, _logger);
         _listener = new GrpcListener(

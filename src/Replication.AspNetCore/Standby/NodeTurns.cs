@@ -12,6 +12,8 @@ internal sealed class NodeTurns(ReplicationNode node) : IWorkTurns
 
     public bool IsStarted => node.IsStarted;
 
+    public Task WaitForStartAsync(CancellationToken stop) => node.WaitForStartAsync(stop);
+
     public bool IsStandby(string group) =>
         node.Role is { Role: GeoRole.Standby or GeoRole.Fenced } && !node.IsExcluded(group);
 

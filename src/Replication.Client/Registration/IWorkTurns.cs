@@ -8,6 +8,8 @@ internal interface IWorkTurns
     /// <summary>Gets whether the node has started. A client always has.</summary>
     bool IsStarted { get; }
 
+    Task WaitForStartAsync(CancellationToken stop);
+
     /// <summary>Tells whether the other cluster writes a group.</summary>
     bool IsStandby(string group);
 
@@ -35,6 +37,8 @@ internal static class WorkTurns
     private sealed class Unlimited : IWorkTurns
     {
         public bool IsStarted => true;
+
+        public Task WaitForStartAsync(CancellationToken stop) => Task.CompletedTask;
 
         public bool IsStandby(string group) => false;
 

@@ -38,6 +38,7 @@ internal sealed class StartCheck(string name, IWorkTurns turns, Func<Cancellatio
 
     public async Task AttemptAsync(CancellationToken token)
     {
+        await turns.WaitForStartAsync(token).ConfigureAwait(false);
         try
         {
             _refusal = await findRefusal(token).ConfigureAwait(false);

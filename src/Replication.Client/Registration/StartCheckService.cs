@@ -8,13 +8,14 @@ namespace Replication.Stores;
 /// <summary>Fails the start if a <see cref="StartCheck"/> refuses it. Checks that take longer continue in the
 /// background, where a refusal is logged and keeps a node from becoming ready.</summary>
 internal sealed class StartCheckService(IEnumerable<StartCheck> checks, ILoggerFactory? loggers = null)
-    : IHostedService, IDisposable
+    : IHostedLifecycleService, IDisposable
 {
     private static readonly RetrySchedule Pauses = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(5));
 
     private readonly StartCheck[] _checks = [.. checks];
     private readonly ILogger _logger = loggers?.CreateLogger("Replication.Injection") ?? NullLogger.Instance;
     private readonly CancellationTokenSource _stop = new();
+    private Task[] _first = [];
     private Task _loops = Task.CompletedTask;
     private Task? _whenCurrent;
 
@@ -33,14 +34,19 @@ internal sealed class StartCheckService(IEnumerable<StartCheck> checks, ILoggerF
         services.AddSingleton(create);
     }
 
-    public async Task StartAsync(CancellationToken cancellationToken)
+    // Some checks create a store, for which other hosted services may wait in their start.
+    public Task StartingAsync(CancellationToken cancellationToken)
     {
         CancellationToken stop = _stop.Token;
-        Task[] first = Array.ConvertAll(_checks, check => Task.Run(() => check.AttemptAsync(stop), stop));
-        _loops = Task.WhenAll(_checks.Zip(first, (check, attempt) => RepeatAsync(check, attempt, stop)));
+        _first = Array.ConvertAll(_checks, check => Task.Run(() => check.AttemptAsync(stop), stop));
+        _loops = Task.WhenAll(_checks.Zip(_first, (check, attempt) => RepeatAsync(check, attempt, stop)));
+        return Task.CompletedTask;
+    }
 
+    public async Task StartAsync(CancellationToken cancellationToken)
+    {
         // A node that waits for its bootstrap must answer health probes meanwhile.
-        await Task.WhenAll(first.Where((_, index) => _checks[index].IsClusterStarted))
+        await Task.WhenAll(_first.Where((_, index) => _checks[index].IsClusterStarted))
             .WaitAsync(StartWait, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (_checks.Select(check => check.Refusal).OfType<string>().Distinct().ToArray() is [_, ..] refusals)
         {
@@ -48,6 +54,12 @@ internal sealed class StartCheckService(IEnumerable<StartCheck> checks, ILoggerF
             throw new InvalidOperationException(string.Join(Environment.NewLine, refusals));
         }
     }
+
+    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public async Task StopAsync(CancellationToken cancellationToken)
     {

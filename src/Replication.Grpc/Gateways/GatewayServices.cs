@@ -108,6 +108,17 @@ internal sealed class GatewayHistoryService : History.HistoryBase
     public override Task WatchMany(
         IAsyncStreamReader<WatchCommands> requestStream, IServerStreamWriter<WatchEvents> responseStream,
         ServerCallContext context) => throw GatewayApi.ReadOnly();
+
+    public override Task ReadChanges(
+        ChangesRequest request, IServerStreamWriter<ChangesResponse> responseStream, ServerCallContext context) =>
+        throw GatewayApi.ReadOnly();
+}
+
+/// <summary>Tells clients that a gateway has no leases, and so no locks.</summary>
+internal sealed class GatewayLeaseService : Leases.LeasesBase
+{
+    public override Task<LeaseResponse> Grant(GrantLeaseRequest request, ServerCallContext context) =>
+        throw GatewayApi.ReadOnly();
 }
 
 /// <summary>Serves <c>replication.v1.Gateway</c>.</summary>
