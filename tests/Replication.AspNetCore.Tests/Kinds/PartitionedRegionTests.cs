@@ -1,0 +1,46 @@
+using Microsoft.AspNetCore.Builder;
+using Replication.AspNetCore.Tests.Standby;
+using Replication.Coordination;
+using Replication.Partitioning;
+
+namespace Replication.AspNetCore.Tests.Kinds;
+
+public sealed class PartitionedRegionTests : Regions
+{
+    [Theory]
+    [InlineData(East)]
+    [InlineData(West)]
+    public async Task A_deploy_that_declares_partitions_can_reach_either_region_first(string first)
+    {
+        (WebApplication east, WebApplication west) = await StartBothAsync();
+        Program = node => node.AddPartitionedStore("shop", 2).Services
+            .AddSingletonJob<Worker>("shop").AddSeedJob<Seeder>("shop");
+
+        foreach (string region in first == East ? (string[])[East, West] : [West, East])
+        {
+            await (region == East ? east : west).StopAsync();
+            WebApplication deployed = await StartRegionAsync(region);
+            await ReadyAsync(deployed);
+            (east, west) = region == East ? (deployed, west) : (east, deployed);
+        }
+
+        await SeenAsync("east works");
+        await Get<PartitionedStore>(east).PutStringAsync("k", "v");
+        await CopiedAsync(west, "shop#0/2", "shop#1/2");
+        await StandbyOf(west).SwitchoverAsync();
+
+        await SeenAsync("west works");
+        await ReadyAsync(west);
+        Assert.Equal("v", await Get<PartitionedStore>(west).GetStringAsync("k"));
+        Assert.Equal(["east seeds"], Seen.Where(line => line.Contains("seeds")));
+    }
+
+    private sealed class Worker(Region region) : ISingletonJob
+    {
+        public Task RunAsync(LockHandle held, CancellationToken cancellationToken)
+        {
+            region.Note("works");
+            return Task.CompletedTask;
+        }
+    }
+}
