@@ -43,4 +43,7 @@ public enum GatewayCoverageStatus
 
     /// <summary>Its source did not respond in time.</summary>
     TimedOut = 4,
+
+    /// <summary>It was read at the requested level, but its source skips or may hide keys.</summary>
+    Filtered = 5,
 }

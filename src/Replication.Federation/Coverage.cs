@@ -13,7 +13,7 @@ public sealed class CoverageMap : ReadOnlyCollection<CoverageEntry>
     {
     }
 
-    /// <summary>Gets whether every range was read at a requested level.</summary>
+    /// <summary>Gets whether every range was read in full, at a requested level.</summary>
     public bool IsComplete => Items.All(entry => entry.Status == CoverageStatus.Ok);
 
     /// <summary>Gets the merged session tokens of the stores that responded.</summary>
@@ -94,4 +94,8 @@ public enum CoverageStatus
 
     /// <summary>No permitted source has the level or the scan direction.</summary>
     Unsupported = 5,
+
+    /// <summary>It was read at a requested level, but its source skips or may hide keys, as it was set up to do.
+    /// This fails no read, whatever <see cref="PartialResults"/> says.</summary>
+    Filtered = 6,
 }

@@ -16,6 +16,7 @@ internal sealed class PlainReader(FederatedReader reader, Principal? principal) 
                 + "Read at a timestamp or revision, or choose another level.");
         }
 
+        string? omission = page.Coverage.FirstOrDefault(entry => entry.Status == CoverageStatus.Filtered)?.Reason;
         return new()
         {
             Items = page.Items,
@@ -23,6 +24,8 @@ internal sealed class PlainReader(FederatedReader reader, Principal? principal) 
             HasMore = page.HasMore,
             Level = page.Coverage.WeakestLevel ?? requested.Level,
             Staleness = page.Coverage.Staleness,
+            Omission = omission,
+            IsFiltered = omission is not null,
 
             // Given a revision, a client would ask for the next page at that revision, even from another mount.
             Position = page is { HasMore: false, Coverage: [var only] } ? only.Position : default,

@@ -62,6 +62,7 @@ internal sealed class GatewayReader(FederatedReader reader) : IGatewayReader
     {
         CoverageStatus.Ok => GatewayCoverageStatus.Ok,
         CoverageStatus.Stale => GatewayCoverageStatus.Stale,
+        CoverageStatus.Filtered => GatewayCoverageStatus.Filtered,
         CoverageStatus.TimedOut => GatewayCoverageStatus.TimedOut,
         CoverageStatus.Denied => GatewayCoverageStatus.Denied,
         _ => GatewayCoverageStatus.Missing,

@@ -19,6 +19,12 @@ internal readonly record struct Candidate(int Index, SourceCapabilities Capabili
     /// <summary>Gets the recent round-trip time; zero if unknown, so that the source gets measured.</summary>
     public TimeSpan Latency { get; init; }
 
+    /// <inheritdoc cref="IFederatedSource.Lag"/>
+    public TimeSpan? Lag { get; init; }
+
+    /// <summary>Gets whether the planner found that <see cref="Lag"/> matters for this read.</summary>
+    public bool IsLagging { get; init; }
+
     /// <summary>Gets the planner's verdict.</summary>
     public Exclusion Exclusion { get; init; }
 }
@@ -37,8 +43,11 @@ internal enum Exclusion
 /// <summary>Filters and ranks the sources of a mount. Pure: it has no I/O, clock or state.</summary>
 internal static class ReadPlanner
 {
+    // A copy of a busy primary is always a little behind.
+    private static readonly TimeSpan ToleratedLag = TimeSpan.FromSeconds(1);
+
     /// <summary>Sorts the candidates into the order in which to try them, with the excluded ones last.</summary>
-    public static void Plan(Span<Candidate> candidates, ReadLevel level, ScanSupport scan)
+    public static void Plan(Span<Candidate> candidates, ReadLevel level, ScanSupport scan, TimeSpan bound = default)
     {
         foreach (ref Candidate candidate in candidates)
         {
@@ -49,6 +58,7 @@ internal static class ReadPlanner
                     : candidate.Capabilities.LevelFor(level) is null ? Exclusion.Level
                     : candidate.IsCircuitOpen ? Exclusion.CircuitOpen
                     : Exclusion.None,
+                IsLagging = candidate.Lag > ToleratedLag || (bound > TimeSpan.Zero && candidate.Lag > bound),
             };
         }
 
@@ -91,15 +101,23 @@ internal static class ReadPlanner
         Exclusion.Scan => $"it has no {(candidate.Capabilities.Scans == ScanSupport.None ? "" : "reverse ")}scans",
         Exclusion.Level => $"it serves only {string.Join(", ", candidate.Capabilities.Levels)}",
         Exclusion.CircuitOpen => "its circuit is open after repeated failures",
-        _ => (candidate.HasFailed ? "failed recently, " : "") + (candidate.IsLocal ? "same region, " : "")
+        _ => (candidate.HasFailed ? "failed recently, " : "") + LagOf(candidate)
+            + (candidate.IsLocal ? "same region, " : "")
             + (candidate.Latency > TimeSpan.Zero
                 ? FormattableString.Invariant($"latency {candidate.Latency.TotalMilliseconds:0.0} ms")
                 : "latency not measured"),
     };
 
-    // Latency counts in powers of two, so that noise rarely overrides the listed order.
-    private static (Exclusion, bool, bool, int, int) RankOf(in Candidate candidate) => (
-        candidate.Exclusion, candidate.HasFailed, !candidate.IsLocal,
+    private static string LagOf(Candidate candidate) =>
+        !candidate.IsLagging ? ""
+        : candidate.Lag == TimeSpan.MaxValue ? "lag unknown, "
+        : FormattableString.Invariant($"lags {candidate.Lag?.TotalSeconds:0.0##} s, ");
+
+    // Lag and latency count in powers of two, so that noise rarely overrides the listed order.
+    private static (Exclusion, bool, int, bool, int, int) RankOf(in Candidate candidate) => (
+        candidate.Exclusion, candidate.HasFailed,
+        candidate.IsLagging ? 1 + BitOperations.Log2((ulong)candidate.Lag!.Value.TotalSeconds) : 0,
+        !candidate.IsLocal,
         BitOperations.Log2((ulong)candidate.Latency.TotalMilliseconds), candidate.Index);
 }
 

@@ -64,11 +64,12 @@ internal sealed partial class Circuit
         }
     }
 
-    public void End(Exception? error)
+    public void End(Exception? error, bool isMeasured)
     {
-        // A lagging copy ranks last. Its circuit stays closed, because it may still meet other bounds and tokens.
-        bool hasFailed = Attempt.IsFault(error)
-            || error is KeyValueStoreException { Error: StoreError.TooStale or StoreError.SessionNotReady };
+        // A lagging copy ranks last, or by its lag if that is measured. Its circuit stays closed, because it may
+        // still meet other bounds and tokens.
+        bool hasFailed = Attempt.IsFault(error) || (!isMeasured
+            && error is KeyValueStoreException { Error: StoreError.TooStale or StoreError.SessionNotReady });
         if (error is null && Interlocked.Exchange(ref _failedAt, Never) != Never)
         {
             LogRecovered(_logger, _name);

@@ -70,7 +70,7 @@ internal sealed class IsolatedSource : IAsyncDisposable
                 call.cancellationToken, inner.CancellationToken),
             context, (request, Source, level, cancellationToken)).ConfigureAwait(false);
         ResilienceContextPool.Shared.Return(context);
-        circuit.End(outcome.Exception);
+        circuit.End(outcome.Exception, isMeasured: Source.Lag is not null);
         TimeSpan duration = _time.GetElapsedTime(start);
         if (outcome.Exception is null)
         {

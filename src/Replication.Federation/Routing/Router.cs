@@ -38,7 +38,7 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
         Failures? failures = null;
         foreach ((ReadConsistency level, LevelKind kind) in read.Levels)
         {
-            Candidate[] plan = Plan(read, level.Level);
+            Candidate[] plan = Plan(read, level);
             for (int i = 0; i < plan.Length && plan[i].Exclusion == Exclusion.None; i++)
             {
                 (Attempt attempt, Attempt? failed) =
@@ -84,7 +84,7 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
         List<PlannedSource> steps = [], excluded = [];
         foreach ((ReadConsistency level, _) in read.Levels)
         {
-            foreach (Candidate candidate in Plan(read, level.Level))
+            foreach (Candidate candidate in Plan(read, level))
             {
                 IsolatedSource source = read.Mount.Sources[candidate.Index];
                 (candidate.Exclusion == Exclusion.None ? steps : excluded)
@@ -110,8 +110,12 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
         {
             Mount = read.Mount.Prefix,
             Range = read.Range,
-            Status = staleReason is null ? CoverageStatus.Ok : CoverageStatus.Stale,
-            Reason = staleReason,
+            Status = staleReason is not null ? CoverageStatus.Stale
+                : OmissionOf(header) is not null ? CoverageStatus.Filtered
+                : CoverageStatus.Ok,
+            Reason = (staleReason, OmissionOf(header)) is ({ } stale, { } omission)
+                ? $"{stale}; {omission}"
+                : staleReason ?? OmissionOf(header),
             Source = attempt.Source.Name,
             Region = attempt.Source.Region,
             Level = header.Level,
@@ -120,8 +124,11 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
             IsHedged = attempt.IsHedged,
         };
 
-    private Candidate[] Plan(MountRead read, ReadLevel level)
+    private static string? OmissionOf(in KeyValueReadResult header) => header.Found ? null : header.Omission;
+
+    private Candidate[] Plan(MountRead read, ReadConsistency consistency)
     {
+        ReadLevel level = consistency.Level;
         var candidates = new Candidate[read.Mount.Sources.Length];
         for (int i = 0; i < candidates.Length; i++)
         {
@@ -135,10 +142,11 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
                 IsCircuitOpen = circuit.IsOpen,
                 HasFailed = source.HasFailedAt(LevelOf(capabilities, level)),
                 Latency = circuit.Latency.Best,
+                Lag = source.Source.Lag,
             };
         }
 
-        ReadPlanner.Plan(candidates, level, read.Request.Scan);
+        ReadPlanner.Plan(candidates, level, read.Request.Scan, consistency.MaxStaleness);
         return candidates;
     }
 

@@ -43,10 +43,15 @@ internal sealed record SourceRequest(ReadOnlyMemory<byte> Key, RangeQuery? Query
 
         return !response.Header.Level.Implies(level.Level)
                 ? throw new ReplicationException($"It served {response.Header.Level} instead of {level.Level}.")
-            : level.MaxStaleness > TimeSpan.Zero && response.Header.Staleness > level.MaxStaleness
+            : IsTooStale(response.Header, level, source)
                 ? throw new KeyValueStoreException(StoreError.TooStale, "It exceeded the staleness bound.")
             : response;
     }
+
+    private static bool IsTooStale(in KeyValueReadResult result, ReadConsistency level, IFederatedSource source) =>
+        result.Staleness is { } staleness
+            ? (level.MaxStaleness > TimeSpan.Zero && staleness > level.MaxStaleness)
+            : result.Level == ReadLevel.BoundedStaleness && source.Lag is not null;
 
     private static SourceResponse Check(RangeQuery query, KeyValuePage page)
     {
@@ -59,8 +64,15 @@ internal sealed record SourceRequest(ReadOnlyMemory<byte> Key, RangeQuery? Query
                 && (i == 0 || Math.Sign(KeyRanges.Compare(key, items[i - 1].Key)) == (query.Reverse ? -1 : 1));
         }
 
+        KeyValueReadResult header = new()
+        {
+            Level = page.Level,
+            Position = page.Position,
+            Staleness = page.Staleness,
+            Omission = page.Omission,
+        };
         return isValid
-            ? new(new() { Level = page.Level, Position = page.Position, Staleness = page.Staleness }, page)
+            ? new(header, page)
             : throw new ReplicationException("Its page is out of order, outside the range, or empty before the end.");
     }
 }

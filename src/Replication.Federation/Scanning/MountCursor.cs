@@ -86,7 +86,7 @@ internal sealed class MountCursor(
                 : entry;
         }
 
-        if (entry.Status == CoverageStatus.Ok)
+        if (entry.Status is CoverageStatus.Ok or CoverageStatus.Filtered)
         {
             bool canPin = entry.Position.Revision > 0 && capabilities.LevelFor(ReadLevel.Snapshot) is not null;
             Pin = canPin ? new(entry.Position, entry) : null;

@@ -77,7 +77,8 @@ internal sealed class GatewayApi(string store, IGatewayReader reader, Caller? ca
             Items = { page.Items.Map(ReadConversions.ToApi) },
             HasMore = page.HasMore,
             Count = page.Count,
-            Filtered = caller?.Access.Policy.RightsOf(caller.Principal, store).ShowsAll(query.Range) == false,
+            Filtered = caller?.Access.Policy.RightsOf(caller.Principal, store).ShowsAll(query.Range) == false
+                || page.IsFiltered || coverage.Any(part => part.Status == GatewayCoverageStatus.Filtered),
             Coverage = { Checked(coverage, request.PartialResults) },
         };
     });
@@ -112,7 +113,7 @@ internal sealed class GatewayApi(string store, IGatewayReader reader, Caller? ca
     // A client that has not opted in does not look at the coverage, and would take a gap for absent keys.
     private static IEnumerable<RangeCoverage> Checked(IEnumerable<GatewayCoverage> parts, PartialResults partial) =>
         parts.Select(part =>
-            partial != PartialResults.Fail || part.Status == GatewayCoverageStatus.Ok
+            partial != PartialResults.Fail || part.Status is GatewayCoverageStatus.Ok or GatewayCoverageStatus.Filtered
                 ? CoverageConversions.ToApi(part)
                 : throw new ReplicationException($"The result from '{part.Source}' is incomplete: {part.Reason}"));
 

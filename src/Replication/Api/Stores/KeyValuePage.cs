@@ -39,6 +39,10 @@ public sealed record KeyValuePage
     /// began. Null if unknown.</summary>
     public TimeSpan? Staleness { get; init; }
 
+    /// <summary>Gets why a federated source may have left keys out of the page; null if it left none out. The text
+    /// reaches callers, so it names no key.</summary>
+    public string? Omission { get; init; }
+
     /// <summary>Gets the <c>from</c> argument for the next page of a forward scan. Empty unless
     /// <see cref="HasMore"/> is true.</summary>
     public ReadOnlyMemory<byte> NextFrom => HasMore && Items is [.., var last] ? (byte[])[.. last.Key.Span, 0] : [];

@@ -48,6 +48,9 @@ public readonly record struct KeyValueReadResult
     /// <summary>Gets the staleness bound: the state has every write acknowledged at least this long before the read
     /// began. Null if unknown.</summary>
     public TimeSpan? Staleness { get; init; }
+
+    /// <summary>Gets why a key that a federated source did not find may exist nevertheless; otherwise null.</summary>
+    public string? Omission { get; init; }
 }
 
 /// <summary>How a write of the store ended.</summary>
