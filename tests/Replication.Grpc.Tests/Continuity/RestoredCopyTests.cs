@@ -224,6 +224,24 @@ public sealed class RestoredCopyTests : IDisposable
                 is { IsEtcd: true, IsPrimary: true, Revision: > 1L << 36 }));
     }
 
+    [Fact]
+    public async Task A_copy_has_the_indexes_of_its_original()
+    {
+        await using TestCluster cluster = await StartAsync(1);
+        ReplicationClient client = cluster.Connect();
+        IndexDefinition index = new("u/", "n", [new("n", IndexMemberType.Number)], isUnique: true);
+        await client.KeyValueStore("kv").PutStringAsync("u/a", """{"n":1}""");
+        await cluster[1].KeyValueStore("kv").CreateIndexAsync(index);
+        await BackUpAsync(client);
+
+        await RestoreAsync(client, new() { Groups = ["kv"] });
+
+        KeyValueStore copy = cluster[1].KeyValueStore("c");
+        Assert.Single((await copy.ReadIndexAsync(new(index) { Match = ["1"] })).Items);
+        Assert.Equal("n", (await Assert.ThrowsAsync<KeyValueStoreException>(
+            () => copy.PutStringAsync("u/b", """{"n":1.0}"""))).IndexName);
+    }
+
     private static async Task<TestCluster> StartAsync(int nodes)
     {
         TestCluster cluster = await TestCluster.StartOnLoopbackAsync(nodes);

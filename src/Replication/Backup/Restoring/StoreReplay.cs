@@ -132,6 +132,13 @@ internal sealed class StoreReplay
         ApplyContext context = BeginEntry(default);
         long restored = _head.Revision;
 
+        // A restore to a time ends at the last change, before the revisions that only indexes took.
+        _head.Indexes = Array.ConvertAll(_head.Indexes, index => index with
+        {
+            CreatedAt = Math.Min(index.CreatedAt, restored),
+            ReadyAt = Math.Min(index.ReadyAt, restored),
+        });
+
         // A backup has only committed changes, so revisions alone tell which old positions it includes.
         _head.BeginEpoch(entropy, branchTime);
         _leases.BeginEpoch();

@@ -1,3 +1,4 @@
+using System.IO.Compression;
 using Replication.Kv;
 using Replication.Tests.Backup;
 using static Replication.Tests.Kv.Indexes.IndexClusterTests;
@@ -43,5 +44,35 @@ public sealed class IndexBackupTests : BackupTestBase
             await AssertMatchesScanAsync(Store, indexes);
             points.Add(((await Store.PutAsync("u/00002", User(5000 + points.Count))).Revision, indexes));
         }
+    }
+
+    [Theory]
+    [InlineData("format6-indexes.zip")]
+    [InlineData(null)]
+    public async Task The_fixture_restores(string? fixture)
+    {
+        await (fixture is null ? WriteFixtureAsync()
+            : ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, "Backup", fixture), Folder));
+        if (fixture is null && Environment.GetEnvironmentVariable("INDEX_FIXTURE") is { } path)
+        {
+            await ZipFile.CreateFromDirectoryAsync(Folder, path);
+        }
+
+        KeyValueStore store = (await RestoreAsync()).KeyValueStore("kv");
+        await AssertMatchesScanAsync(store, [Email, ByTeam]);
+        Assert.Equal(19, (await store.ReadIndexAsync(new(Email))).Count);
+        await FailsAsync(StoreError.UniqueViolation, store.PutStringAsync("u/new", User(5)));
+    }
+
+    private static Task<string> FailsAsync(StoreError error, Task call) => IndexClusterTests.FailsAsync(error, call);
+
+    private async Task WriteFixtureAsync()
+    {
+        await LoadAsync(Store, 20);
+        await Store.CreateIndexAsync(Email);
+        await BackUpAsync();
+        await Store.DeleteAsync("u/00001");
+        await Store.CreateIndexAsync(ByTeam);
+        await BackUpAsync(incremental: true);
     }
 }

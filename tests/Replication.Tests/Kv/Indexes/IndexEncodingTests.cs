@@ -1,8 +1,11 @@
+using System.Buffers;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using Replication.Indexing;
 using Replication.Kv;
+using Replication.Kv.History;
+using Replication.Kv.Indexes;
 using static Replication.Kv.IndexMemberType;
 
 namespace Replication.Tests.Kv.Indexes;
@@ -35,12 +38,25 @@ public sealed class IndexEncodingTests
         IndexDefinition folded = new("p/", "n", [new("v", IndexMemberType.String) { IgnoreCase = true }], true);
         IndexDefinition[] indexes = [.. Enum.GetValues<IndexMemberType>().Select(On), folded];
         string deep = $$$"""{"x":{{{new string('[', 5000)}}}{{{new string(']', 5000)}}},"a":{"b":1}}""";
+        StoreHead head = new()
+        {
+            Revision = 9,
+            Epochs = [new(7, 0, default)],
+            Indexes = [new(folded, Slot: 2, CreatedAt: 3) { ReadyAt = 4, Cursor = [.. "p/k"u8], Scanned = 5 }],
+        };
+        ArrayBufferWriter<byte> mixed = new();
+        MixedPutResults.Write(
+            mixed, head, [null, new(StoreError.UniqueViolation, "a"), new(StoreError.IndexValueTooLarge, "bc")]);
         GoldenFile.AssertEqual("Kv/Indexes", "index-encoding.golden.txt",
         [
             $"definition {folded.Id} {Convert.ToHexString(folded.Encoded)}",
             .. Values.Select(value =>
                 $"{value} => {string.Join(' ', indexes.Select(index => Encode(index, $$"""{"v":{{value}}}""")))}"),
             .. Items.Select(item => $"item {item} => {Encode(nested, item)}"),
+            $"step {Convert.ToHexString(IndexMachine.NextStep(head)!.Value.ToPayload())}",
+            $"head {string.Join(' ', head.Indexes[0].ToNumbers())}",
+            $"shipped {Convert.ToHexString(ShippedIndexes.Encode(head.Indexes, 9)!)}",
+            $"mixed {Convert.ToHexString(mixed.WrittenSpan)}",
             $"deep => {Encode(nested, deep)}",
             $"not UTF-8 => {Convert.ToHexString(IndexEncoding.PositionOf(folded,
                 "p/"u8, [.. "{\"v\":\""u8, 0xFF, .. "\"}"u8])!)}",
