@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Mvc;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Replication.Kv;
@@ -37,6 +38,18 @@ public sealed class SessionMiddlewareTests(SharedCluster.Nodes cluster) : Applic
 
         Assert.Equal(503, (await SendAsync(behind, "get")).Status);
         Assert.Contains("SessionNotReady", (await SendAsync(behind, "get")).Body);
+    }
+
+    [Fact]
+    public async Task A_transaction_and_a_read_of_a_partitioned_collection_use_the_session_of_the_request()
+    {
+        await cluster.CreatePartitionedAsync("carts", 2);
+        await using WebApplication app = await ServeAsync(0, "Carts=true");
+
+        string written = (await SendAsync(app, "cart/tea")).Body;
+
+        Assert.Equal(written, _cookies.GetAllCookies()["replication-session"]!.Value);
+        Assert.Equal("Session tea", (await SendAsync(app, "cart")).Body);
     }
 
     [Theory]
@@ -153,10 +166,23 @@ public sealed class SessionMiddlewareTests(SharedCluster.Nodes cluster) : Applic
         IServiceCollection services = node == 0
             ? builder.Services.AddReplicationClient(section).AddKeyValueStore("orders").Services
             : builder.Services.AddReplicationNode(section).AddKeyValueStore("orders").Services;
+        if (builder.Configuration["Carts"] is not null)
+        {
+            services.AddJsonCollection<string>("carts", "carts/", partitioned: true);
+        }
+
         services.AddRouting().AddReplicationSessions(builder.Configuration.GetSection("Sessions"));
         WebApplication app = builder.Build();
         app.UseReplicationSessions();
         app.MapPost("/put/{value}", (string value, IKeyValueStore store) => store.PutStringAsync("a", value));
+        app.MapPost("/cart/{item}", async (string item, [FromServices] JsonCollection<string> carts) =>
+            (await carts.TransactAsync(async tx =>
+            {
+                tx.Upsert(carts, "ada", item);
+                return tx.Commit();
+            })).SessionToken.ToString());
+        app.MapPost("/cart", async ([FromServices] JsonCollection<string> carts) =>
+            await carts.GetAsync("ada") is { } cart ? $"{cart.Level} {cart.Value}" : "");
         app.MapPost("/future", (IKeyValueStore store) => store.GetStringAsync("a", ReadConsistency.Snapshot(1 << 30)));
         app.MapPost("/get", async (IKeyValueReader store) =>
         {

@@ -44,16 +44,25 @@ public sealed class InboxFailoverTests : Regions
 
         await FailOverAsync();
 
-        Assert.Equal([1, 2], await RunAuditAsync(_west));
+        // The log's position is still at the end when the replay is interrupted.
+        Assert.Equal([1], await RunAuditAsync(_west, limit: 1));
+        Assert.Equal([2], await RunAuditAsync(_west));
         Assert.Empty(await RunAuditAsync(_west));
         await ExpectOnceAsync(1, 2);
 
-        static async Task<List<int>> RunAuditAsync(IHost app)
+        static async Task<List<int>> RunAuditAsync(IHost app, int limit = int.MaxValue)
         {
+            using CancellationTokenSource stop = new();
             List<int> numbers = [];
             await new Inbox(Get<IKeyValueStore>(app, "bills"), "audit")
                 .CreateConsumer(Get<IReplicatedLog>(app), new() { StopAtEnd = true })
-                .RunAsync(async (record, _) => numbers.Add(record.ReadJson<int>()));
+                .RunAsync(
+                    async (record, _) =>
+                    {
+                        numbers.Add(record.ReadJson<int>());
+                        await (numbers.Count == limit ? stop.CancelAsync() : Task.CompletedTask);
+                    },
+                    stop.Token);
             return numbers;
         }
     }

@@ -61,6 +61,26 @@ public sealed class InboxTests(SharedCluster.Nodes cluster) : Applications
     }
 
     [Fact]
+    public async Task The_examples_of_the_manual_work()
+    {
+        await cluster.ResetAsync(remote: true);
+        IHost app = Build($"Endpoints:0={cluster.Endpoint}", (services, section) => Recipes.CollectionRecipes.AddTotals(
+            services.AddReplicationClient(section).AddKeyValueStore("orders").AddReplicatedLog("events").Services));
+        IReplicatedLog log = app.Services.GetRequiredService<IReplicatedLog>();
+        LogMessage tea = new("""{"item":"tea","quantity":2}"""u8.ToArray(), Event("a", 1).Headers);
+        long first = (await log.AppendBatchAsync([tea, tea, new(tea.Value)])).Position;
+        await log.TrimAsync(first);
+
+        await app.StartAsync();
+        await UntilAsync(async () => (await log.GetInfoAsync()).Consumers
+            .Any(each => (each.Name, each.Cursor.Position) == ("totals", first + 2)));
+
+        Assert.Equal(4, await Store(app).GetJsonAsync<int>("totals/tea"));
+        Assert.Equal(
+            ReadLevel.BoundedStaleness, (await Recipes.CollectionRecipes.UseViewsAsync(new(Store(app), "o/"))).Level);
+    }
+
+    [Fact]
     public async Task An_inbox_without_its_consumer_fails_the_start()
     {
         await cluster.ResetAsync(remote: true);

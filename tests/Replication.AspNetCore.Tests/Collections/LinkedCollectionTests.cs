@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Hosting;
 using Replication.Geo;
 using Replication.Grpc;
+using Replication.Invoking;
 using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests.Collections;
@@ -69,6 +70,46 @@ public sealed class LinkedCollectionTests : Applications
 
         Assert.Equal(WriteDurability.GeoAcked("dr"), added.Durability);
         Assert.Equal(added.Item!.ExpiresAt!.Value, copy!.ExpiresAt);
+    }
+
+    [Fact]
+    public async Task A_running_consumer_goes_back_when_only_the_store_of_its_inbox_fails_over()
+    {
+        IHost[] sites = await Task.WhenAll(StartSiteAsync(1), StartSiteAsync(2));
+        GroupLinks links = Node(sites[1]).Host.Links("orders");
+        await links.CreateAsync(new("dr", new([Address(1)])));
+        IReplicatedLog log = Node(sites[1]).Host.OpenLog("events");
+        IHost primary = sites[0];
+        InvokedStore store = new("orders", new DirectInvoker<IKeyValueStore>(() => Store(primary)));
+        (Inbox inbox, JsonCollection<int> numbers) = (new(store, "sum"), new(store, "n/"));
+        using CancellationTokenSource stop = new();
+        Task consumer = inbox.CreateConsumer(log, new() { CommitInterval = TimeSpan.FromMilliseconds(50) })
+            .RunAsync(async (record, token) => await inbox.TransactAsync(record, AddOneAsync, token), stop.Token);
+        await HandleAsync(1);
+        await store.WithDurability(WriteDurability.GeoAcked("dr")).PutStringAsync("copied", "");
+        await links.PauseAsync("dr");
+        await HandleAsync(2);
+
+        await links.FailoverAsync("dr");
+        primary = sites[1];
+        await HandleAsync(3);
+
+        Assert.Equal(3, (await numbers.GetAsync("sum"))!.Value);
+        await stop.CancelAsync();
+        await consumer;
+
+        async Task HandleAsync(long position)
+        {
+            await log.AppendJsonAsync(1);
+            await UntilAsync(
+                async () => (await log.GetInfoAsync()).Consumers.Any(each => each.Cursor.Position == position));
+        }
+
+        async Task<JsonTransactionDecision> AddOneAsync(JsonTransaction tx)
+        {
+            tx.Upsert(numbers, "sum", ((await tx.GetAsync(numbers, "sum"))?.Value ?? 0) + 1);
+            return tx.Commit();
+        }
     }
 
     private async Task<IHost> StartSiteAsync(int site)

@@ -14,7 +14,8 @@ namespace Replication;
 /// their public fields. An update keeps the members that its type does not know. A write that would lose a member
 /// throws <see cref="NotSupportedException"/>.
 /// Enumerations and watches skip the library's <c>_locks/</c>, <c>_elections/</c>,
-/// <c>_seeded/</c>, <c>_outbox/</c> and <c>_cache/</c> keys, unless the prefix starts with one of these.</remarks>
+/// <c>_seeded/</c>, <c>_outbox/</c>, <c>_handled/</c> and <c>_cache/</c> keys, unless the prefix starts with one of
+/// these.</remarks>
 public static class KeyValueJsonExtensions
 {
     /// <summary>Sets a key to a JSON value.</summary>

@@ -1,0 +1,44 @@
+using Microsoft.Extensions.DependencyInjection;
+using Replication;
+using Replication.Kv;
+using Replication.Log;
+
+namespace Recipes;
+
+public static class CollectionRecipes
+{
+    public static async Task<JsonPage<Order>> UseViewsAsync(JsonCollection<Order> orders)
+    {
+        // snippet: views
+        await orders.WithDurability(WriteDurability.All).WithExpiry(TimeSpan.FromDays(30))
+            .UpsertAsync("7", new Order("tea", 2));
+        JsonPage<Order> page = await orders.WithConsistency(ReadConsistency.BoundedStaleness(TimeSpan.FromSeconds(5)))
+            .GetPageAsync();
+        // end
+        return page;
+    }
+
+    public static void AddTotals(IServiceCollection services)
+    {
+        // snippet: inbox
+        services.AddJsonCollection<int>("orders", "totals/");
+        services.AddLogConsumer<Totals>(log: "events", name: "totals").AddInbox(store: "orders", consumer: "totals");
+        // end
+    }
+}
+
+// snippet: handler
+public sealed class Totals(Inbox inbox, JsonCollection<int> totals) : ILogHandler
+{
+    public async ValueTask HandleAsync(LogRecord record, CancellationToken cancellationToken)
+    {
+        Order order = record.ReadJson<Order>()!;
+        await inbox.TransactAsync(record, async tx =>
+        {
+            int sold = (await tx.GetAsync(totals, order.Item))?.Value ?? 0;
+            tx.Upsert(totals, order.Item, sold + order.Quantity);
+            return tx.Commit();
+        }, cancellationToken);
+    }
+}
+// end
