@@ -202,10 +202,13 @@ internal static class ImportCommand
             await context.Client.WatchTransferAsync(
                 import.CompleteAsync(default), () => progress.Latest.Records + progress.Latest.Imported);
         }
-        catch (Exception) when (import.IsWriting)
+        catch (Exception e) when (import.IsWriting)
         {
-            await Console.Error.WriteLineAsync($"The import stopped after {import.Result.Imported:N0} confirmed "
-                + "records. Repeating the command finishes it without duplicates.");
+            string advice = StoreImport.IsRefusedByIndex(e)
+                ? "Correct or remove the refused record, and repeat the command."
+                : "Repeating the command finishes it without duplicates.";
+            await Console.Error.WriteLineAsync(
+                $"The import stopped after {import.Result.Imported:N0} confirmed records. {advice}");
             throw;
         }
         catch (Exception e) when (e is ImportFormatException or IOException or UnauthorizedAccessException)

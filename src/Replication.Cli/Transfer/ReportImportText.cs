@@ -19,6 +19,7 @@ internal static class ReportImportText
             SkipReason.Leased => $"{key} belongs to a lease",
             SkipReason.TooLarge when isLog => "the batch is too large for one append",
             SkipReason.TooLarge => "with a condition for each key, it exceeds the limits of a transaction",
+            SkipReason.RefusedByIndex => $"index '{revision.IndexName}' refuses a duplicate or oversized value",
             SkipReason.NoEffect => "its keys have expired or are already absent",
             SkipReason.Internal => "it has only locks, elections or deletes of the outbox relay",
             _ when isLog => "it has outbox events, which come back with the store's report",
@@ -41,6 +42,11 @@ internal static class ReportImportText
         if (!revision.Key.IsEmpty)
         {
             json.Add(DataText.Property("key", revision.Key.Span));
+        }
+
+        if (revision.IndexName is { } index)
+        {
+            json["index"] = index;
         }
 
         string what = revision.Revision == 0 ? "a delete" : $"{(isLog ? "position" : "revision")} {revision.Revision}";

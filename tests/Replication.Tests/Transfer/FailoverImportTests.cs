@@ -63,6 +63,26 @@ public sealed class FailoverImportTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_revision_that_an_index_refuses_stays_lost_until_its_value_is_free()
+    {
+        await FailOverAsync();
+        await PutAsync(_east, """u/1={"mail":"ann"}""");
+        await PutAsync(_east, """u/2={"mail":"bob"}""");
+        await PutAsync(_west, """u/3={"mail":"ann"}""");
+        string[] report = await FailBackAsync(_east.Links);
+        await _west.Store.CreateIndexAsync(new("u/", "mail", [new("mail", IndexMemberType.String)], isUnique: true));
+        List<SkippedRevision> skipped = [];
+
+        ImportResult result = await _west.Store.ImportAsync(Input(report), new() { OnSkipped = skipped.Add });
+
+        Assert.Equal((1, 1), (result.Imported, result.Unresolved));
+        Assert.True(skipped is [{ Reason: SkipReason.RefusedByIndex, IndexName: "mail", Line: 1 }]);
+        await _west.Store.DeleteAsync("u/3");
+        await _west.Store.ImportAsync(report);
+        Assert.Equal("""u/1={"mail":"ann"} u/2={"mail":"bob"}""", await _west.Store.ListAsync());
+    }
+
+    [Fact]
     public async Task An_equal_write_of_the_new_primary_does_not_pass_for_an_import()
     {
         await FailOverAsync();

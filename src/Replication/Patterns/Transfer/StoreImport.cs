@@ -159,6 +159,9 @@ internal sealed class StoreImport : Import
         || (error is ArgumentException && (error.Message.Contains("BytesMax", StringComparison.Ordinal)
             || error.Message.Contains(nameof(KeyValueLimits.BatchOperationsMax), StringComparison.Ordinal)));
 
+    public static bool IsRefusedByIndex(Exception error) =>
+        error is KeyValueStoreException { Error: StoreError.UniqueViolation or StoreError.IndexValueTooLarge };
+
     private async Task WriteAsync(List<StagedRecord> records, ClientSession session, CancellationToken stop)
     {
         RequestId request = session.Next();
@@ -167,9 +170,17 @@ internal sealed class StoreImport : Import
         {
             position = await RetryAsync(() => PutAsync(records, request, stop), stop).ConfigureAwait(false);
         }
-        catch (Exception error) when (records.Count > 1 && IsAboutSize(error))
+        catch (Exception error) when (records.Count > 1 && (IsAboutSize(error) || IsRefusedByIndex(error)))
         {
-            // The nodes have lower limits for batches than the default.
+            // The nodes have lower limits for batches than the default, or one record is at fault and must be found.
+        }
+        catch (KeyValueStoreException error) when (IsRefusedByIndex(error))
+        {
+            string key = ImportFormatException.Quote(records[0].Label.Span);
+            throw new KeyValueStoreException(error.Error, $"Line {records[0].Line}, key {key}: {error.Message}")
+            {
+                IndexName = error.IndexName,
+            };
         }
 
         session.Complete(request);

@@ -64,7 +64,7 @@ internal sealed class ReportReplay(
             : await ReplayAsync(steps, own.Count, stop).ConfigureAwait(false);
         if (outcome.Reason is { } reason)
         {
-            SkippedRevision skipped = report.Skip(revision, reason, outcome.Key);
+            SkippedRevision skipped = report.Skip(revision, reason, outcome.Key) with { IndexName = outcome.IndexName };
             Array.ForEach(steps, step => step.Target.IsBlocked |= skipped.IsUnresolved);
             import.Skip(skipped);
         }
@@ -114,6 +114,10 @@ internal sealed class ReportReplay(
         catch (Exception error) when (StoreImport.IsAboutSize(error))
         {
             return new(SkipReason.TooLarge);
+        }
+        catch (KeyValueStoreException error) when (StoreImport.IsRefusedByIndex(error))
+        {
+            return new(SkipReason.RefusedByIndex, IndexName: error.IndexName);
         }
     }
 
@@ -248,7 +252,7 @@ internal sealed class ReportReplay(
 
     /// <summary>How a revision ended. The default value means that this run has written it.</summary>
     private readonly record struct Outcome(
-        SkipReason? Reason, ReadOnlyMemory<byte> Key = default, bool IsRepeated = false);
+        SkipReason? Reason, ReadOnlyMemory<byte> Key = default, bool IsRepeated = false, string? IndexName = null);
 
     private sealed record Step(LostChange Change, TargetKey Target)
     {

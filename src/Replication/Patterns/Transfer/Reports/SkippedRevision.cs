@@ -25,9 +25,12 @@ public sealed record SkippedRevision
     /// <summary>Gets the key that caused this; empty if the reason concerns no single key.</summary>
     public ReadOnlyMemory<byte> Key { get; init; }
 
+    /// <summary>Gets the name of the index that refused it; null if none did.</summary>
+    public string? IndexName { get; init; }
+
     /// <summary>Gets whether its write stays lost unless you make it yourself.</summary>
-    public bool IsUnresolved =>
-        Reason is SkipReason.Changed or SkipReason.FollowsSkipped or SkipReason.Leased or SkipReason.TooLarge;
+    public bool IsUnresolved => Reason is SkipReason.Changed or SkipReason.FollowsSkipped or SkipReason.Leased
+        or SkipReason.TooLarge or SkipReason.RefusedByIndex;
 }
 
 /// <summary>Why an import did not write a revision of a divergence report.</summary>
@@ -53,4 +56,8 @@ public enum SkipReason
 
     /// <summary>It has only outbox events, which reach their log through the store.</summary>
     OutboxEvents = 6,
+
+    /// <summary>It has a value that another item holds in a unique index, or one that is too large to index. A dry
+    /// run does not find this.</summary>
+    RefusedByIndex = 7,
 }
