@@ -19,6 +19,9 @@ internal sealed class DataComparer(string group, TimeProvider time)
     // A page must be hashed within the pin's lifetime, even if each value takes a read from a slow disk.
     private int _pageKeys = 1024;
 
+    // The entries of a store's indexes follow its keys.
+    private bool _isInIndexes;
+
     /// <summary>Compares all pages. A replica that fails, or differs from the majority, takes no further part.
     /// </summary>
     public async Task<DataComparison> CompareAsync(IReadOnlyList<ReplicaHasher> replicas)
@@ -36,12 +39,13 @@ internal sealed class DataComparer(string group, TimeProvider time)
             ];
             if (variants.Length > 1)
             {
-                mismatches.Add(new(position, from, variants));
+                mismatches.Add(new(position, from, variants) { IsInIndexes = _isInIndexes });
                 active.RemoveAll(replica => mismatches[^1].Suspects.Contains(replica.Node));
             }
 
-            (from, keys) = (variants[0].Page.Next, keys + variants[0].Page.Keys);
-            isComplete = from.IsEmpty;
+            (from, keys) = (variants[0].Page.Next, keys + (_isInIndexes ? 0 : variants[0].Page.Keys));
+            isComplete = from.IsEmpty && (_isInIndexes || !pages.Any(page => page.Response.HasIndexEntries));
+            _isInIndexes |= from.IsEmpty;
         }
 
         int[] equal = isComplete ? [.. active.Select(replica => replica.Node)] : [];
@@ -68,6 +72,7 @@ internal sealed class DataComparer(string group, TimeProvider time)
             DataPosition position = pins.Select(pin => pin.Response.Position).MaxBy(pinned => pinned.LogTime)!;
             long start = time.GetTimestamp();
             HashDataRequest request = new() { Group = group, From = from, Position = position, MaxKeys = _pageKeys };
+            request.IndexEntries = _isInIndexes;
             var pages = await AskAsync(active, request).ConfigureAwait(false);
             _pageKeys = pages.Any(page => page.Response.Outcome == Outcome.Expired) ? Math.Max(1, _pageKeys / 4)
                 : time.GetElapsedTime(start) < QuickPage ? Math.Min(DataPin.MaxPageKeys, 2 * _pageKeys)
@@ -120,6 +125,9 @@ internal sealed record DataComparison(
 /// <summary>A page on which replicas differ. The most common variant is first.</summary>
 internal sealed record PageMismatch(DataPosition Position, ByteString From, IReadOnlyList<PageVariant> Variants)
 {
+    /// <summary>Gets whether the page has index entries, whose keys contain values and must not be shown.</summary>
+    public bool IsInIndexes { get; init; }
+
     public bool HasMajority => 2 * Variants[0].Nodes.Count > Variants.Sum(variant => variant.Nodes.Count);
 
     /// <summary>Gets the nodes outside the majority.</summary>

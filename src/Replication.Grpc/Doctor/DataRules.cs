@@ -37,6 +37,7 @@ internal static class DataRules
     {
         (long revision, long index) = (mismatch.Position.Revision, mismatch.Position.Index);
         KeyRange range = new(mismatch.From.Memory, mismatch.Variants[0].Page.Next.Memory);
+        string place = mismatch.IsInIndexes ? "the entries of their indexes" : DisplayText.Of(range);
         IEnumerable<string> hashes = mismatch.Variants.Select(variant =>
             $"{Convert.ToHexStringLower(variant.Page.Hash.Span[..ShownHashBytes])} ({variant.Page.Keys} keys) on "
             + Amounts.Nodes(variant.Nodes));
@@ -44,7 +45,7 @@ internal static class DataRules
         return new(
             FindingKind.DataMismatch, Severity.Critical,
             $"At {(revision > 0 ? $"revision {revision} (entry {index})" : $"entry {index}")}, the replicas differ in "
-                + $"{DisplayText.Of(range)}. The hash is {string.Join("; ", hashes)}.",
+                + $"{place}. The hash is {string.Join("; ", hashes)}.",
             mismatch.HasMajority
                 ? Replace(suspects)
                 : "No majority agrees. Stop writes, copy every data directory, and compare the replicas with a backup "

@@ -58,6 +58,7 @@ internal enum FindingKind
     TrimmedConsumer,
     LaggingConsumer,
     LaggingOutbox,
+    InvalidIndex,
     OverdueBackup,
     FailingBackup,
     BackupSettings,

@@ -5,6 +5,7 @@ using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Groups.Resources;
 using Replication.Grpc.Api.V1;
+using Replication.Kv.Indexes;
 using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
@@ -123,14 +124,15 @@ internal sealed class HashSession(
 
             int maxKeys = request.MaxKeys is > 0 and < DataPin.MaxPageKeys ? request.MaxKeys : DataPin.MaxPageKeys;
             PageHash? page = await BlockingStream.RunAsync(() => pin.Hash(
-                target, request.From.Memory, maxKeys, () => IsPinOver || cancellationToken.IsCancellationRequested))
-                .ConfigureAwait(false);
+                target, request.From.Memory, maxKeys, () => IsPinOver || cancellationToken.IsCancellationRequested,
+                request.IndexEntries ? IndexRows.Scan : null)).ConfigureAwait(false);
             return page is null ? new() { Outcome = Outcome.Expired } : new()
             {
                 Outcome = Outcome.Hashed,
                 Hash = ByteString.CopyFrom(page.Hash),
                 Keys = page.Keys,
                 Next = ByteString.CopyFrom(page.Next.Span),
+                HasIndexEntries = (pin.Start as EngineSnapshot)?.Metadata is GroupHead { Indexes.Length: > 0 },
             };
         }
         finally

@@ -143,6 +143,18 @@ internal sealed class NodeReporter(
         NeedsSnapshot = peer.Mode == ProgressMode.Snapshot,
     };
 
+    private static IndexCounts Count(Kv.IndexInfo[] indexes)
+    {
+        Kv.IndexInfo[] invalid = Array.FindAll(indexes, index => index.State == Kv.IndexState.Invalid);
+        return new()
+        {
+            Invalid = invalid.Length,
+            Unusable = invalid.Count(index => !index.IsEnforced || index.OversizedItems > 0),
+            DuplicateValues = invalid.Sum(index => index.DuplicateValues),
+            OversizedItems = invalid.Sum(index => index.OversizedItems),
+        };
+    }
+
     private MemberReport Describe(ClusterMember member) => new()
     {
         NodeId = member.NodeId.Value,
@@ -204,6 +216,7 @@ internal sealed class NodeReporter(
         if (group is { Store: not null, Engine: LsmEngine engine, Client.IsWitness: false })
         {
             (report.KeyCount, report.DataBytes) = (engine.Keys, engine.DataBytes);
+            report.Indexes = group.Store.LocalIndexes is [_, ..] indexes ? Count(indexes) : null;
         }
 
         return report;

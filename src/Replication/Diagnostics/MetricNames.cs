@@ -203,6 +203,19 @@ public static class MetricNames
     /// <summary>Gauge: the most watches that a store accepts on this node.</summary>
     public const string WatcherLimit = "replication.watch.limit";
 
+    /// <summary>Gauge, on a leader: the indexes of a store, by <see cref="IndexState"/>. Absent if it has none.
+    /// </summary>
+    public const string IndexCount = "replication.index.count";
+
+    /// <summary>Gauge, on a leader: values of a store's unique indexes that several items have.</summary>
+    public const string IndexDuplicates = "replication.index.duplicates";
+
+    /// <summary>Gauge, on a leader: items of a store that are too large to index.</summary>
+    public const string IndexOversized = "replication.index.oversized";
+
+    /// <summary>Tag: <c>building</c>, <c>ready</c> or <c>invalid</c>.</summary>
+    public const string IndexState = "replication.index.state";
+
     /// <summary>Gauge, seconds: time until a certificate expires; negative afterwards.</summary>
     public const string CertificateRemaining = "replication.certificate.remaining";
 

@@ -7,6 +7,10 @@ namespace Replication.Kv;
 /// <content>The operations on indexes. They validate their arguments and delegate.</content>
 public sealed partial class KeyValueStore
 {
+    /// <summary>Gets the indexes as this replica has last published them, for reports and metrics.</summary>
+    internal IndexInfo[] LocalIndexes =>
+        [.. (_replica.Head?.Indexes ?? []).Where(index => index.IsLive).Select(IndexSet.Describe)];
+
     /// <inheritdoc/>
     public async ValueTask<IndexInfo> CreateIndexAsync(
         IndexDefinition index, CancellationToken cancellationToken = default)

@@ -1,6 +1,7 @@
 using Replication.Indexing;
 using Replication.Kv.History;
 using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Kv.Indexes;
 
@@ -15,6 +16,16 @@ internal sealed class IndexRows(IRevisionEngine engine, StoreHead head)
 
     public static bool IsOne(ReadOnlySpan<byte> systemKey) =>
         (SystemTable)systemKey[0] is >= SystemTable.IndexEntries and <= SystemTable.IndexDuplicates;
+
+    /// <summary>Lists the rows of all indexes from a system key on, so that replicas can compare them.</summary>
+    public static IEnumerable<KeyValueRecord> Scan(IKeyValueSnapshot snapshot, ReadOnlyMemory<byte> from)
+    {
+        (byte[] first, byte[] end) = ([(byte)AllTables[0]], [(byte)(AllTables[^1] + 1)]);
+        from = from.Span.SequenceCompareTo(first) > 0 ? from : first;
+        return snapshot is EngineSnapshot state && from.Span.SequenceCompareTo(end) < 0
+            ? state.Rows(KeySpace.System, from, end).Select(state.RecordOf)
+            : [];
+    }
 
     /// <summary>Counts the items that have the same values, none of them null, in a unique index.</summary>
     public long CountOf(StoreIndex index, ReadOnlySpan<byte> values) =>

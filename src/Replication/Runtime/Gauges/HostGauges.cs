@@ -24,6 +24,7 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
         RegisterRequests(memory.Requests);
         new EngineGauges(metrics, groups).Register();
         new LogGauges(groups).Register(metrics);
+        new IndexGauges(groups).Register(metrics);
         PerGroup(MetricNames.LogSize, "By", "Payload bytes of the retained log.", g => g.Client.Status.LogBytes);
         PerGroup(MetricNames.Watchers, "{watch}", "Open watches.", group => group.Store?.WatchCount);
         PerGroup(MetricNames.Damaged, null, "1 while this replica, or another file of the node, is damaged.",

@@ -33,8 +33,11 @@ internal sealed class DataPin(IKeyValueEngine engine, long maxBytes = DataPin.Ma
     /// <param name="from">The first key.</param>
     /// <param name="maxKeys">The most keys of the page.</param>
     /// <param name="mustStop">Asked for each key.</param>
+    /// <param name="scan">Lists other rows than the user's keys, from a key on.</param>
     /// <returns>Null if that state is not available, or if it had to stop.</returns>
-    public PageHash? Hash(HybridTimestamp time, ReadOnlyMemory<byte> from, int maxKeys, Func<bool> mustStop)
+    public PageHash? Hash(
+        HybridTimestamp time, ReadOnlyMemory<byte> from, int maxKeys, Func<bool> mustStop,
+        Func<IKeyValueSnapshot, ReadOnlyMemory<byte>, IEnumerable<KeyValueRecord>>? scan = null)
     {
         using IKeyValueSnapshot? later = engine is LsmEngine own
             ? own.Published.CaptureAt(time, isPinned: true)
@@ -46,7 +49,7 @@ internal sealed class DataPin(IKeyValueEngine engine, long maxBytes = DataPin.Ma
 
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         (int keys, long bytes) = (0, 0);
-        foreach (KeyValueRecord record in state.Scan(from, default))
+        foreach (KeyValueRecord record in scan?.Invoke(state, from) ?? state.Scan(from, default))
         {
             if (mustStop())
             {
