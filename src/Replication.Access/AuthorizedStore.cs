@@ -176,6 +176,35 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
     }
 
     /// <inheritdoc/>
+    /// <remarks>It needs the admin right on the prefix. For an index that exists, the read right is enough.</remarks>
+    public ValueTask<IndexInfo> CreateIndexAsync(
+        IndexDefinition index, CancellationToken cancellationToken = default) =>
+        IndexAccess.CreateAsync(Check("CreateIndex", index), store, index, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<bool> DropIndexAsync(IndexDefinition index, CancellationToken cancellationToken = default) =>
+        IndexAccess.DropAsync(Check("DropIndex", index), store, index, cancellationToken);
+
+    /// <inheritdoc/>
+    /// <remarks>It omits indexes on prefixes that the principal may neither read nor administer.</remarks>
+    public ValueTask<IndexListing> ListIndexesAsync(
+        ReadConsistency consistency = default, CancellationToken cancellationToken = default)
+    {
+        AccessCheck check = Check("ListIndexes");
+        check.Any(ReadOrWrite | AccessRights.Admin, KeyRange.All);
+        return IndexAccess.ListAsync(check.Rights, store, consistency, cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    /// <remarks>It is denied if a mask covers an indexed member.</remarks>
+    public ValueTask<KeyValuePage> ReadIndexAsync(
+        IndexQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(query);
+        return IndexAccess.ReadAsync(Check("ReadIndex", query.Index), store, query, consistency, cancellationToken);
+    }
+
+    /// <inheritdoc/>
     public ValueTask<ClientSession> OpenSessionAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default)
     {
@@ -205,6 +234,12 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
     }
 
     private AccessCheck Check(string operation) => new(access, principal, Name, operation);
+
+    private AccessCheck Check(string operation, IndexDefinition index)
+    {
+        ArgumentNullException.ThrowIfNull(index);
+        return Check($"{operation} {index.Name}");
+    }
 
     private BatchFilter CheckBatch(KeyValueBatch batch) =>
         BatchFilter.Check(Check("Write"), (batch ?? throw new ArgumentNullException(nameof(batch))).AsSpan());

@@ -40,6 +40,8 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
 
     internal RemoteImport Import => new(Name, _calls);
 
+    private IndexCalls Indexes => field ??= new(Name, _caller);
+
     /// <summary>Gets this store with another moment at which its writes are acknowledged; as
     /// <see cref="KeyValueStore.WithAcknowledgement"/>.</summary>
     /// <param name="rule">Where an entry must be, besides on a majority.</param>
@@ -348,6 +350,25 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
             StoreMethods.ListLeases, new ListLeasesRequest { Group = Name, AfterId = afterId }, CallKind.Read,
             static IReadOnlyList<LeaseSummary> (ListLeasesResponse page) => [.. page.Leases.Select(SummaryOf)],
             cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<IndexInfo> CreateIndexAsync(
+        IndexDefinition index, CancellationToken cancellationToken = default) =>
+        Indexes.CreateAsync(index, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<bool> DropIndexAsync(IndexDefinition index, CancellationToken cancellationToken = default) =>
+        Indexes.DropAsync(index, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<IndexListing> ListIndexesAsync(
+        ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        Indexes.ListAsync(consistency, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<KeyValuePage> ReadIndexAsync(
+        IndexQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        Indexes.ReadAsync(query, consistency, cancellationToken);
 
     /// <summary>
     /// Opens a client session, with whose request ids a write can be retried and is executed once (thesis §6.3).

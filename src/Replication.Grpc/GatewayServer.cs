@@ -99,6 +99,7 @@ public sealed class GatewayServer : IAsyncDisposable
             .Add(new GatewayMembershipService(api))
             .Add(new GatewayHistoryService())
             .Add(new GatewayLeaseService())
+            .Add(new GatewayIndexService())
             .Add(new GatewayExplainService(api));
         TlsSettings tls = new(() => _certificates.Current, _time, _logger);
         _listener = new GrpcListener(

@@ -91,6 +91,7 @@ internal sealed class NodeServices : IAsyncDisposable
             .Add(new BackupService(() => _host?.Backups, Errors, _identity.ClusterId, needsOperator))
             .Add(new DiagnosticsService(Reporter, Errors, needsOperator, _time))
             .Add(new KeyValueService(_keyValue, _time, _logger) { Forwarder = Forwarder })
+            .Add(new IndexService(_keyValue))
             .Add(new RoutingService(Forwarder.Peers, _keyValue.Calls, Errors))
             .Add(history).Add(leases).Add(logs).Add(new StampedWriteService(_keyValue.Calls, leases, history, logs))
             .Add(new LinkService(_keyValue.Calls, AuthorizeChange))

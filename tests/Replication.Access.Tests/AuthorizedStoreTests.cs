@@ -26,8 +26,12 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
     [Fact]
     public async Task Every_method_denies_a_caller_without_credentials()
     {
+        IndexDefinition index = new("own/", "name", [new("name", IndexMemberType.String)]);
         object[] samples =
-            [new KeyValueBatch(), new KeyValueTransaction(), new RangeQuery(default), new ChangeQuery(default)];
+        [
+            new KeyValueBatch(), new KeyValueTransaction(), new RangeQuery(default), new ChangeQuery(default), index,
+            new IndexQuery(index),
+        ];
         AuthorizedStore store = new(Real, Access, Principal.Anonymous);
         MethodInfo[] methods =
             [.. store.GetType().GetMethods().Where(m => m.Name.EndsWith("Async", StringComparison.Ordinal))];

@@ -11,6 +11,9 @@ internal sealed class JsonMask(string[] paths)
 
     public string[] Paths => paths;
 
+    /// <summary>Tells whether a member, a parent of it or a child of it is masked.</summary>
+    public bool Covers(string member) => Array.Exists(paths, path => IsWithin(member, path) || IsWithin(path, member));
+
     /// <summary>Returns nothing for a value in which the fields cannot be located.</summary>
     public ReadOnlyMemory<byte> Apply(ReadOnlySpan<byte> value)
     {

@@ -46,6 +46,14 @@ internal sealed class ForwardingStore : DelegatingKeyValueStore
         RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken) =>
         ReadAsync(consistency, (at, level) => at.ReadRangeAsync(query, level, cancellationToken));
 
+    public override ValueTask<IndexListing> ListIndexesAsync(
+        ReadConsistency consistency, CancellationToken cancellationToken) =>
+        ReadAsync(consistency, (at, level) => at.ListIndexesAsync(level, cancellationToken));
+
+    public override ValueTask<KeyValuePage> ReadIndexAsync(
+        IndexQuery query, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        ReadAsync(consistency, (at, level) => at.ReadIndexAsync(query, level, cancellationToken));
+
     // A query without a start asks for the end of the history, which includes every acknowledged write.
     public override ValueTask<ChangeBatch> ReadChangesAsync(ChangeQuery query, CancellationToken cancellationToken) =>
         query is { FromRevision: 0 }
@@ -64,7 +72,8 @@ internal sealed class ForwardingStore : DelegatingKeyValueStore
         level.Level is ReadLevel.Linearizable or ReadLevel.LeaseLinearizable;
 
     private static bool IsAboutCopy(KeyValueStoreException error) => error.Error is StoreError.NotReplicated
-        or StoreError.SessionNotReady or StoreError.SessionLost or StoreError.TokenForeign;
+        or StoreError.SessionNotReady or StoreError.SessionLost or StoreError.TokenForeign
+        or StoreError.IndexNotFound or StoreError.IndexNotReady;
 
     // The view sends single writes as batches, whose results list their operations in both clusters.
     private static ConfiguredStore Forward(PrimaryRoute route, string name) => new(new InvokedStore(

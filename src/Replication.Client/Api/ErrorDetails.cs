@@ -90,11 +90,14 @@ internal static class ErrorDetails
     {
         StoreErrorCode.Compacted or StoreErrorCode.FutureRevision or StoreErrorCode.FutureTimestamp =>
             StatusCode.OutOfRange,
-        StoreErrorCode.SessionNotReady or StoreErrorCode.TooStale => StatusCode.Unavailable,
-        StoreErrorCode.TokenForeign => StatusCode.InvalidArgument,
-        StoreErrorCode.LeaseNotFound => StatusCode.NotFound,
+        StoreErrorCode.SessionNotReady or StoreErrorCode.TooStale or StoreErrorCode.IndexNotReady =>
+            StatusCode.Unavailable,
+        StoreErrorCode.TokenForeign or StoreErrorCode.IndexValueTooLarge => StatusCode.InvalidArgument,
+        StoreErrorCode.LeaseNotFound or StoreErrorCode.IndexNotFound => StatusCode.NotFound,
+        StoreErrorCode.UniqueViolation => StatusCode.AlreadyExists,
         StoreErrorCode.TransactionTooLarge or StoreErrorCode.TooManyLeases or StoreErrorCode.TooManyWatchers
-            or StoreErrorCode.TooManyHolds or StoreErrorCode.TooManyConsumers => StatusCode.ResourceExhausted,
+            or StoreErrorCode.TooManyHolds or StoreErrorCode.TooManyConsumers or StoreErrorCode.TooManyIndexes =>
+            StatusCode.ResourceExhausted,
         _ => StatusCode.FailedPrecondition,
     };
 }

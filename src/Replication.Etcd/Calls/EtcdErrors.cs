@@ -83,7 +83,9 @@ internal static class EtcdErrors
             StoreError.Compacted => Compacted(),
             StoreError.FutureRevision => FutureRevision(),
             StoreError.LeaseNotFound => LeaseNotFound(),
-            StoreError.TransactionTooLarge => Of(StatusCode.InvalidArgument, error.Message),
+            StoreError.UniqueViolation => Of(StatusCode.AlreadyExists, error.Message),
+            StoreError.TransactionTooLarge or StoreError.IndexValueTooLarge =>
+                Of(StatusCode.InvalidArgument, error.Message),
             StoreError.TooManyLeases or StoreError.TooManyWatchers => Of(StatusCode.ResourceExhausted, error.Message),
             _ => Of(StatusCode.Unavailable, error.Message),
         },

@@ -139,6 +139,7 @@ internal static class JsonGateway
         StatusCode.Unauthenticated => 401,
         StatusCode.PermissionDenied => 403,
         StatusCode.NotFound => 404,
+        StatusCode.AlreadyExists => 409,
         StatusCode.ResourceExhausted => 429,
         StatusCode.Cancelled => 499,
         StatusCode.Unimplemented => 501,

@@ -35,6 +35,7 @@ internal sealed class ApiErrors(NodeId self, NodeAddresses addresses)
                 AvailableRevision = e.AvailableRevision,
                 StalenessKnown = e.Staleness.HasValue,
                 StalenessMs = e.Staleness?.TotalMilliseconds ?? 0,
+                IndexName = e.IndexName ?? "",
             },
             e.Message),
         NotPrimaryException e => ErrorDetails.ToException(

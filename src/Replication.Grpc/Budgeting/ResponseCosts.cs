@@ -45,6 +45,7 @@ internal static class ResponseCosts
     private static long CountItems(IMessage message) => message switch
     {
         ScanResponse page => page.Items.Count,
+        LookupResponse lookup => lookup.Page.Items.Count,
         LogReadResponse page => page.Records.Sum(record => record.Headers is { } map ? 2 + map.Entries.Count : 1),
         ChangesResponse batch => batch.Changes.Count,
         WriteResponse write => write.Results.Count / 4,

@@ -23,7 +23,8 @@ internal sealed class GatewayApi(string store, IGatewayReader reader, Caller? ca
 
     public static RpcException ReadOnly() => Denials.ToStatus(
         RejectReason.InvalidArgument,
-        "A gateway serves only gets and scans. Send writes and watches to the cluster that owns the key.");
+        "A gateway serves only gets and scans. Send writes, watches and calls for indexes to the cluster that owns the "
+        + "key.");
 
     public GatewayApi For(ServerCallContext context) => new(store, reader, Caller.Of(context));
 

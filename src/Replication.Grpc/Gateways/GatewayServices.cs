@@ -121,6 +121,22 @@ internal sealed class GatewayLeaseService : Leases.LeasesBase
         throw GatewayApi.ReadOnly();
 }
 
+/// <summary>Tells clients that a gateway has no indexes.</summary>
+internal sealed class GatewayIndexService : Indexes.IndexesBase
+{
+    public override Task<IndexStatus> Create(IndexRequest request, ServerCallContext context) =>
+        throw GatewayApi.ReadOnly();
+
+    public override Task<DropIndexResponse> Drop(IndexRequest request, ServerCallContext context) =>
+        throw GatewayApi.ReadOnly();
+
+    public override Task<ListIndexesResponse> List(ListIndexesRequest request, ServerCallContext context) =>
+        throw GatewayApi.ReadOnly();
+
+    public override Task<LookupResponse> Lookup(LookupRequest request, ServerCallContext context) =>
+        throw GatewayApi.ReadOnly();
+}
+
 /// <summary>Serves <c>replication.v1.Gateway</c>.</summary>
 internal sealed class GatewayExplainService(GatewayApi api) : Gateway.GatewayBase
 {

@@ -88,7 +88,7 @@ internal sealed class ServiceTable
         [
             Api.V1.Backups.Descriptor, Api.V1.Bootstrap.Descriptor, Api.V1.Catalog.Descriptor,
             Api.V1.ClusterRecovery.Descriptor, Api.V1.Enrollment.Descriptor,
-            Api.V1.Gateway.Descriptor, Api.V1.History.Descriptor, Api.V1.Imports.Descriptor,
+            Api.V1.Gateway.Descriptor, Api.V1.History.Descriptor, Api.V1.Imports.Descriptor, Api.V1.Indexes.Descriptor,
             Api.V1.Leases.Descriptor, Api.V1.LinkAdmin.Descriptor, Api.V1.StandbyAdmin.Descriptor,
             Api.V1.Membership.Descriptor, Api.V1.NodeDiagnostics.Descriptor, Api.V1.StateMachine.Descriptor,
             Api.V1.ClusterNodes.Descriptor, Api.V1.Routing.Descriptor, Api.V1.StampedWrites.Descriptor,

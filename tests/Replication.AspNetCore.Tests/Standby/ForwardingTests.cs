@@ -30,6 +30,13 @@ public sealed class ForwardingTests : Regions
         (IKeyValueStore store, IReplicatedLog log) = (Store(west), Get<IReplicatedLog>(west));
         JsonCollection<Order> orders = Get<JsonCollection<Order>>(west);
 
+        IndexQuery byMail = new(new("u/", "mail", [new("mail", IndexMemberType.String)], isUnique: true));
+        await store.CreateIndexAsync(byMail.Index);
+        await store.ReadIndexAsync(byMail, ReadConsistency.Eventual);
+        await store.PutStringAsync("u/1", """{"mail":"ann"}""");
+        Task<KeyValueStoreException> refusal =
+            Assert.ThrowsAsync<KeyValueStoreException>(() => store.PutStringAsync("u/2", """{"mail":"ann"}"""));
+        Assert.Equal("mail", (await refusal).IndexName);
         await store.PutStringAsync("a", "1");
         await Get<IDistributedCache>(west).SetStringAsync("cart", "tea");
         await orders.AddAsync("1", new("0"));
@@ -53,6 +60,8 @@ public sealed class ForwardingTests : Regions
         Task<KeyValueReadResult> fallen = store.GetAsync("a", ReadConsistency.Parse("linearizable,prefix")).AsTask();
         await Assert.ThrowsAsync<NotPrimaryException>(() => store.GetStringAsync("a"));
         Assert.Equal("tea", await cached);
+        Assert.Single((await store.ReadIndexAsync(byMail, ReadConsistency.Eventual)).Items);
+        Assert.Single((await store.ListIndexesAsync(ReadConsistency.Eventual)).Indexes);
         Assert.Equal(ReadLevel.ConsistentPrefix, (await fallen).Level);
         Assert.Equal(2, await log.ReadAsync(1, ReadConsistency.Eventual).CountAsync());
         Assert.Equal(2, await log.SubscribeAsync(1).Take(2).CountAsync());

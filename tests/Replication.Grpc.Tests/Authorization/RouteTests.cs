@@ -67,7 +67,7 @@ public sealed class RouteTests : GuardedNodeTest
         // The streams have no calls here, and the lease has no keys. StoreAccessTests covers both.
         Assert.Equal(
             "Catalog/ListStores ClusterNodes/GetPlacement "
-            + "GeoLinks/Locate History/Hold History/WatchMany KeyValue/CloseSession "
+            + "GeoLinks/Locate History/Hold History/WatchMany Indexes/List KeyValue/CloseSession "
             + "KeyValue/GetOutcome "
             + "KeyValue/OpenSession KeyValue/Pipeline KeyValue/PipelineMany KeyValue/Status Leases/Get Leases/Grant "
             + "Leases/KeepAlive Leases/Revoke LinkAdmin/GetStatus Log/GetInfo Membership/GetMembers "
@@ -102,6 +102,8 @@ public sealed class RouteTests : GuardedNodeTest
                 ("group", _) => "kv",
                 ("key" or "from", FieldType.Bytes) => Secret,
                 ("keys" or "query" or "batch", FieldType.Message) => RequestOf(field.MessageType, method),
+                ("index", FieldType.Message) =>
+                    new Kv.IndexDefinition("secret", "pin", [new("pin", Kv.IndexMemberType.String)]).ToApi(),
                 ("message", _) => ByteString.CopyFrom(
                     new LinkMessage(method == "Pull" ? LinkCall.StreamSnapshot : LinkCall.Delete, "dr").Encode()),
                 _ => null,

@@ -25,7 +25,7 @@ public sealed class ForwardingTests
         [
             KeyValue.Descriptor, History.Descriptor, Leases.Descriptor, Grpc.Api.V1.Log.Descriptor, Imports.Descriptor,
             Membership.Descriptor, LinkAdmin.Descriptor, GeoLinks.Descriptor, Backups.Descriptor,
-            StampedWrites.Descriptor,
+            StampedWrites.Descriptor, Indexes.Descriptor,
         ];
 
         Assert.Equal(

@@ -39,7 +39,7 @@ public sealed class ConformanceTests
     [MemberData(nameof(Stores))]
     public Task A_store_conforms(HandleKind handle) => RunAsync(
         handle, GroupKind.KeyValueStore, Handles.Single(row => row.Kind == handle).Store,
-        store => new KeyValueStoreSuite(() => Task.FromResult((IKeyValueStore)store!)));
+        store => new KeyValueStoreSuite(() => Task.FromResult((IKeyValueStore)store!)) { RequiresIndexes = true });
 
     [Theory]
     [MemberData(nameof(Logs))]

@@ -142,6 +142,7 @@ internal static class RemoteOutcomes
                 {
                     AvailableRevision = error.AvailableRevision,
                     Staleness = error.StalenessKnown ? Durations.FromMs(error.StalenessMs) : null,
+                    IndexName = error.IndexName.Length > 0 ? error.IndexName : null,
                 };
             case WireReason.NotPrimary:
                 throw new NotPrimaryException(detail ?? "", error.PrimaryEndpoints.Map(address => new Uri(address)));

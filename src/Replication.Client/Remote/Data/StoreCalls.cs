@@ -20,6 +20,10 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
     /// <summary>Gets when a node last turned out not to stream ranges.</summary>
     public LastEvent StreamUnsupported { get; } = new(caller.Time);
 
+    /// <summary>Gets the error and the advice for a node that does not know a request.</summary>
+    public (StoreError Error, string Advice) Outdated { get; init; } =
+        (StoreError.RevisionsUnavailable, "Upgrade all nodes.");
+
     public async ValueTask<TResult> ReadAsync<TRequest, TResponse, TResult>(
         IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, Func<TResponse, TResult> convert,
         CancellationToken token)
@@ -169,8 +173,8 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
         && (status.StatusCode == StatusCode.Unimplemented
             || status.Detail.StartsWith("An operation is empty or unknown", StringComparison.Ordinal)
             || status.Detail.StartsWith("Read level ", StringComparison.Ordinal))
-            ? new(StoreError.RevisionsUnavailable,
+            ? new(Outdated.Error,
                 $"The node at {result.Endpoint?.Address.Authority} does not support this request to store '{name}' "
-                + $"({status.Detail.TrimEnd('.')}). Upgrade all nodes.")
+                + $"({status.Detail.TrimEnd('.')}). {Outdated.Advice}")
             : null;
 }

@@ -5,7 +5,7 @@ internal static class RemoteMethods
 {
     private static readonly Dictionary<string, RemoteMethod> ByPath = Index(
     [
-        .. KeyValueMethods.All, .. StoreMethods.All, .. LogMethods.All, .. StateMachineMethods.All,
+        .. KeyValueMethods.All, .. StoreMethods.All, .. IndexMethods.All, .. LogMethods.All, .. StateMachineMethods.All,
         .. MembershipMethods.All, .. ClusterMethods.All, .. LinkMethods.All, .. StandbyMethods.All,
     ]);
 

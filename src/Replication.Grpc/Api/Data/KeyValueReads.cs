@@ -165,6 +165,16 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
             return ResponseOf(request.Group, page, applied: default);
         });
 
+    /// <summary>Runs any other read at the level of its request.</summary>
+    public Task<T> ReadAsync<TQuery, T>(
+        string group, TQuery query, (ReadLevel Level, ReadOptions? Options, bool UseDefault) asked, CallLimits limits,
+        ReadBudget.Read<TQuery, T> read) => calls.ReadStoreAsync(group, _ =>
+        {
+            IServedStore store = calls.StoreOf(group);
+            ReadConsistency consistency = ConsistencyOf(store, group, asked.Level, asked.Options, asked.UseDefault);
+            return budget.RunAsync(store, query, consistency, limits, read);
+        });
+
     private static bool IsPlainSession(GetRequest get) =>
         get is { Level: ReadLevel.Session, UseDefaultLevel: false, Options.SessionTokens.Count: 1 }
         && get.Options is { Fallbacks.Count: 0, MaxStalenessMs: 0, Revision: 0, HistoryId: 0, Timestamp: 0 };
@@ -211,7 +221,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
         LeaseId = result.LeaseId,
     };
 
-    private ScanResponse ResponseOf(string group, KeyValuePage page, LogId applied) => new()
+    public ScanResponse ResponseOf(string group, KeyValuePage page, LogId applied) => new()
     {
         Header = calls.HeaderOf(group, applied, (ReadLevel)page.Level, default).At(page.Position, page.Staleness),
         Items = { page.Items.Map(ReadConversions.ToApi) },

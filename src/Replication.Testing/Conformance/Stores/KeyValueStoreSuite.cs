@@ -26,10 +26,28 @@ public sealed class KeyValueStoreSuite : ConformanceSuite
         WatchCases.AddTo(Case);
         LeaseCases.AddTo(Case);
         ConsistencyCases.AddTo(Case);
+        IndexCases.AddTo((name, run) => Case(name, store => RunIfIndexedAsync(run, store)));
         Case(BufferCases.Name, BufferCases.StoreAsync);
 
         void Case(string name, Func<IKeyValueStore, Task> run) =>
             Add(name, async () => await run(await create()));
+    }
+
+    /// <summary>Gets whether the store must support indexes. By default their cases end without a failure when the
+    /// store says that it does not support a call.</summary>
+    public bool RequiresIndexes { get; init; }
+
+    private async Task RunIfIndexedAsync(Func<IKeyValueStore, Task> run, IKeyValueStore store)
+    {
+        try
+        {
+            await run(store);
+        }
+        catch (Exception error) when (!RequiresIndexes
+            && error is NotSupportedException or KeyValueStoreException { Error: StoreError.UpgradePending })
+        {
+            // The store predates indexes.
+        }
     }
 
     private static async Task ReadsAsync(IKeyValueStore store)

@@ -1,0 +1,46 @@
+using Replication.Errors;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+using Replication.Kv;
+
+namespace Replication.Grpc.Remote;
+
+/// <summary>Makes the calls for the indexes of one store.</summary>
+internal sealed class IndexCalls(string name, RemoteCaller caller)
+{
+    private readonly StoreCalls _calls = new(name, caller)
+    {
+        Outdated = (StoreError.UpgradePending, "Indexes need release 0.5. Upgrade all nodes."),
+    };
+
+    public ValueTask<IndexInfo> CreateAsync(IndexDefinition index, CancellationToken token) =>
+        _calls.WriteAsync(IndexMethods.Create, RequestFor(index), IndexConversions.ToStore, token);
+
+    public ValueTask<bool> DropAsync(IndexDefinition index, CancellationToken token) =>
+        _calls.WriteAsync(IndexMethods.Drop, RequestFor(index), response => response.Found, token);
+
+    public ValueTask<IndexListing> ListAsync(in ReadConsistency level, CancellationToken token)
+    {
+        ListIndexesRequest request = new()
+        {
+            Group = name,
+            Level = (Api.V1.ReadLevel)level.Level,
+            Options = ReadConversions.OptionsOf(level),
+            UseDefaultLevel = !level.IsSpecified,
+        };
+        return _calls.ReadAsync(IndexMethods.List, request, CallKinds.Of(level), IndexConversions.ToStore, token);
+    }
+
+    public ValueTask<KeyValuePage> ReadAsync(IndexQuery query, in ReadConsistency level, CancellationToken token)
+    {
+        ArgumentNullException.ThrowIfNull(query);
+        return _calls.ReadAsync(
+            IndexMethods.Lookup, query.ToApi(name, level), CallKinds.Of(level), found => found.Page.ToStore(), token);
+    }
+
+    private IndexRequest RequestFor(IndexDefinition index)
+    {
+        ArgumentNullException.ThrowIfNull(index);
+        return new() { Group = name, Index = index.ToApi() };
+    }
+}

@@ -1,0 +1,45 @@
+using System.Text;
+using Replication.Errors;
+using Replication.Grpc.Api.V1;
+using Replication.Kv;
+
+namespace Replication.Grpc.Remote;
+
+/// <summary>The methods of the Indexes service.</summary>
+internal static class IndexMethods
+{
+    public static readonly RemoteMethod<IndexRequest, IndexStatus> Create =
+        new("Indexes/Create", CallKind.RepeatableWrite, AccessRule.Visible, r => r.Group)
+        {
+            Keys = (r => KeysOf(r.Index), (r, group) => r.Group = group),
+            Reveals = _ => [],
+        };
+
+    public static readonly RemoteMethod<IndexRequest, DropIndexResponse> Drop =
+        new("Indexes/Drop", CallKind.RepeatableWrite, AccessRule.Visible, r => r.Group)
+        {
+            Keys = Create.Keys,
+            Reveals = _ => [],
+        };
+
+    public static readonly RemoteMethod<ListIndexesRequest, ListIndexesResponse> List =
+        new("Indexes/List", CallKind.Read, AccessRule.Visible, r => r.Group)
+        {
+            Keys = (_ => [KeyRange.All], (r, group) => r.Group = group),
+            Options = r => r.Options,
+            Header = r => r.Header,
+        };
+
+    public static readonly RemoteMethod<LookupRequest, LookupResponse> Lookup =
+        new("Indexes/Lookup", CallKind.Read, AccessRule.Visible, r => r.Group)
+        {
+            Keys = (r => KeysOf(r.Index), (r, group) => r.Group = group),
+            Options = r => r.Options,
+            Header = r => r.Page?.Header,
+        };
+
+    public static RemoteMethod[] All => [Create, Drop, List, Lookup];
+
+    private static KeyRange[] KeysOf(IndexSpec? index) =>
+        [KeyRange.Prefix(Encoding.UTF8.GetBytes(index?.Prefix ?? ""))];
+}

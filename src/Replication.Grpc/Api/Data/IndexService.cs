@@ -1,0 +1,63 @@
+using Grpc.Core;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Calls;
+using Replication.Grpc.Serving;
+using Replication.Kv;
+
+namespace Replication.Grpc.Api;
+
+/// <summary>Serves <c>replication.v1.Indexes</c>.</summary>
+internal sealed class IndexService(KeyValueApi api) : Indexes.IndexesBase
+{
+    public override async Task<IndexStatus> Create(IndexRequest request, ServerCallContext context) =>
+        (await ChangeAsync(request, context, (store, index) => store.CreateIndexAsync(index, context.WorkToken()))
+            .ConfigureAwait(false)).ToApi();
+
+    public override async Task<DropIndexResponse> Drop(IndexRequest request, ServerCallContext context) => new()
+    {
+        Found = await ChangeAsync(request, context, (store, index) => store.DropIndexAsync(index, context.WorkToken()))
+            .ConfigureAwait(false),
+    };
+
+    public override async Task<ListIndexesResponse> List(ListIndexesRequest request, ServerCallContext context)
+    {
+        KeyValueApi view = api.For(context);
+        IndexListing listing = await view.Reads.ReadAsync(
+            request.Group, request, (request.Level, request.Options, request.UseDefaultLevel), LimitsOf(context),
+            static (store, _, level, token) => store.Inner.ListIndexesAsync(level, token)).ConfigureAwait(false);
+        ResponseHeader header =
+            view.Calls.HeaderOf(request.Group, default, (V1.ReadLevel)listing.Level, default).At(listing.Position);
+        header.AddSessionToken();
+        return new() { Header = header, Indexes = { listing.Indexes.Select(IndexConversions.ToApi) } };
+    }
+
+    public override async Task<LookupResponse> Lookup(LookupRequest request, ServerCallContext context)
+    {
+        KeyValueApi view = api.For(context);
+        IndexQuery? query = null;
+        view.Calls.Validate(request.Group, WriteOutcome.Unspecified, () => query = request.ToStore());
+        KeyValuePage page = await view.Reads.ReadAsync(
+            request.Group, query!, (request.Level, request.Options, request.UseDefaultLevel), LimitsOf(context),
+            static (store, query, level, token) => store.Inner.ReadIndexAsync(query, level, token))
+            .ConfigureAwait(false);
+        LookupResponse response = new()
+        {
+            Page = view.Reads.ResponseOf(request.Group, page, applied: default),
+            NextAfter = ApiConversions.Wrap(page.HasMore ? query!.PositionOf(page.Items[^1]) : default),
+        };
+        response.Page.Header.AddSessionToken();
+        return response;
+    }
+
+    private static CallLimits LimitsOf(ServerCallContext context) =>
+        new(KeyValueService.TimeLeft(context), context.WorkToken());
+
+    private Task<T> ChangeAsync<T>(
+        IndexRequest request, ServerCallContext context, Func<IKeyValueStore, IndexDefinition, ValueTask<T>> change)
+    {
+        GroupCalls calls = api.For(context).Calls;
+        return calls.RunCheckedAsync(
+            request.Group, WriteOutcome.Rejected,
+            () => change(calls.StoreOf(request.Group, WriteOutcome.Rejected).Inner, request.Index.ToStore()));
+    }
+}
