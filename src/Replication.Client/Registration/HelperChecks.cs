@@ -19,6 +19,31 @@ internal static class HelperChecks
             ?? await store.CallAsync(whole => RefuseMergedAsync(whole, user, prefixes, token), token)
                 .ConfigureAwait(false));
 
+    /// <summary>Checks that no active-active link merges a prefix.</summary>
+    public static StartCheck Unmerged(HelperSource<PartitionedStore> store, string user, string prefix) => new(
+        store.Name, store.Turns,
+        token => store.CallAsync(whole => RefuseMergedAsync(whole, user, [prefix], token), token));
+
+    /// <summary>Checks that the log of an outbox has no partitions, unless it was registered with them.</summary>
+    /// <remarks>A write must know its event's partition, so the relay cannot find them later.</remarks>
+    public static StartCheck OutboxLog(HelperSource<PartitionedLog> log) => new(log.Name, log.Turns, async token =>
+    {
+        try
+        {
+            if (log.Registered is { IsOrdinary: true } ordinary)
+            {
+                await ordinary.GetInfoAsync(ReadConsistency.Eventual, token).ConfigureAwait(false);
+            }
+
+            return null;
+        }
+        catch (PartitionedNameException error)
+        {
+            return $"Log '{log.Name}' of an outbox has {error.Partitions} partitions. Register it only with "
+                + $"AddPartitionedLog(\"{log.Name}\", {error.Partitions}).";
+        }
+    });
+
     public static StartCheck Consumer(IServiceProvider provider, HelperSource<PartitionedLog> log, string user) =>
         new(log.Name, log.Turns, token => RefuseGatewayAsync(provider, log.Name, log.Turns, user, token));
 

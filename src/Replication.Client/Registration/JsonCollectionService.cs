@@ -10,22 +10,13 @@ namespace Replication;
 internal sealed class JsonCollectionService<T>(JsonCollection<T> collection, IWorkTurns turns, ILogger logger)
     : BackgroundService
 {
-    protected override Task ExecuteAsync(CancellationToken stoppingToken) => collection.Outbox is { } log
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) => collection.EventLog is { } log
         ? turns.RunAsync(collection.Keys.StoreName, turn => RelayAsync(log, turn), stoppingToken)
         : Task.CompletedTask;
 
-    private async Task RelayAsync(IReplicatedLog log, CancellationToken stoppingToken)
+    private async Task RelayAsync(PartitionedLog log, CancellationToken stoppingToken)
     {
-        // A partitioned store may be created after the service starts.
-        PartitionedStore? store = null;
-        using OutboxRelay relay = new(log, logger);
-        await relay.RepeatAsync(collection.Keys.StoreName, OpenAsync, stoppingToken)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (store is not null)
-        {
-            await relay.RunInTurnsAsync(store, stoppingToken).ConfigureAwait(false);
-        }
-
-        async Task OpenAsync() => store = await collection.Keys.OpenAsync(stoppingToken).ConfigureAwait(false);
+        using OutboxRelays relays = new(log, logger);
+        await relays.RunInTurnsAsync(collection.Keys, stoppingToken).ConfigureAwait(false);
     }
 }

@@ -19,7 +19,8 @@ public static class JsonCollectionServiceCollectionExtensions
     /// <param name="services">The services.</param>
     /// <param name="store">An added store, with or without partitions.</param>
     /// <param name="prefix">The start of the keys, such as <c>orders/</c>. No other data may start with it.</param>
-    /// <param name="outbox">An injectable log for the events of writes. One instance at a time relays them.</param>
+    /// <param name="outbox">An added log for the events of writes, with or without partitions. One instance at a time
+    /// relays them.</param>
     /// <param name="partitioned">Whether the store has partitions, and was not added with
     /// <c>AddPartitionedStore</c>.</param>
     /// <returns>The services.</returns>
@@ -62,11 +63,19 @@ public static class JsonCollectionServiceCollectionExtensions
         services.AddNamed(prefix, provider =>
             new JsonCollection<T>(ViewOf(provider, KeysOf(StoreOf(provider), prefix), codec.Options), codec)
             {
-                Outbox = outbox is null ? null : LogOf(provider, outbox, prefix),
+                EventLog = outbox is null ? null : HelperSources.Log(services, provider, outbox, user).Registered,
             });
         StartCheckService.Add(services, provider => HelperChecks.Unpartitioned(provider, store, prefix));
+        if (codec.Options.ExpiresAfter is not null)
+        {
+            StartCheckService.Add(
+                services, provider => HelperChecks.Unmerged(StoreOf(provider), $"The expiry of '{prefix}'", prefix));
+        }
+
         if (outbox is not null)
         {
+            StartCheckService.Add(
+                services, provider => HelperChecks.OutboxLog(HelperSources.Log(services, provider, outbox, user)));
             StartCheckService.Add(services, provider => HelperChecks.Writer(
                 provider, StoreOf(provider), $"The outbox of store '{store}'",
                 [.. SingletonJobService.PrefixesOf($"outbox:{outbox}", runsOnce: false), OutboxRows.PrefixOf(outbox)]));
@@ -100,11 +109,6 @@ public static class JsonCollectionServiceCollectionExtensions
 
     private static CollectionKeys KeysOf(HelperSource<PartitionedStore> store, string prefix) =>
         new(store.Name, prefix, token => store.OpenAsync(token).AsTask());
-
-    private static IReplicatedLog LogOf(IServiceProvider provider, string log, string prefix) =>
-        provider.GetKeyedService<IReplicatedLog>(log) ?? throw new InvalidOperationException(
-            $"Collection '{prefix}' needs a log that is not registered. Call AddReplicatedLog(\"{log}\") on the "
-            + "builder of the node or client.");
 
     private sealed record Reservation(string Store, string Prefix, Type Type);
 }

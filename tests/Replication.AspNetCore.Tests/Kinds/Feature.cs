@@ -11,6 +11,7 @@ internal sealed record Feature(string Name, Action<Service> Add, Func<Service, S
 {
     public const string Works = "Yes";
     public const string Reads = "Reads";
+    public const string CallRefused = "Call refused";
     public const string OnPrimary = "On the primary";
 
     /// <summary>Gets whether the column names the kind of a log, and not that of a store.</summary>
@@ -23,7 +24,7 @@ internal sealed record Feature(string Name, Action<Service> Add, Func<Service, S
     public static async Task<string> RefusedCallAsync(Func<Task> call, string reason)
     {
         Assert.Contains(reason, (await Record.ExceptionAsync(call))?.Message);
-        return "Call refused";
+        return CallRefused;
     }
 
     /// <summary>Writes at the site, or in the other cluster if the site refuses. Returns who wrote.</summary>

@@ -42,7 +42,7 @@ internal static class HelperFeatures
         new("A source of a [federation](federation.md)", _ => { }, FederatesAsync),
     ];
 
-    private static Service WriterOf(Service here, Service other) => here.Site.IsCopy ? other : here;
+    public static Service WriterOf(Service here, Service other) => here.Site.IsCopy ? other : here;
 
     private static async Task<string> RunsAsync(Service here, Service other, string what)
     {

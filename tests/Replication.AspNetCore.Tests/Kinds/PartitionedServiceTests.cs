@@ -130,13 +130,18 @@ public sealed class PartitionedServiceTests : Applications
     {
         await StopAsync(await FoundShopAsync());
 
-        string refusal = await RefusalOfAsync(
-            Embedded(node => node.AddKeyValueStore("shop").Services.AddJsonCollection<int>("shop", "n/")));
-        IHost app = Embedded(node => node.AddPartitionedStore("shop", 4).Services.AddJsonCollection<int>("shop", "n/"));
+        string refusal = await RefusalOfAsync(Embedded(node => node.AddKeyValueStore("shop").AddReplicatedLog("events")
+            .Services.AddJsonCollection<int>("shop", "n/", "events")));
+        IHost app = Embedded(node => node.AddPartitionedStore("shop", 4).AddPartitionedLog("events", 4)
+            .Services.AddJsonCollection<int>("shop", "n/", "events"));
         await app.StartAsync();
 
         Assert.Contains("AddPartitionedStore(\"shop\", 4)", refusal);
-        await app.Services.GetRequiredService<JsonCollection<int>>().AddAsync("a", 1);
+        Assert.Contains("AddPartitionedLog(\"events\", 4)", refusal);
+        await app.Services.GetRequiredService<JsonCollection<int>>().AddAsync("a", 1, [OutboxEvent.Create("new", 1)]);
+        PartitionedRecord sent = await app.Services.GetRequiredService<PartitionedLog>().SubscribeAsync().FirstAsync()
+            .AsTask().WaitAsync(Patience);
+        Assert.Equal("n/a", sent.Record.Headers[PartitionedLog.KeyHeader]);
         Assert.Equal("1", await Shop(app).GetStringAsync("n/a"));
     }
 
@@ -155,6 +160,15 @@ public sealed class PartitionedServiceTests : Applications
         await Node(app).Host.CreateStoreAsync("shop", GroupKind.KeyValueStore, new StoreLayout { Partitions = 4 });
 
         await ReadyAsync(app);
+        await UntilAsync(() => _seen.Contains("job"));
+    }
+
+    [Fact]
+    public async Task A_cluster_that_keeps_the_formats_of_the_previous_release_creates_what_is_declared()
+    {
+        await FoundAsync(Embedded(node => node.AddPartitionedStore("shop", 2).Services.AddSingletonJob<Job>()
+            .Configure<ReplicationNodeOptions>(options => options.Host.MaxLevel = Cluster.Levels.ClusterLevel.Record)));
+
         await UntilAsync(() => _seen.Contains("job"));
     }
 

@@ -10,7 +10,7 @@ public sealed class StoreKindTests
     private const string End = "<!-- End of the generated part. -->";
     private const string NoSuchLog = "No such log";
 
-    private static readonly Feature[] Features = [.. HelperFeatures.All];
+    private static readonly Feature[] Features = [.. CollectionFeatures.All, .. HelperFeatures.All];
 
     [Fact]
     public async Task Each_feature_works_or_is_refused_at_the_start_as_the_manual_says()

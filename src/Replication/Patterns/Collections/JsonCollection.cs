@@ -67,8 +67,16 @@ public sealed class JsonCollection<T>
     internal JsonCollection(CollectionView view, ItemCodec<T> codec) =>
         (View, Codec, Mapper) = (view, codec, new(view.Keys, codec));
 
-    /// <summary>Gets the log that receives the events of writes; null if writes have no events.</summary>
-    public IReplicatedLog? Outbox { get; init; }
+    /// <summary>Gets the log that receives the events of writes; null if writes have no events, or if
+    /// <c>AddJsonCollection</c> has named a log with partitions.</summary>
+    public IReplicatedLog? Outbox
+    {
+        get => EventLog is { IsOrdinary: true } log ? log.Partitions[0] : null;
+        init => EventLog = value is null ? null : PartitionedLog.Of(value);
+    }
+
+    /// <summary>Gets the log for events, as one or more partitions. An item's key chooses among them.</summary>
+    internal PartitionedLog? EventLog { get; init; }
 
     internal CollectionView View { get; }
 
@@ -251,7 +259,7 @@ public sealed class JsonCollection<T>
     /// <param name="cancellationToken">Stops the relay.</param>
     public async Task RunOutboxRelayAsync(ILogger? logger = null, CancellationToken cancellationToken = default)
     {
-        using OutboxRelay relay = new(RequireOutbox(), logger);
+        using OutboxRelays relay = new(RequireOutbox(), logger);
         PartitionedStore store = await Keys.OpenAsync(cancellationToken).ConfigureAwait(false);
         await relay.RunAsync(store, cancellationToken).ConfigureAwait(false);
     }
@@ -260,14 +268,17 @@ public sealed class JsonCollection<T>
     internal (string Log, byte[] Row)[] RowsOf(string id, IEnumerable<OutboxEvent> events)
     {
         ArgumentNullException.ThrowIfNull(events);
-        return [.. events.Select(each => (RequireOutbox().Name, OutboxRows.Encode(each, Decode(Keys.KeyOf(id)))))];
+        return [.. events.Select(each => RowOf(each, RequireOutbox(), Decode(Keys.KeyOf(id))))];
+
+        static (string, byte[]) RowOf(OutboxEvent each, PartitionedLog log, string key) =>
+            (log.PartitionFor(key).Name, OutboxRows.Encode(each, key, isPartitioned: !log.IsOrdinary));
     }
 
-    private JsonCollection<T> With(CollectionView view) => new(view, Codec) { Outbox = Outbox };
+    private JsonCollection<T> With(CollectionView view) => new(view, Codec) { EventLog = EventLog };
 
     private ValueTask<ItemWriter> WriterOfAsync(string id, CancellationToken token) =>
         ItemWriter.OpenAsync(View, Keys.KeyOf(id), token);
 
-    private IReplicatedLog RequireOutbox() => Outbox ?? throw new InvalidOperationException(
+    private PartitionedLog RequireOutbox() => EventLog ?? throw new InvalidOperationException(
         $"Collection '{Keys.Prefix}' has no log for events. Pass outbox: to AddJsonCollection, or set Outbox.");
 }

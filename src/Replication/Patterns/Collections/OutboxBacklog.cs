@@ -2,6 +2,7 @@ using System.Text;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Shell;
+using Replication.Primitives;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Patterns.Collections;
@@ -18,6 +19,9 @@ internal sealed record OutboxBacklog(string Log, long Events, long Revision, lon
 
     private const int MaxLogs = 32;
 
+    // Each partition of a log has rows of its own.
+    private const int MaxSeeks = MaxLogs + PartitionName.MaxCount;
+
     private static readonly KeyRange All = KeyRange.Prefix($"{LibraryKeys.Outbox}/");
 
     /// <summary>Lists the logs for which events wait. It reads keys, and may wait for the disk.</summary>
@@ -30,7 +34,7 @@ internal sealed record OutboxBacklog(string Log, long Events, long Revision, lon
     {
         List<OutboxBacklog> found = [];
         KeyRange rest = All;
-        for (int seeks = 0; seeks < MaxLogs && Keys(state, rest, stop).Take(1).ToArray() is [var first]; seeks++)
+        for (int seeks = 0; seeks < MaxSeeks && Keys(state, rest, stop).Take(1).ToArray() is [var first]; seeks++)
         {
             ReadOnlySpan<byte> name = first.Key.Span[All.From.Length..];
             int length = name.IndexOf((byte)'/');
@@ -54,7 +58,7 @@ internal sealed record OutboxBacklog(string Log, long Events, long Revision, lon
             }
         }
 
-        return [.. found];
+        return found.Count <= MaxLogs ? [.. found] : [.. found.OrderBy(each => each.Revision).Take(MaxLogs)];
     }
 
     // Rows from the first mark to the last only wait for a standby. A held one among them counts once it is the oldest.

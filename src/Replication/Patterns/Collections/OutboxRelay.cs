@@ -33,25 +33,6 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger, T
 
     public void Dispose() => _turn.Dispose();
 
-    /// <summary>Relays whenever this instance has the outbox's lock. Returns when it is stopped.</summary>
-    public async Task RunInTurnsAsync(PartitionedStore store, CancellationToken stop)
-    {
-        RelayLock turns = new(store.PartitionFor(RelayLock.NameOf(log.Name)), log.Name);
-        while (!stop.IsCancellationRequested)
-        {
-            try
-            {
-                await RepeatAsync(store.Name, () => TakeTurnAsync(store, turns, stop), stop).ConfigureAwait(false);
-            }
-            catch (Exception error) when (error is ObjectDisposedException or OperationCanceledException)
-            {
-                // The store or the node is stopping. Only the caller ends the loop.
-                await Task.Delay(Pauses.DelayOf(int.MaxValue), stop)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
-        }
-    }
-
     /// <summary>Relays until canceled. The failures of one partition do not stop the others.</summary>
     public Task RunAsync(PartitionedStore store, CancellationToken stop) =>
         Task.WhenAll(store.Partitions.Select(partition => RunAsync(partition, stop)));
@@ -64,23 +45,6 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger, T
     }
 
     private SentEvents SentOf(OutboxQueue queue) => new(queue, log, _logger, time ?? TimeProvider.System);
-
-    private async Task TakeTurnAsync(PartitionedStore store, RelayLock turns, CancellationToken stop)
-    {
-        LockHandle held = Lock = await turns.AcquireAsync(stop).ConfigureAwait(false);
-        await using var release = held.ConfigureAwait(false);
-        using var turn = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, stop);
-        turn.CancelAfter(RelayLock.MaxTurnOf(held));
-        Started(_logger, store.Name, log.Name, held.Lease.Ttl.TotalSeconds);
-        try
-        {
-            await RunAsync(store, turn.Token).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (turn.IsCancellationRequested)
-        {
-            // A pause of a few seconds costs the lock, and harms nothing.
-        }
-    }
 
     private async Task RunAsync(IKeyValueStore store, CancellationToken stop)
     {
@@ -144,10 +108,6 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger, T
         "The outbox relay from store '{Store}' to log '{Log}' cannot publish key '{Key}'. It keeps the key, holds back "
         + "later events of the same item, and tries again every minute. Remove the cause, or delete the key: {Reason}")]
     private static partial void Held(ILogger logger, string store, string log, string key, string reason);
-
-    [LoggerMessage(3793, LogLevel.Information,
-        "This instance relays the outbox from store '{Store}' to log '{Log}', with a lease of {Seconds} s.")]
-    private static partial void Started(ILogger logger, string store, string log, double seconds);
 
     /// <summary>Repeats a step until it succeeds, and logs its failures.</summary>
     public async Task RepeatAsync(string store, Func<Task> step, CancellationToken stop)

@@ -10,6 +10,7 @@ using Replication.Kv;
 using Replication.Kv.Transactions;
 using Replication.Log;
 using Replication.Log.Producing;
+using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Patterns.Collections;
@@ -80,7 +81,7 @@ internal static class OutboxRows
         Uri.UnescapeDataString(Encoding.UTF8.GetString(key).Split('/')[1]);
 
     /// <summary>Gives an event its id. Refuses one that the log would refuse, since it would block the rest.</summary>
-    public static byte[] Encode(OutboxEvent outboxEvent, string key)
+    public static byte[] Encode(OutboxEvent outboxEvent, string key, bool isPartitioned = false)
     {
         ArgumentNullException.ThrowIfNull(outboxEvent);
         Dictionary<string, string> headers = new()
@@ -89,6 +90,11 @@ internal static class OutboxRows
             [OutboxEvent.TypeHeader] = outboxEvent.Type,
             [OutboxEvent.KeyHeader] = key,
         };
+        if (isPartitioned)
+        {
+            headers[PartitionedLog.KeyHeader] = key;
+        }
+
         int limit = HeaderCodec.MaxTextBytes - OutboxOrigin.MaxBytes;
         string? invalid = HeaderCodec.Check(headers, out long bytes);
         if ((bytes > limit ? $"{bytes} bytes of headers; the limit is {limit}" : invalid) is { } problem)
