@@ -22,7 +22,9 @@ internal static class KeysBenchmark
         run.Report($"{count:N0} keys, {(isRandom ? "random" : "ordered")}", node, load, sample);
     });
 
-    public static Task FillAsync(ScaleRun run, RemoteKeyValueStore store, Process node, int count, bool isRandom)
+    public static Task FillAsync(
+        ScaleRun run, RemoteKeyValueStore store, Process node, int count, bool isRandom,
+        Func<long, byte[]>? valueOf = null)
     {
         long done = 0;
         ParallelOptions options = new() { MaxDegreeOfParallelism = 16, CancellationToken = run.Token };
@@ -32,7 +34,7 @@ internal static class KeysBenchmark
             for (long at = batch * BatchKeys; at < Math.Min(count, (batch + 1) * BatchKeys); at++)
             {
                 long number = isRandom ? Shuffled(at, count) : at;
-                puts.Put(Key(number), Value(number));
+                puts.Put(Key(number), valueOf?.Invoke(number) ?? Value(number));
             }
 
             while (await store.WriteAsync(puts, cancellationToken: token) is

@@ -25,6 +25,8 @@ internal static class ScaleCommand
         Option<int> interval = Symbols.Number("--interval", "Seconds for each row.", 1, 3600, 60);
         Option<int> groups = Symbols.Number("--groups", "Stores.", 1, 15_000, 10_000);
         Option<int> nodes = Symbols.Number("--nodes", "Processes.", 1, 5, 3);
+        Option<int> items = Symbols.Number("--items", "Items, in millions.", 1, 100, 5);
+        Option<int> pass = Symbols.Number("--pass", "Seconds for each pass of puts.", 1, 3600, 10);
         return new("scale", "Measures memory, disk and pauses with much data, over time, and with many groups.")
         {
             Of("keys", "Fills a server's store and reads it back.", [count, random, Limit, Node], (line, run) =>
@@ -36,6 +38,10 @@ internal static class ScaleCommand
             Of("soak", "Overwrites and deletes at a fixed rate.", [count, rate, minutes, interval, Limit, Node],
                 (line, run) => SoakBenchmark.RunAsync(
                     run, line.GetValue(count), line.GetValue(rate), line.GetValue(minutes), line.GetValue(interval))),
+            Of("index-writes", "Compares puts with and without indexes.", [count, pass, Node], (line, run) =>
+                IndexBenchmark.WritesAsync(run, line.GetValue(count), line.GetValue(pass))),
+            Of("index-build", "Builds an index under writes, and reads it.", [items, pass, Limit, Node], (line, run) =>
+                IndexBenchmark.BuildsAsync(run, 1_000_000 * line.GetValue(items), line.GetValue(pass))),
             Of("idle", "Measures servers with idle groups.", [groups, nodes, interval, Node], (line, run) =>
                 IdleBenchmark.RunAsync(run, line.GetValue(groups), line.GetValue(nodes), line.GetValue(interval))),
         };

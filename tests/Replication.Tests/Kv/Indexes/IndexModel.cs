@@ -127,9 +127,11 @@ internal static class IndexModel
         Dictionary<string, string> items =
             await store.EnumerateAsync("", level).ToDictionaryAsync(item => Text(item.Key), item => Text(item.Value));
         Random random = new(items.Count);
-        foreach (var each in indexes.SelectMany(index => Enumerable.Repeat((index, all: Entries(index, items)), 6)))
+        foreach ((int at, var each) in indexes
+            .SelectMany(index => Enumerable.Repeat((index, all: Entries(index, items)), 5).Index()))
         {
-            (IndexQuery query, Func<object?[], bool> matches) = Query(random, each.index);
+            (IndexQuery query, Func<object?[], bool> matches) =
+                at == 0 ? (new(each.index), _ => true) : Query(random, each.index);
             query = query with { Limit = query.Limit * (1 + (items.Count / 50)) };
             List<KeyValueItem> found = await ReadAllAsync(query, page => store.ReadIndexAsync(page, level).AsTask());
             Assert.Equal(Expected(query, matches, items, each.all), found.ConvertAll(Show));
