@@ -50,6 +50,8 @@ public static class ReplicationServiceCollectionExtensions
             NodeHandles.OpenLogAsync(provider.GetRequiredService<ReplicationNode>(), name, token));
         services.AddSingleton<PartitionedStoreOpener>(provider => (name, token) =>
             NodeHandles.OpenStoreAsync(provider.GetRequiredService<ReplicationNode>(), name, token));
+        services.AddSingleton<StoreLister>(
+            provider => token => provider.GetRequiredService<ReplicationNode>().Host.ListStoresAsync(token));
         services.AddSingleton<IWorkTurns, NodeTurns>();
         services.AddHostedService<NodeLifetime>();
         services.AddHealthChecks()

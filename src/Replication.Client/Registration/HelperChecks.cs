@@ -16,8 +16,7 @@ internal static class HelperChecks
         IServiceProvider provider, HelperSource<PartitionedStore> store, string user, params string[] prefixes) => new(
         store.Name, store.Turns, async token =>
             await RefuseGatewayAsync(provider, store.Name, store.Turns, user, token).ConfigureAwait(false)
-            ?? await store.CallAsync(whole => RefuseMergedAsync(whole, user, prefixes, token), token)
-                .ConfigureAwait(false));
+            ?? await RefuseStoreAsync(provider, store, user, prefixes, token).ConfigureAwait(false));
 
     /// <summary>Checks that no active-active link merges a prefix.</summary>
     public static StartCheck Unmerged(HelperSource<PartitionedStore> store, string user, string prefix) => new(
@@ -109,6 +108,28 @@ internal static class HelperChecks
             ? $"{user} cannot work through a gateway, which serves only gets and scans. Set Endpoints to the nodes of "
                 + "a cluster."
             : null;
+
+    private static async Task<string?> RefuseStoreAsync(
+        IServiceProvider provider, HelperSource<PartitionedStore> store, string user, string[] prefixes,
+        CancellationToken token)
+    {
+        try
+        {
+            return await store.CallAsync(whole => RefuseMergedAsync(whole, user, prefixes, token), token)
+                .ConfigureAwait(false);
+        }
+        catch (ArgumentException) when (provider.GetServices<StoreLister>().ToArray() is [var list])
+        {
+            // A store that is missing may still be created, unless a log has its name.
+            if ((await list(token).ConfigureAwait(false))
+                .Any(each => each.Name == store.Name && each.Kind == GroupKind.ReplicatedLog))
+            {
+                return $"{user} needs a store, but '{store.Name}' is a log. Give it the name of a store.";
+            }
+
+            throw;
+        }
+    }
 
     // A partitioned store has no active-active link.
     private static async Task<string?> RefuseMergedAsync(

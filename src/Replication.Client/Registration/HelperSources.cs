@@ -34,31 +34,6 @@ internal static class HelperSources
         }
     }
 
-    /// <summary>Finds a store; null if it is not registered.</summary>
-    public static HelperSource<PartitionedStore>? FindStore(IServiceProvider provider, string? name, string user)
-    {
-        if (name is not null && provider.GetKeyedService<PartitionedStore>(name) is { } declared)
-        {
-            return new(declared.Name, declared) { Turns = WorkTurns.Of<IKeyValueStore>(provider, name) };
-        }
-
-        if (provider.GetServices<UndeclaredPartitions>().Any(each => each.Store == name))
-        {
-            return new(name!, null, StoreOpenerOf(provider, name!) ?? throw new InvalidOperationException(
-                $"{user} cannot tell which cluster has store '{name}'. Register either a node or a client, or call "
-                + $"AddPartitionedStore(\"{name}\", PARTITIONS) on the builder of one of them."))
-            {
-                Turns = WorkTurns.OfPartitions(provider),
-            };
-        }
-
-        return provider.GetKeyedService<IKeyValueStore>(name) is not { } store ? null
-            : new(store.Name, PartitionedStore.Of(store), StoreOpenerOf(provider, store.Name))
-            {
-                Turns = WorkTurns.Of<IKeyValueStore>(provider, store.Name),
-            };
-    }
-
     /// <inheritdoc cref="Store"/>
     public static HelperSource<PartitionedLog> Log(
         IServiceCollection services, IServiceProvider provider, string? name, string user)
@@ -90,6 +65,30 @@ internal static class HelperSources
     /// <inheritdoc cref="StoreOpenerOf"/>
     public static Func<CancellationToken, Task<PartitionedLog>>? LogOpenerOf(IServiceProvider provider, string name) =>
         provider.GetServices<PartitionedLogOpener>().ToArray() is [var open] ? token => open(name, token) : null;
+
+    private static HelperSource<PartitionedStore>? FindStore(IServiceProvider provider, string? name, string user)
+    {
+        if (name is not null && provider.GetKeyedService<PartitionedStore>(name) is { } declared)
+        {
+            return new(declared.Name, declared) { Turns = WorkTurns.Of<IKeyValueStore>(provider, name) };
+        }
+
+        if (provider.GetServices<UndeclaredPartitions>().Any(each => each.Store == name))
+        {
+            return new(name!, null, StoreOpenerOf(provider, name!) ?? throw new InvalidOperationException(
+                $"{user} cannot tell which cluster has store '{name}'. Register either a node or a client, or call "
+                + $"AddPartitionedStore(\"{name}\", PARTITIONS) on the builder of one of them."))
+            {
+                Turns = WorkTurns.OfPartitions(provider),
+            };
+        }
+
+        return provider.GetKeyedService<IKeyValueStore>(name) is not { } store ? null
+            : new(store.Name, PartitionedStore.Of(store), StoreOpenerOf(provider, store.Name))
+            {
+                Turns = WorkTurns.Of<IKeyValueStore>(provider, store.Name),
+            };
+    }
 
     // Null stands for the ordinary service without a key.
     private static string? ChooseName<TOrdinary, TPartitioned>(IServiceCollection services, string user, string kind)

@@ -122,3 +122,6 @@ internal delegate Task<PartitionedLog> PartitionedLogOpener(string name, Cancell
 
 /// <summary>Opens a partitioned store through the registered node or client.</summary>
 internal delegate Task<PartitionedStore> PartitionedStoreOpener(string name, CancellationToken cancellationToken);
+
+/// <summary>Lists the stores and logs through the registered node or client.</summary>
+internal delegate Task<IReadOnlyList<StoreInfo>> StoreLister(CancellationToken cancellationToken);

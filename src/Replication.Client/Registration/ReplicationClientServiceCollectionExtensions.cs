@@ -63,6 +63,8 @@ public static class ReplicationClientServiceCollectionExtensions
         services.AddSingleton<PartitionedStoreOpener>(provider => (name, token) =>
             provider.GetService<GeoReplicationClient>()?.OpenPartitionedStoreAsync(name, token)
             ?? provider.GetRequiredService<ReplicationClient>().OpenPartitionedStoreAsync(name, token));
+        services.AddSingleton<StoreLister>(
+            provider => token => provider.GetRequiredService<ReplicationClient>().ListStoresAsync(token));
         return new ReplicationClientBuilder(services);
     }
 }

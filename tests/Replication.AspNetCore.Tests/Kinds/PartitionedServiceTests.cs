@@ -92,7 +92,12 @@ public sealed class PartitionedServiceTests : Applications
 
         string ofClient = await RefusalOfAsync(Worker(client => client
             .AddPartitionedStore("shop", 8).AddPartitionedStore("events", 4).AddPartitionedStore("plain", 4)));
+        Assert.Contains("'events' is a log", await RefusalOfAsync(Worker(client => client.Services
+            .AddJsonCollection<int>("events", "n/", partitioned: true).AddSingletonJob<Job>("events"))));
+        await Node(first).Host.CreateStoreAsync("mail", GroupKind.ReplicatedLog);
         await StopAsync(first);
+        Assert.Contains("'mail' is a log", await RefusalOfAsync(
+            Embedded(node => node.AddCatalogStore("mail").Services.AddSingletonJob<Job>())));
         string ofNode = await RefusalOfAsync(Embedded(node => node
             .AddPartitionedStore("shop", 8).AddPartitionedStore("events", 4).AddPartitionedStore("plain", 4)));
 
