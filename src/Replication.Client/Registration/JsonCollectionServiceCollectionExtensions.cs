@@ -60,11 +60,12 @@ public static class JsonCollectionServiceCollectionExtensions
         HelperSource<PartitionedStore> StoreOf(IServiceProvider provider) =>
             HelperSources.Store(services, provider, store, user);
 
-        services.AddNamed(prefix, provider =>
+        AddedCollection<T> added = new(prefix, codec, StoreOf);
+        services.AddSingleton(added).AddNamed(prefix, provider =>
             new JsonCollection<T>(ViewOf(provider, KeysOf(StoreOf(provider), prefix), codec.Options), codec)
             {
                 EventLog = outbox is null ? null : HelperSources.Log(services, provider, outbox, user).Registered,
-            });
+            }.WithIndexes([.. added.Indexes]));
         StartCheckService.Add(services, provider => HelperChecks.Unpartitioned(provider, store, prefix));
         if (codec.Options.ExpiresAfter is not null)
         {
@@ -108,7 +109,10 @@ public static class JsonCollectionServiceCollectionExtensions
         new(keys, options) { Time = provider.GetService<TimeProvider>() ?? TimeProvider.System };
 
     private static CollectionKeys KeysOf(HelperSource<PartitionedStore> store, string prefix) =>
-        new(store.Name, prefix, token => store.OpenAsync(token).AsTask());
+        new(store.Name, prefix, token => store.OpenAsync(token).AsTask())
+        {
+            KnownPartitions = store.Registered?.Partitions.Count,
+        };
 
     private sealed record Reservation(string Store, string Prefix, Type Type);
 }

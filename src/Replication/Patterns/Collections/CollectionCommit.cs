@@ -19,6 +19,7 @@ internal sealed class CollectionCommit
     private const int MaxComparedBytes = 3 << 20;
 
     private readonly List<CollectionView> _written = [];
+    private readonly List<UniqueGuard> _guards = [];
     private readonly List<TxnCondition> _conditions = [];
     private readonly List<TxnCondition> _sameValues = [];
     private readonly List<TxnOperation> _operations = [];
@@ -52,6 +53,12 @@ internal sealed class CollectionCommit
     public void Write(CollectionView collection, TxnOperation operation)
     {
         _operations.Add(operation);
+        if (operation.Kind != TxnOperationKind.Delete && collection.Indexes?.Guard is { } guard
+            && !_guards.Contains(guard))
+        {
+            _guards.Add(guard);
+        }
+
         if (!_written.Exists(other => other.Keys == collection.Keys))
         {
             _written.Add(collection);
@@ -68,7 +75,10 @@ internal sealed class CollectionCommit
     {
         try
         {
-            return new((await CommitAsync(partition, token).ConfigureAwait(false)).EnsureCommitted());
+            TransactionResult result = await UniqueGuard
+                .SendAsync(_guards, partition, _basis, basis => CommitAsync(partition, basis, token), token)
+                .ConfigureAwait(false);
+            return new(result.EnsureCommitted());
         }
         catch (KeyValueStoreException error) when (error.Error == StoreError.UniqueViolation)
         {
@@ -84,9 +94,10 @@ internal sealed class CollectionCommit
         }
     }
 
-    private async Task<TransactionResult> CommitAsync(IKeyValueStore partition, CancellationToken token)
+    private async ValueTask<TransactionResult> CommitAsync(
+        IKeyValueStore partition, StorePosition basis, CancellationToken token)
     {
-        CommitOptions options = new() { Session = _basis == default ? null : SessionToken.PinnedAt(_basis) };
+        CommitOptions options = new() { Session = basis == default ? null : SessionToken.PinnedAt(basis) };
         TxnOperation[] operations =
         [
             .. _operations,

@@ -17,6 +17,9 @@ internal sealed class CollectionKeys(
 
     public string Prefix { get; } = prefix;
 
+    /// <summary>Gets the number of partitions; null if only the cluster knows it.</summary>
+    public int? KnownPartitions { get; init; }
+
     public static CollectionKeys Of(IKeyValueStore store, string prefix)
     {
         ArgumentNullException.ThrowIfNull(store);
@@ -26,7 +29,7 @@ internal sealed class CollectionKeys(
     public static CollectionKeys Of(PartitionedStore store, string prefix)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return new(store.Name, prefix, _ => Task.FromResult(store));
+        return new(store.Name, prefix, _ => Task.FromResult(store)) { KnownPartitions = store.Partitions.Count };
     }
 
     /// <summary>Encodes a prefix under which no id can name a key of the library.</summary>

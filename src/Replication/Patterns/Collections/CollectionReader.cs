@@ -7,7 +7,7 @@ namespace Replication.Patterns.Collections;
 /// <summary>Reads, lists and watches a collection's keys, at the level of a view.</summary>
 internal sealed class CollectionReader(CollectionView view)
 {
-    private const int MaxPageSize = 10_000;
+    public const int MaxPageSize = 10_000;
     private const int MaxSnapshotAttempts = 5;
 
     public async Task<ItemRead> ReadAsync(string id, CancellationToken token)

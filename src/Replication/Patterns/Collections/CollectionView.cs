@@ -16,6 +16,9 @@ internal sealed record CollectionView(CollectionKeys Keys, JsonCollectionOptions
     /// <summary>Gets the expiry that each write sets; null to keep that of an existing item.</summary>
     public ItemExpiry? Expiry { get; init; }
 
+    /// <summary>Gets the declared indexes; null if there are none.</summary>
+    public CollectionIndexes? Indexes { get; init; }
+
     /// <summary>Gets the clock from which expiries count.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 

@@ -14,11 +14,14 @@ internal sealed class ContinuationTokens(CollectionKeys keys, string kind)
     private const int ChecksumBytes = sizeof(long);
     private const int MaxLength = 2 * KeyValueFormat.KeyBytesMax;
 
+    /// <summary>Gets what else a token is bound to.</summary>
+    public string Query { get; init; } = "";
+
     public string Encode(string text) => Encode(Encoding.UTF8.GetBytes(text));
 
     public string Encode(ReadOnlySpan<byte> text)
     {
-        byte[] scope = Encoding.UTF8.GetBytes($"{kind}\0{keys.StoreName}\0{keys.Prefix}\0");
+        byte[] scope = Encoding.UTF8.GetBytes($"{kind}\0{keys.StoreName}\0{keys.Prefix}\0{Query}");
         return Base64Url.EncodeToString([Version, .. text, .. XxHash3.Hash((byte[])[.. scope, .. text])]);
     }
 
@@ -42,6 +45,7 @@ internal sealed class ContinuationTokens(CollectionKeys keys, string kind)
     }
 
     public ArgumentException Invalid(string continuationToken) => new(
-        $"The continuation token ({continuationToken.Length} characters) is not from a {kind} of this collection. "
+        $"The continuation token ({continuationToken.Length} characters) is not from "
+        + (Query is "" ? $"a {kind} of this collection. " : $"the same {kind} in this collection. ")
         + "Pass the last token unchanged, or start again without one.", nameof(continuationToken));
 }

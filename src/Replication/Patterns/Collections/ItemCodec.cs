@@ -19,6 +19,8 @@ internal sealed class ItemCodec<T>
 
     public JsonCollectionOptions Options { get; }
 
+    public JsonShape Shape => Contract.Shape;
+
     private JsonContract Contract => field ??= JsonContract.Of(_typeInfo);
 
     public static ItemCodec<T> Of(JsonCollectionOptions options)

@@ -274,7 +274,7 @@ public sealed class JsonCollection<T>
             (log.PartitionFor(key).Name, OutboxRows.Encode(each, key, isPartitioned: !log.IsOrdinary));
     }
 
-    private JsonCollection<T> With(CollectionView view) => new(view, Codec) { EventLog = EventLog };
+    internal JsonCollection<T> With(CollectionView view) => new(view, Codec) { EventLog = EventLog };
 
     private ValueTask<ItemWriter> WriterOfAsync(string id, CancellationToken token) =>
         ItemWriter.OpenAsync(View, Keys.KeyOf(id), token);
