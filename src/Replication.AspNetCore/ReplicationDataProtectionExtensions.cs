@@ -38,9 +38,10 @@ public static class ReplicationDataProtectionExtensions
             ? HelperChecks.Writer(provider, found, "Data Protection", KeyRingRepository.Prefix)
             : StartCheck.None);
         AddRefresher(builder.Services);
+        KeyRingPreload.AddTo(builder.Services);
         builder.Services.AddOptions<KeyManagementOptions>()
             .Configure<IServiceProvider>((options, provider) =>
-                options.XmlRepository = new KeyRingRepository(Opener(provider, store)))
+                options.XmlRepository = new KeyRingRepository(Open(provider, store)))
             .PostConfigure<IServiceProvider>((options, provider) => WarnIfUnencrypted(options, provider, store));
         builder.Services.AddOptions<DataProtectionOptions>().PostConfigure<IServiceProvider>((options, provider) =>
         {
@@ -65,14 +66,9 @@ public static class ReplicationDataProtectionExtensions
         }
     }
 
-    private static Func<HelperSource<PartitionedStore>> Opener(IServiceProvider provider, string name)
-    {
-        HelperSource<PartitionedStore> store = Find(provider, name) ?? throw new InvalidOperationException(
+    private static HelperSource<PartitionedStore> Open(IServiceProvider provider, string name) =>
+        Find(provider, name) ?? throw new InvalidOperationException(
             "PersistKeysToReplication needs a cluster. Call AddReplicationNode or AddReplicationClient.");
-
-        // The framework loads the keys while the host starts, which must not wait for a bootstrap.
-        return () => store.Turns.IsStarted ? store : throw new InvalidOperationException(ReplicationNode.NotStarted);
-    }
 
     // These handles have no session, and those of a node never forward to another cluster.
     private static HelperSource<PartitionedStore>? Find(IServiceProvider provider, string name)

@@ -56,7 +56,7 @@ public static class ReplicationServiceCollectionExtensions
         services.AddHostedService<NodeLifetime>();
         services.AddHealthChecks()
             .AddTypeActivatedCheck<NodeHealthCheck>("replication-live", null, tags: ["live"], args: false)
-            .AddTypeActivatedCheck<NodeHealthCheck>("replication-ready", null, tags: ["ready"], args: true);
+            .AddTypeActivatedCheck<NodeHealthCheck>(NodeHealthCheck.ReadyName, null, tags: ["ready"], args: true);
         QuietHealthChecks.AddTo(services);
         services.AddOptions<HealthCheckServiceOptions>().Configure<IServiceProvider>((checks, provider) =>
         {

@@ -41,6 +41,9 @@ public sealed class DataProtectionTests : Applications
         loser.Services.GetRequiredService<IKeyManager>().RevokeAllKeys(DateTimeOffset.UtcNow);
         Assert.Equal(
             [true, true], node.Services.GetRequiredService<IKeyManager>().GetAllKeys().Select(key => key.IsRevoked));
+
+        // An instance that has just started looks for a key that it does not know.
+        Assert.Equal([4], Protector(node).Unprotect(Protector(BuildClient(() => { })).Protect([4])));
     }
 
     [Theory]

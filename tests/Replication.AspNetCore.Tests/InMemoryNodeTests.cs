@@ -27,6 +27,8 @@ public sealed class InMemoryNodeTests : Applications
         Assert.Contains("tea", await http.GetStringAsync("/orders/1"));
         // end
 
+        Assert.Contains("orders", await http.GetStringAsync("/replication/dashboard/state"));
+
         await using var second = new WebApplicationFactory<Program>().WithWebHostBuilder(
             web => web.ConfigureServices(services => services.UseInMemoryReplicationNode()));
         using HttpClient other = second.CreateClient();

@@ -11,6 +11,9 @@ internal sealed class LoggedEvents : ILoggerProvider, ILogger
     public (int Id, string Text)[] Problems =>
         [.. _events.Where(entry => entry.Level >= LogLevel.Warning).Select(entry => (entry.Id, entry.Text))];
 
+    public string[] Errors =>
+        [.. _events.Where(entry => entry.Level >= LogLevel.Error).Select(entry => $"{entry.Id}: {entry.Text}")];
+
     public string[] With(int id) => [.. _events.Where(entry => entry.Id == id).Select(entry => entry.Text)];
 
     public ILogger CreateLogger(string categoryName) => this;

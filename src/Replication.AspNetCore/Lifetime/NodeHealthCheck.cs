@@ -7,6 +7,8 @@ namespace Replication.Lifetime;
 /// <summary>Liveness fails only on a fault, which a restart can fix. Readiness also needs current data.</summary>
 internal sealed class NodeHealthCheck(ReplicationNode node, IServiceProvider services, bool isReadiness) : IHealthCheck
 {
+    public const string ReadyName = "replication-ready";
+
     private const string Undecided =
         "This empty cluster does not know yet whether it is the primary. Run 'replication standby status'.";
 

@@ -1,14 +1,18 @@
+using System.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
+using Replication.Lifetime;
 
 namespace Replication.Standby;
 
-/// <summary>Reports a standby's failed <see cref="PrimaryHealthCheck"/> without running it.</summary>
-/// <remarks>The framework logs an error for each failed check, which would be one for every probe of a standby.
-/// </remarks>
+/// <summary>Reports the failures that are normal without the framework: a standby's <see cref="PrimaryHealthCheck"/>,
+/// and the readiness of a node that has yet to become ready.</summary>
+/// <remarks>The framework logs an error for each failed check, which would be one for every probe.</remarks>
 internal sealed class QuietHealthChecks(HealthCheckService inner, IServiceProvider provider) : HealthCheckService
 {
+    private volatile bool _wasReady;
+
     /// <summary>Wraps the framework's service. One that the application has built itself stays in place.</summary>
     public static void AddTo(IServiceCollection services)
     {
@@ -26,24 +30,56 @@ internal sealed class QuietHealthChecks(HealthCheckService inner, IServiceProvid
     public override async Task<HealthReport> CheckHealthAsync(
         Func<HealthCheckRegistration, bool>? predicate, CancellationToken cancellationToken = default)
     {
-        if (!PrimaryHealthCheck.Refuses(provider.GetRequiredService<ReplicationNode>()))
+        ReplicationNode node = provider.GetRequiredService<ReplicationNode>();
+        Dictionary<string, HealthReportEntry> entries = new(StringComparer.OrdinalIgnoreCase);
+        long start = Stopwatch.GetTimestamp();
+        foreach (HealthCheckRegistration own in provider.GetRequiredService<IOptions<HealthCheckServiceOptions>>()
+            .Value.Registrations.Where(IsWanted))
         {
-            return await inner.CheckHealthAsync(predicate, cancellationToken).ConfigureAwait(false);
+            HealthCheckResult? result = own.Name switch
+            {
+                PrimaryHealthCheck.Name when PrimaryHealthCheck.Refuses(node) =>
+                    new HealthCheckResult(own.FailureStatus, PrimaryHealthCheck.Refusal),
+                NodeHealthCheck.ReadyName or PrimaryHealthCheck.Name when !_wasReady && node.Fault is null =>
+                    await TryFirstReadinessAsync(own, cancellationToken).ConfigureAwait(false),
+                _ => null,
+            };
+            if (result is { } known)
+            {
+                entries[own.Name] = new(
+                    known.Status, known.Description, Stopwatch.GetElapsedTime(start), exception: null, data: null,
+                    own.Tags);
+            }
         }
 
         HealthReport report = await inner
-            .CheckHealthAsync(check => check.Name != PrimaryHealthCheck.Name && IsWanted(check), cancellationToken)
+            .CheckHealthAsync(check => !entries.ContainsKey(check.Name) && IsWanted(check), cancellationToken)
             .ConfigureAwait(false);
-        Dictionary<string, HealthReportEntry> entries = new(report.Entries, StringComparer.OrdinalIgnoreCase);
-        foreach (HealthCheckRegistration own in provider.GetRequiredService<IOptions<HealthCheckServiceOptions>>()
-            .Value.Registrations.Where(check => check.Name == PrimaryHealthCheck.Name && IsWanted(check)))
-        {
-            entries[own.Name] = new(
-                own.FailureStatus, PrimaryHealthCheck.Refusal, TimeSpan.Zero, exception: null, data: null, own.Tags);
-        }
-
-        return new(entries, report.TotalDuration);
+        return entries.Count == 0 ? report : new(
+            report.Entries.Concat(entries).ToDictionary(StringComparer.OrdinalIgnoreCase),
+            Stopwatch.GetElapsedTime(start));
 
         bool IsWanted(HealthCheckRegistration check) => predicate?.Invoke(check) != false;
+    }
+
+    // Returns null if the framework must run the check, to apply its timeout or to report its exception.
+    private async Task<HealthCheckResult?> TryFirstReadinessAsync(HealthCheckRegistration own, CancellationToken token)
+    {
+        try
+        {
+            HealthCheckResult? result = own.Timeout != Timeout.InfiniteTimeSpan ? null
+                : await own.Factory(provider).CheckHealthAsync(new() { Registration = own }, token)
+                    .ConfigureAwait(false);
+            if (result is { Status: HealthStatus.Healthy })
+            {
+                _wasReady = true;
+            }
+
+            return result;
+        }
+        catch (Exception) when (!token.IsCancellationRequested)
+        {
+            return null;
+        }
     }
 }

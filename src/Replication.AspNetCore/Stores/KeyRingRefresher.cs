@@ -7,7 +7,8 @@ namespace Replication.Stores;
 
 /// <summary>Makes the framework read the keys again when a link has replaced them with the primary's.</summary>
 /// <remarks>It would otherwise use the discarded keys for up to a day, and refuse the primary's cookies. A standby
-/// cannot create keys, so this also has a primary create and rotate them, even if it gets no requests.</remarks>
+/// cannot create keys, so this also has a primary create and rotate them, even if it gets no requests. It loads
+/// them first if the cluster could not supply them at the start.</remarks>
 internal sealed class KeyRingRefresher(
     IOptions<KeyManagementOptions> options, IKeyManager keys, IDataProtectionProvider protection,
     ReplicationNode? node = null) : BackgroundService
@@ -26,7 +27,14 @@ internal sealed class KeyRingRefresher(
         {
             try
             {
-                if (await repository.WasReplacedAsync(stoppingToken).ConfigureAwait(false))
+                if (!repository.IsLoaded)
+                {
+                    if (await repository.CanLoadAsync(stoppingToken).ConfigureAwait(false))
+                    {
+                        UseKeys();
+                    }
+                }
+                else if (await repository.WasReplacedAsync(stoppingToken).ConfigureAwait(false))
                 {
                     // The first caller after an expiry still gets the old keys, and starts the refresh.
                     manager.Expire();

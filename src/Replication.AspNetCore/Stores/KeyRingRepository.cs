@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Xml.Linq;
 using Microsoft.AspNetCore.DataProtection.Repositories;
+using Replication.Access;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Partitioning;
@@ -11,7 +12,7 @@ namespace Replication.Stores;
 /// <remarks>Instances that find no usable key each create one, use the newest that they see, and cache that for a day.
 /// The first would then refuse the others' cookies. So a key that lost this race is stored as the older one. It is also
 /// hidden from its creator, because the framework remembers the original date.</remarks>
-internal sealed class KeyRingRepository(Func<HelperSource<PartitionedStore>> open) : IXmlRepository
+internal sealed class KeyRingRepository(HelperSource<PartitionedStore> source) : IXmlRepository
 {
     public const string Prefix = "key-ring/";
 
@@ -27,6 +28,31 @@ internal sealed class KeyRingRepository(Func<HelperSource<PartitionedStore>> ope
     private long? _lastSeen;
     private volatile Entry? _newestRead;
 
+    /// <summary>Gets whether the framework has read an element.</summary>
+    public bool IsLoaded => _newestRead is not null;
+
+    // A request must not wait for a bootstrap.
+    private HelperSource<PartitionedStore> Source =>
+        source.Turns.IsStarted ? source : throw new InvalidOperationException(ReplicationNode.NotStarted);
+
+    /// <summary>Tells whether the store has keys to read now, or is a primary that can take the first.</summary>
+    public async Task<bool> CanLoadAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return source.Turns.IsStarted && await source.CallAsync(AskAsync, cancellationToken).ConfigureAwait(false);
+        }
+        catch (ReplicationException error) when (error is not AccessDeniedException)
+        {
+            return false;
+        }
+
+        Task<bool> AskAsync(PartitionedStore store) => StandbyReads.ReadAsync(async level =>
+            await store.PartitionFor(PrefixOf(store)).CountAsync(PrefixOf(store), level, cancellationToken)
+                .ConfigureAwait(false) > 0
+            || level == ReadConsistency.Linearizable);
+    }
+
     public IReadOnlyCollection<XElement> GetAllElements()
     {
         lock (_gate)
@@ -39,7 +65,7 @@ internal sealed class KeyRingRepository(Func<HelperSource<PartitionedStore>> ope
 
     /// <summary>Tells whether the store has lost the newest element that the framework has read.</summary>
     public async Task<bool> WasReplacedAsync(CancellationToken cancellationToken) => _newestRead is { } known
-        && known.Text != await open().CallAsync(
+        && known.Text != await Source.CallAsync(
             store => store.GetStringAsync(
                 KeyOf(store, known.Number), ReadConsistency.ConsistentPrefix, cancellationToken),
             cancellationToken)
@@ -102,7 +128,7 @@ internal sealed class KeyRingRepository(Func<HelperSource<PartitionedStore>> ope
         return (await store.CommitAsync(add).ConfigureAwait(false)).EnsureCommitted().Succeeded;
     }
 
-    private T Call<T>(Func<PartitionedStore, Task<T>> call) => open().CallAsync(call, default).GetAwaiter().GetResult();
+    private T Call<T>(Func<PartitionedStore, Task<T>> call) => Source.CallAsync(call, default).GetAwaiter().GetResult();
 
     private List<Entry> Read() => Call(ReadAsync);
 
