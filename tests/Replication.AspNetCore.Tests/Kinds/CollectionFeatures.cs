@@ -20,6 +20,10 @@ internal static class CollectionFeatures
         new("Collections: watches", at => Add(at, "watch"), WatchesAsync),
         new("Collections: transactions", at => Add(at, "transact"), TransactsAsync),
         new("Collections: expiry", at => Add(at, "expire", expiry: Waiting.Hour), ExpiresAsync),
+        new("[Indexes](indexes.md)", at => Add(at, "index").HasIndex<Item>("by-name", item => item.Name), FindsAsync),
+        new("Unique indexes", at => AddUnique(at, "unique"), (here, other) => KeepsUniqueAsync(here, other, "unique")),
+        new("Unique indexes, with a `{tag}` in the prefix", at => AddUnique(at, "{tagged}"),
+            (here, other) => KeepsUniqueAsync(here, other, "{tagged}")),
         new("[The outbox](collections.md#the-outbox), by its store", at => Add(at, "plain", outbox: "plain"),
             (here, other) => RelaysAsync(here, other, "plain")) { IsHosted = true },
         new("The outbox, by its log", at => Add(at, "events", outbox: "events"),
@@ -31,10 +35,13 @@ internal static class CollectionFeatures
 
     private static JsonCollection<Item> Of(Service at, string name) => at.Get<JsonCollection<Item>>(PrefixOf(at, name));
 
-    private static void Add(Service at, string name, string? outbox = null, TimeSpan? expiry = null) =>
+    private static IServiceCollection Add(Service at, string name, string? outbox = null, TimeSpan? expiry = null) =>
         at.Services.AddJsonCollection<Item>(
             "shop", PrefixOf(at, name), new JsonCollectionOptions { Consistency = Local, ExpiresAfter = expiry },
             outbox);
+
+    private static void AddUnique(Service at, string name) =>
+        Add(at, name).HasUniqueIndex<Item>("name", item => item.Name);
 
     private static Task<string> UpsertsAsync(Service here, Service other) => WriteAndReadAsync(
         here, other,
@@ -100,6 +107,30 @@ internal static class CollectionFeatures
             await UntilAsync(async () => await Of(at, "expire").GetAsync("short") is null);
         },
         async () => (await Of(here, "expire").GetPageAsync()).Items is [{ Id: "long" }]);
+
+    private static async Task<string> FindsAsync(Service here, Service other)
+    {
+        await Task.WhenAll(Ids.Index().Select(each =>
+            Of(other, "index").UpsertAsync(each.Item, new(each.Index % 2 == 0 ? "even" : "odd"))));
+        await PassesAsync(async () => Assert.Equal(
+            Ids.Where((_, index) => index % 2 == 1),
+            (await Of(here, "index").Index("by-name").GetPageAsync(["odd"])).Items.Select(item => item.Id)));
+        return Works;
+    }
+
+    private static async Task<string> KeepsUniqueAsync(Service here, Service other, string name)
+    {
+        // The index is built in the background, and a copy gets it over its link.
+        await PassesAsync(() => Of(here, name).Index("name").GetAsync(["ada"]));
+        return await WriteAndReadAsync(
+            here, other,
+            async at =>
+            {
+                await Of(at, name).AddAsync("a", new("ada"));
+                Assert.Equal(JsonWriteStatus.UniqueViolation, (await Of(at, name).AddAsync("b", new("ada"))).Status);
+            },
+            async () => (await Of(here, name).Index("name").GetAsync(["ada"]))?.Id == "a");
+    }
 
     private static async Task<string> RelaysAsync(Service here, Service other, string log)
     {

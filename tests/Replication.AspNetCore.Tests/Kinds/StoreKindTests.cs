@@ -91,7 +91,7 @@ public sealed class StoreKindTests
             await (await start()).DisposeAsync();
             return null;
         }
-        catch (InvalidOperationException error)
+        catch (Exception error) when (error is InvalidOperationException or ArgumentException)
         {
             return error.Message;
         }
@@ -104,7 +104,7 @@ public sealed class StoreKindTests
             {
                 StoreKind.Federated => "through a gateway",
                 StoreKind.ActiveActive => "active-active link merges",
-                _ => "partitions",
+                _ => "partition",
             },
             reason);
         return "Refused";
