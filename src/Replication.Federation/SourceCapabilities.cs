@@ -27,6 +27,9 @@ public sealed class SourceCapabilities
     /// <summary>Gets the declared levels, strongest first.</summary>
     public IReadOnlyList<ReadLevel> Levels => _levels.AsReadOnly();
 
+    /// <summary>Gets what a server that was found to be a copy would serve after a failover.</summary>
+    internal SourceCapabilities? AfterPromotion { get; init; }
+
     /// <summary>Gets the weakest declared level that meets a requested one, or null if none does.</summary>
     public ReadLevel? LevelFor(ReadLevel requested)
     {

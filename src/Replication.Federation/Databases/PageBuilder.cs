@@ -81,16 +81,17 @@ internal sealed class PageBuilder
     public int EstimateCapacity() =>
         (int)Math.Clamp((long)MaxBytes * (_items.Count + (_hasMore ? 1 : 0)) / _bytes, 1, MaxItems);
 
-    public KeyValuePage ToPage(ReadLevel level) =>
-        new() { Items = _items, HasMore = _hasMore, Level = level, Staleness = Staleness(level) };
+    public KeyValuePage ToPage(ReadLevel level, TimeSpan? staleness = null) =>
+        new() { Items = _items, HasMore = _hasMore, Level = level, Staleness = Staleness(level, staleness) };
 
-    public KeyValueReadResult ToResult(ReadLevel level) => new()
+    public KeyValueReadResult ToResult(ReadLevel level, TimeSpan? staleness = null) => new()
     {
         Found = _items.Count > 0,
         Value = _items.FirstOrDefault().Value,
         Level = level,
-        Staleness = Staleness(level),
+        Staleness = Staleness(level, staleness),
     };
 
-    private static TimeSpan? Staleness(ReadLevel level) => level == ReadLevel.Linearizable ? TimeSpan.Zero : null;
+    private static TimeSpan? Staleness(ReadLevel level, TimeSpan? measured) =>
+        level == ReadLevel.Linearizable ? TimeSpan.Zero : measured;
 }

@@ -64,33 +64,73 @@ internal static class SqlKeys
         static Guid Uuid(UInt128 n) => new(n.ToString("x32", CultureInfo.InvariantCulture));
     }
 
+    /// <summary>Returns the first date at or after a bound, among the years 1 to 9999; null if there is none.
+    /// </summary>
+    public static DateOnly? DateCeiling(ReadOnlySpan<byte> bound) =>
+        First(0, (UInt128)DateOnly.MaxValue.DayNumber, n => Spell(DateOnly.FromDayNumber((int)n)), bound) is { } day
+            ? DateOnly.FromDayNumber((int)day)
+            : null;
+
+    /// <summary>Returns the 64-bit integers in a key range, as <see cref="IntegerRuns"/> does.</summary>
+    public static List<(long Min, long Max)> IntegerIntervals(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to) =>
+        IntegerRuns(from, to, long.MinValue, long.MaxValue).ConvertAll(run => ((long)run.Min, (long)run.Max));
+
     /// <summary>Returns the integers in a key range, as one inclusive interval per sign and number of digits.</summary>
     /// <remarks>Within such an interval, byte order is the order of absolute values, so a numeric index can supply
-    /// the first keys of each.</remarks>
-    public static List<(long Min, long Max)> IntegerIntervals(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    /// the first keys of each. The limits must include 0, and have at most 38 digits.</remarks>
+    public static List<(Int128 Min, Int128 Max)> IntegerRuns(
+        ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, Int128 min, Int128 max)
     {
-        List<(long, long)> intervals = [];
+        List<(Int128, Int128)> runs = [];
         foreach (int sign in (ReadOnlySpan<int>)[-1, 1])
         {
-            UInt128 largest = sign < 0 ? 1UL << 63 : long.MaxValue;
-            for (UInt128 power = 1; power <= largest; power *= 10)
+            Int128 largest = sign < 0 ? -min : max;
+            for (Int128 power = 1; power <= largest; power *= 10)
             {
-                UInt128 low = power == 1 && sign > 0 ? 0 : power, high = UInt128.Min((power * 10) - 1, largest);
-                UInt128 end = (to.IsEmpty ? null : First(low, high, Key, to)) ?? high + 1;
-                if (First(low, high, Key, from) is { } first && first < end)
+                Int128 first = Int128.Max(power == 1 && sign > 0 ? 0 : power, DigitsCeiling(from, sign, power));
+                Int128 last = Int128.Min(largest, (to.IsEmpty ? power * 10 : DigitsCeiling(to, sign, power)) - 1);
+                if (first <= last)
                 {
-                    intervals.Add(sign < 0 ? (Number(end - 1), Number(first)) : (Number(first), Number(end - 1)));
+                    runs.Add(sign < 0 ? (-last, -first) : (first, last));
                 }
             }
-
-            long Number(UInt128 absolute) => (long)(sign * (Int128)absolute);
-            string Key(UInt128 absolute) => Spell(Number(absolute));
         }
 
-        return intervals;
+        return runs;
     }
 
     public static string Spell(long number) => number.ToString(CultureInfo.InvariantCulture);
+
+    public static string Spell(DateOnly date) => date.ToString("O", CultureInfo.InvariantCulture);
+
+    /// <summary>Returns the first absolute value whose key is at or after a bound, if padded to the digits of a power
+    /// of ten; the next power if there is none.</summary>
+    private static Int128 DigitsCeiling(ReadOnlySpan<byte> bound, int sign, Int128 power)
+    {
+        if (sign < 0 && bound is not [(byte)'-', ..])
+        {
+            return bound is [> (byte)'-', ..] ? power * 10 : 0;
+        }
+
+        Int128 value = 0, unit = power * 10;
+        foreach (byte next in sign < 0 ? bound[1..] : bound)
+        {
+            if (unit == 1 || next > '9')
+            {
+                return value + unit;
+            }
+
+            if (next < '0')
+            {
+                break;
+            }
+
+            unit /= 10;
+            value += (next - '0') * unit;
+        }
+
+        return value;
+    }
 
     /// <summary>Finds the first number whose key is at or after a bound. Keys must ascend with numbers.</summary>
     private static UInt128? First(UInt128 low, UInt128 high, Func<UInt128, string> key, ReadOnlySpan<byte> bound)

@@ -34,6 +34,7 @@ internal enum Exclusion
 {
     None,
     CircuitOpen,
+    NotPrimary,
     Level,
     Scan,
     Placement,
@@ -55,7 +56,10 @@ internal static class ReadPlanner
             {
                 Exclusion = candidate.Residency != Exclusion.None ? candidate.Residency
                     : candidate.Capabilities.Scans < scan ? Exclusion.Scan
-                    : candidate.Capabilities.LevelFor(level) is null ? Exclusion.Level
+                    : candidate.Capabilities.LevelFor(level) is null
+                        ? candidate.Capabilities.AfterPromotion?.LevelFor(level) is null
+                            ? Exclusion.Level
+                            : Exclusion.NotPrimary
                     : candidate.IsCircuitOpen ? Exclusion.CircuitOpen
                     : Exclusion.None,
                 IsLagging = candidate.Lag > ToleratedLag || (bound > TimeSpan.Zero && candidate.Lag > bound),
@@ -100,6 +104,8 @@ internal static class ReadPlanner
         Exclusion.Placement => "a residency rule forbids a copy in its region",
         Exclusion.Scan => $"it has no {(candidate.Capabilities.Scans == ScanSupport.None ? "" : "reverse ")}scans",
         Exclusion.Level => $"it serves only {string.Join(", ", candidate.Capabilities.Levels)}",
+        Exclusion.NotPrimary =>
+            $"it is a standby or replica now, and serves only {string.Join(", ", candidate.Capabilities.Levels)}",
         Exclusion.CircuitOpen => "its circuit is open after repeated failures",
         _ => (candidate.HasFailed ? "failed recently, " : "") + LagOf(candidate)
             + (candidate.IsLocal ? "same region, " : "")

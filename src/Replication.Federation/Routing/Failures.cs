@@ -15,7 +15,7 @@ internal sealed class Failures
 
     public CoverageStatus Status => Last?.Status ?? _mildest switch
     {
-        Exclusion.CircuitOpen => CoverageStatus.Missing,
+        Exclusion.CircuitOpen or Exclusion.NotPrimary => CoverageStatus.Missing,
         Exclusion.Level or Exclusion.Scan => CoverageStatus.Unsupported,
         _ => CoverageStatus.Denied,
     };

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text;
 using Replication.Federation.Databases;
 
@@ -52,6 +53,21 @@ public sealed class SqlKeysTests
             Assert.Equal(
                 From(keys, from).Except(to.Length == 0 ? [] : From(keys, to)),
                 numbers.SelectMany(n => intervals.Where(i => i.Min <= n && n <= i.Max).Select(_ => SqlKeys.Spell(n))));
+        }
+    }
+
+    [Fact]
+    public void Integer_runs_reach_38_digits()
+    {
+        Int128 max = Int128.Parse(new string('9', 38), CultureInfo.InvariantCulture);
+        Int128[] numbers = [-max, max, 0, ulong.MaxValue, .. Enumerable.Range(1, 30).Select(n => max >> (4 * n))];
+        string[] keys = [.. numbers.Select(n => n.ToString(CultureInfo.InvariantCulture))];
+        foreach ((byte[] from, byte[] to) in Bounds(keys).Zip(Bounds(keys)))
+        {
+            List<(Int128 Min, Int128 Max)> runs = SqlKeys.IntegerRuns(from, to, -max, max);
+            Assert.Equal(
+                From(keys, from).Except(to.Length == 0 ? [] : From(keys, to)),
+                keys.Where((_, i) => runs.Count(run => run.Min <= numbers[i] && numbers[i] <= run.Max) == 1));
         }
     }
 
