@@ -36,6 +36,7 @@ public sealed class AccessTests : Applications
     {
         IHost node = await StartNodeAsync(Complete, """
             {principals: ["*"], stores: [orders], prefixes: [o/, masked/, _outbox/, _locks/], allow: [read, write]},
+            {principals: ["*"], stores: [orders], prefixes: [_handled/], allow: [read, write]},
             {principals: ["*"], stores: [orders], prefixes: [masked/], allow: [read], mask: [quantity]},
             {principals: ["*"], stores: [events], allow: [read, write]},
             {principals: [root], stores: ["*"], allow: [admin]}
@@ -56,11 +57,27 @@ public sealed class AccessTests : Applications
         await Wait.UntilAsync(async () => await Store(app).CountAsync("_outbox/") == 0);
         Assert.Equal(2, (await numbers.Outbox!.ReadAsync(1).FirstAsync()).ReadJson<int>());
 
+        Inbox inbox = new(Store(app), "copy");
+        await inbox.CreateConsumer(numbers.Outbox, new() { StopAtEnd = true }).RunAsync(async (record, token) =>
+            await inbox.TransactAsync(record, CopyAsync, token));
+        Assert.NotNull((await numbers.GetAsync("copy"))!.ExpiresAt);
+
         // Writing a masked item back would delete its hidden field, also if it is too large to compare.
         JsonCollection<Recipes.Order> masked = new(Store(app), "masked/");
         await masked.AddAsync("a", new(new string('x', (1 << 20) - 24), 7));
         await Assert.ThrowsAsync<AccessDeniedException>(() => masked.UpdateAsync("a", order => order));
+        await Assert.ThrowsAsync<AccessDeniedException>(() => masked.TransactAsync(async tx =>
+        {
+            tx.Replace(masked, "a", (await tx.GetAsync(masked, "a"))!.Value);
+            return tx.Commit();
+        }));
         await app.StopAsync();
+
+        async Task<JsonTransactionDecision> CopyAsync(JsonTransaction tx)
+        {
+            tx.Add(numbers.WithExpiry(TimeSpan.FromHours(1)), "copy", (await tx.GetAsync(numbers, "a"))!.Value);
+            return tx.Commit();
+        }
     }
 
     [Theory]

@@ -49,7 +49,8 @@ public sealed class CollectionTransactionTests(SharedCluster.Nodes cluster) : IA
         Assert.Null(result.ETagOf(_left, "hold"));
         Assert.Null(await _left.GetAsync("hold"));
         Assert.Equal(
-            [1, 2, 3], rows.Select(row => JsonSerializer.Deserialize<int>(OutboxRows.TryDecode(row)!.Value.Value.Span)));
+            [1, 2, 3],
+            rows.Select(row => JsonSerializer.Deserialize<int>(OutboxRows.TryDecode(row)!.Value.Value.Span)));
         Assert.Equal(
             (await store.GetAsync("orders/1")).ModRevision, rows.Select(row => row.ModRevision).Distinct().Single());
     }

@@ -98,7 +98,9 @@ public sealed class InboxTests(SharedCluster.Nodes cluster) : Applications
     {
         InboxPosition position = new(7, 8, new(9, 10, new(11)), 12);
 
-        Assert.Equal("_handled/billing/{0}/v1/85a0aaf389421026f26783df3f9d08f2", InboxKeys.OfEvent("shop", "billing", Event("a", 1)));
+        Assert.Equal(
+            "_handled/billing/{0}/v1/85a0aaf389421026f26783df3f9d08f2",
+            InboxKeys.OfEvent("shop", "billing", Event("a", 1)));
         Assert.Equal(
             "_handled/billing/{0}/v1/8999bf270528231f4e2377c08905a6d1",
             InboxKeys.OfEvent("shop", "billing", new() { Position = 10, HistoryId = 9, Timestamp = new(11) }));
