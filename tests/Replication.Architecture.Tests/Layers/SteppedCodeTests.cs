@@ -23,6 +23,7 @@ public sealed class SteppedCodeTests
         "Replication.Log.ReplicatedLog",
         "Replication.Log.LogProducer", "Replication.Log.LogProducerOptions",
         "Replication.Log.LogConsumer", "Replication.Log.LogConsumerOptions", "Replication.Log.ILogHandler",
+        "Replication.Log.IConsumerCheckpoint",
         "Replication.Sessions.ClientSession", "Replication.Sessions.WriteStamp",
         "Replication.Groups.Resources.RequestMemory", "Replication.Groups.Resources.MemoryLane",
         "Replication.Groups.Resources.MemoryReservation",
