@@ -20,6 +20,8 @@ public abstract class DoctorTest : IAsyncLifetime
 
     protected ClusterMember[] Members { get; set; } = TestCluster.OnLoopback(3);
 
+    protected Guid ClusterId { get; set; } = TestCluster.ClusterId;
+
     protected Action<ReplicaHostDefinition> Define { get; set; } = _ => { };
 
     protected Action<int, GrpcTransportOptions> Configure { get; set; } = (_, _) => { };
@@ -48,6 +50,7 @@ public abstract class DoctorTest : IAsyncLifetime
         Members[0] = Members[0] with { Priority = 2 };
         Cluster = new(Members)
         {
+            Id = ClusterId,
             Define = Define,
             Engines = engines ?? ReplicaHostDefinition.DefaultEngines,
             ConfigureTransport = Configure,

@@ -10,7 +10,8 @@ public sealed class OutboxFindingTests : DoctorTest
 {
     public OutboxFindingTests()
     {
-        Members = TestCluster.OnLoopback(1);
+        // The id keeps the metrics of other tests apart.
+        (Members, ClusterId) = (TestCluster.OnLoopback(1), Guid.NewGuid());
         Define = node => node.ReplicatedLogs.Add("events");
     }
 
