@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Geo;
+using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Tests.Geo;
@@ -131,6 +132,27 @@ public sealed class IndexClusterTests
         await east.Links.FailbackAsync(Site.Link);
         await east.CatchUpAsync(west);
         await AssertMatchesScanAsync(east.Store, [Email, ByTeam], Local);
+    }
+
+    [Fact]
+    public async Task Indexes_that_change_during_the_first_copy_reach_the_standby()
+    {
+        await using Sites sites = new();
+        Site[] all = await Task.WhenAll(sites.AddAsync("east"), sites.AddAsync("west"));
+        (Site east, Site west) = (all[0], all[1]);
+        await LoadAsync(east.Store, 100);
+        await east.Store.CreateIndexAsync(ByTeam);
+        west.OnMessage = async message =>
+        {
+            if (LinkMessage.Decode(message).Seed is not null && await east.Store.DropIndexAsync(ByTeam))
+            {
+                await east.Store.CreateIndexAsync(Email);
+            }
+        };
+
+        await west.FollowAsync(east);
+
+        await AssertMatchesScanAsync(west.Store, [Email], Local);
     }
 
     [Fact]
