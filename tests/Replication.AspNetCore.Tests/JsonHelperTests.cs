@@ -33,9 +33,12 @@ public sealed class JsonHelperTests
         await using var held = await store.AcquireLockAsync("job");
         await using var led = await store.CampaignAsync("job", "7");
         await store.PutJsonAsync("_locksmith", 1);
+        await new Inbox(store, "billing").TransactAsync(new() { Position = 1 }, tx => Task.FromResult(tx.Commit()));
+        await new JsonCollection<int>(store, "_handled/").AddAsync("own", 4);
 
         Assert.Equal(
-            ["_cache/own", "_locksmith"], await store.EnumerateJsonAsync<int>().Select(at => at.Key).ToListAsync());
+            ["_cache/own", "_handled/own", "_locksmith"],
+            await store.EnumerateJsonAsync<int>().Select(at => at.Key).ToListAsync());
         Assert.Equal("_locksmith", (await store.WatchPrefixJsonAsync<int>("_", first).FirstAsync()).Key);
         await Assert.ThrowsAsync<System.Text.Json.JsonException>(
             () => store.EnumerateJsonAsync<int>("_cache/").CountAsync().AsTask());

@@ -14,7 +14,7 @@ internal static class LibraryKeys
     public const string Cache = "_cache";
 
     private static readonly byte[][] Prefixes = Array.ConvertAll(
-        [Locks, Elections, Seeded, Outbox, Handled, Cache], (string root) => Encoding.UTF8.GetBytes($"{root}/"));
+        [Locks, Elections, Seeded, Outbox, Cache], (string root) => Encoding.UTF8.GetBytes($"{root}/"));
 
     /// <summary>Tells whether a key with a prefix can be the library's.</summary>
     public static bool Overlaps(byte[] prefix) =>
@@ -25,6 +25,11 @@ internal static class LibraryKeys
     /// <remarks>An application may keep its own JSON under the cache's prefix. A cache entry starts with a version
     /// byte, which is below every character of JSON.</remarks>
     public static bool IsHidden(KeyValueItem item, string prefix) =>
-        Array.Exists(Prefixes, own => prefix.Length < own.Length && item.Key.Span.StartsWith(own))
-        && !(item.Key.Span.StartsWith(Prefixes[^1]) && item.Value.Span is [>= (byte)'\t', ..]);
+        (prefix.Length <= Handled.Length && IsOfInbox(item.Key.Span))
+        || (Array.Exists(Prefixes, own => prefix.Length < own.Length && item.Key.Span.StartsWith(own))
+            && !(item.Key.Span.StartsWith(Prefixes[^1]) && item.Value.Span is [>= (byte)'\t', ..]));
+
+    // Releases before 0.5 left this prefix to applications, so only keys of the inbox's own form are the library's.
+    private static bool IsOfInbox(ReadOnlySpan<byte> key) =>
+        key.StartsWith("_handled/"u8) && (key.IndexOf("}/v1/"u8) > 0 || key.IndexOf("}/!position/"u8) > 0);
 }
