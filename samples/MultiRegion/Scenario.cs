@@ -168,8 +168,27 @@ internal sealed class Scenario(Topology topology, Steps steps) : IDisposable
             await node.KeyValueStore("orders").CountAsync("_outbox/", cancellationToken: token) == 0);
         HashSet<string> orders = [], events = [];
         await steps.DoAsync($"Read the orders and events in {name}", async token =>
-            (events, orders) = (await shop.ReadEventsAsync(token), await shop.ReadOrdersAsync(token)));
+            (events, orders) = (await shop.ReadEventsAsync(token), await shop.ReadOrdersAsync("orders", token)));
         return new Accounting([.. _east.Acknowledged, .. _west.Acknowledged], orders, events, reported)
-            .Report(Console.Out);
+            .Report(Console.Out) && await CheckIndexesAsync(name, shop, orders);
+    }
+
+    private async Task<bool> CheckIndexesAsync(string name, Shop shop, HashSet<string> orders)
+    {
+        string? failure = null;
+        await steps.DoAsync($"Look up each customer's orders in {name}, and use their coupons again", async token =>
+        {
+            foreach (string customer in new[] { Region.East.Name, Region.West.Name })
+            {
+                string[] own =
+                    [.. orders.Where(key => key.StartsWith($"orders/{customer}-", StringComparison.Ordinal))];
+                HashSet<string> found = await shop.ReadOrdersAsync($"customers/{customer}/orders", token);
+                failure ??= !found.SetEquals(own) ? $"the index has {found.Count} of {customer}'s {own.Length} orders."
+                    : !await shop.RefusesCouponOfAsync(own[0], token) ? $"a coupon from {customer} was used twice."
+                    : null;
+            }
+        });
+        Console.WriteLine(failure is null ? "The lookups are right, and no coupon works twice." : $"FAILED: {failure}");
+        return failure is null;
     }
 }

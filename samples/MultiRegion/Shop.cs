@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Net;
 using System.Net.Http.Json;
 using System.Text.Json.Nodes;
 
@@ -30,7 +31,7 @@ internal sealed class Shop(Topology topology, Region region) : IDisposable
             pending.RemoveAll(order => order.IsCompletedSuccessfully);
             if (pending.Count < MaxPending)
             {
-                pending.Add(PlaceAsync($"orders/{region.Name}-{Guid.NewGuid():N}"));
+                pending.Add(PlaceAsync($"{region.Name}-{Guid.NewGuid():N}", viaCart: i % 2 == 0));
             }
 
             await Task.Delay(50, CancellationToken.None);
@@ -45,12 +46,27 @@ internal sealed class Shop(Topology topology, Region region) : IDisposable
         return response.IsSuccessStatusCode;
     }
 
-    public async Task<HashSet<string>> ReadOrdersAsync(CancellationToken token)
+    /// <summary>Tries to use the coupon of an order again, and returns whether the service refuses that.</summary>
+    public async Task<bool> RefusesCouponOfAsync(string key, CancellationToken token)
+    {
+        using HttpResponseMessage response = await _http.PutAsJsonAsync(
+            $"orders/{Guid.NewGuid():N}", new { Item = "tea", Quantity = 1, Coupon = key["orders/".Length..] }, token);
+        if (response.StatusCode == HttpStatusCode.Conflict)
+        {
+            return true;
+        }
+
+        response.EnsureSuccessStatusCode();
+        return false;
+    }
+
+    /// <summary>Reads the keys of the orders in all pages of a listing.</summary>
+    public async Task<HashSet<string>> ReadOrdersAsync(string path, CancellationToken token)
     {
         HashSet<string> keys = [];
         for (string? next = ""; next is not null;)
         {
-            JsonNode page = (await _http.GetFromJsonAsync<JsonNode>($"orders?size=500&next={next}", token))!;
+            JsonNode page = (await _http.GetFromJsonAsync<JsonNode>($"{path}?size=500&next={next}", token))!;
             keys.UnionWith(page["items"]!.AsArray().Select(item => $"orders/{item!["id"]}"));
             next = (string?)page["continuationToken"];
         }
@@ -62,17 +78,24 @@ internal sealed class Shop(Topology topology, Region region) : IDisposable
     public async Task<HashSet<string>> ReadEventsAsync(CancellationToken token) =>
         [.. (await _http.GetFromJsonAsync<JsonArray>("events", token))!.Select(headers => $"{headers!["event-key"]}")];
 
-    private async Task PlaceAsync(string key)
+    // The customer is named after the region, and the coupon is the order's id.
+    private async Task PlaceAsync(string id, bool viaCart)
     {
         using CancellationTokenSource limit = new(TimeSpan.FromSeconds(30));
         try
         {
-            using HttpResponseMessage response =
-                await _http.PutAsJsonAsync(key, new { Item = "tea", Quantity = 1 }, limit.Token);
-            if (response.IsSuccessStatusCode)
+            var order = new { Item = "tea", Quantity = 1, Customer = region.Name, Coupon = id };
+            using HttpResponseMessage put =
+                await _http.PutAsJsonAsync($"{(viaCart ? "carts" : "orders")}/{id}", order, limit.Token);
+            put.EnsureSuccessStatusCode();
+            if (viaCart)
             {
-                Acknowledged.Enqueue(key);
+                using HttpResponseMessage checkout = await _http.PostAsync(
+                    new Uri($"carts/{id}/checkout?coupon={id}", UriKind.Relative), null, limit.Token);
+                checkout.EnsureSuccessStatusCode();
             }
+
+            Acknowledged.Enqueue($"orders/{id}");
         }
         catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
         {

@@ -1,3 +1,5 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
 using Microsoft.AspNetCore.Mvc;
 using OpenTelemetry;
 using Replication;
@@ -9,10 +11,22 @@ var builder = WebApplication.CreateBuilder(args);
 var node = builder.Services.AddReplicationNode(builder.Configuration.GetSection("Replication"))
     .AddKeyValueStore("orders")
     .AddReplicatedLog("events");
-builder.Services.AddJsonCollection<Order>(store: "orders", prefix: "orders/", outbox: "events");
+builder.Services.AddJsonCollection(store: "orders", prefix: "orders/", ShopJson.Default.Order, outbox: "events")
+    .HasIndex<Order>("by-customer", order => order.Customer)
+    .HasUniqueIndex<Order>("coupon", order => order.Coupon, ignoreCase: true);
+// end
+
+// snippet: carts
+builder.Services.AddJsonCollection<Cart>(store: "orders", prefix: "carts/", new JsonCollectionOptions
+{
+    ExpiresAfter = TimeSpan.FromMinutes(30),
+    SerializerOptions = ShopJson.Default.Options,
+});
 // end
 
 node.AddPrimaryHealthCheck();
+builder.Services.AddProblemDetails()
+    .ConfigureHttpJsonOptions(json => json.SerializerOptions.TypeInfoResolverChain.Add(ShopJson.Default));
 
 // This stands for a later version of the service, which needs one more store.
 if (builder.Configuration["ExtraStore"] is { } extra)
@@ -30,7 +44,8 @@ if (builder.Configuration["OTEL_EXPORTER_OTLP_ENDPOINT"] is not null)
 
 var app = builder.Build();
 var orders = app.Services.GetRequiredService<JsonCollection<Order>>();
-var api = app.MapGroup("/orders").AddEndpointFilter(async (context, next) =>
+var carts = app.Services.GetRequiredService<JsonCollection<Cart>>();
+var api = app.MapGroup("").AddEndpointFilter(async (context, next) =>
 {
     try
     {
@@ -40,27 +55,56 @@ var api = app.MapGroup("/orders").AddEndpointFilter(async (context, next) =>
     {
         return Results.Problem(error.Message, statusCode: StatusCodes.Status400BadRequest);
     }
-    catch (Exception error) when (error is WriteFailedException or QuorumUnavailableException or NotPrimaryException)
+    catch (Exception error) when (error is WriteFailedException or ReplicationException { IsSafeToRetry: true })
     {
         return Results.Problem(error.Message, statusCode: StatusCodes.Status503ServiceUnavailable);
     }
 });
 
 // snippet: write
-api.MapPut("/{id}", async (string id, Order order, [FromHeader(Name = "If-Match")] string? etag, HttpResponse http) =>
+api.MapPut("/orders/{id}", async (
+    string id, Order order, [FromHeader(Name = "If-Match")] string? etag, HttpResponse http) =>
     Written(http, etag is null
-        ? await orders.AddAsync(id, order, [OutboxEvent.Create("placed", order)])
-        : await orders.ReplaceAsync(id, order, etag, [OutboxEvent.Create("changed", order)])));
-api.MapPost("/{id}/ship", async (string id, HttpResponse http) => Written(http, await orders.UpdateAsync(
-    id, order => order with { Shipped = true }, order => [OutboxEvent.Create("shipped", order)])));
+        ? await orders.AddAsync(id, order, Event("placed", order))
+        : await orders.ReplaceAsync(id, order, etag, Event("changed", order))));
+api.MapPost("/orders/{id}/ship", async (string id, HttpResponse http) => Written(http, await orders.UpdateAsync(
+    id, order => order with { Shipped = true }, order => Event("shipped", order))));
+
+static OutboxEvent[] Event(string type, Order order) => [OutboxEvent.Create(type, order, ShopJson.Default.Order)];
 // end
-api.MapDelete("/{id}", async (string id, [FromHeader(Name = "If-Match")] string etag, HttpResponse http) =>
-    Written(http, await orders.DeleteAsync(id, etag, [OutboxEvent.Create("canceled", id)])));
+api.MapDelete("/orders/{id}", async (string id, [FromHeader(Name = "If-Match")] string etag, HttpResponse http) =>
+    Written(http, await orders.DeleteAsync(id, etag, [OutboxEvent.Create("canceled", id, ShopJson.Default.String)])));
+
+// snippet: checkout
+api.MapPut("/carts/{id}", async (string id, Cart cart) => (await carts.UpsertAsync(id, cart)).Item);
+api.MapPost("/carts/{id}/checkout", async (string id, string? coupon) =>
+{
+    JsonTransactionResult result = await carts.TransactAsync(async tx =>
+    {
+        if (await tx.GetAsync(carts, id) is not { Value: var cart })
+        {
+            return tx.Abort("The cart has expired or was checked out.");
+        }
+
+        Order order = new(cart.Item, cart.Quantity, cart.Customer, coupon);
+        tx.Delete(carts, id);
+        tx.Add(orders, id, order, Event("placed", order));
+        return tx.Commit();
+    });
+    return result.Succeeded ? Results.Created($"/orders/{id}", null) : Refused(result.Status, result.Reason);
+});
+// end
 
 // snippet: read
-api.MapGet("/{id}", async (string id, HttpResponse http, CancellationToken stop) =>
+api.MapGet("/orders/{id}", async (string id, HttpResponse http, CancellationToken stop) =>
     await orders.GetAsync(id, stop) is { } item ? Found(http, item) : Results.NotFound());
-api.MapGet("/", (int? size, string? next, CancellationToken stop) => orders.GetPageAsync(size ?? 100, next, stop));
+api.MapGet("/orders", (int? size, string? next, CancellationToken stop) =>
+    orders.GetPageAsync(size ?? 100, next, stop));
+// end
+
+// snippet: lookup
+api.MapGet("/customers/{name}/orders", (string name, string? next, CancellationToken stop) =>
+    orders.Index("by-customer").GetPageAsync([name], continuationToken: next, cancellationToken: stop));
 // end
 app.MapGet("/events", (IReplicatedLog events) => events.ReadAsync(1).Select(record => record.Headers));
 
@@ -82,15 +126,27 @@ static IResult Found(HttpResponse http, JsonItem<Order> item)
 }
 
 // snippet: status
-static IResult Written(HttpResponse http, JsonWriteResult<Order> result) => result.Status switch
+static IResult Written(HttpResponse http, JsonWriteResult<Order> result) =>
+    !result.Succeeded ? Refused(result.Status) : result.Item is { } item ? Found(http, item) : Results.NoContent();
+
+static IResult Refused(JsonWriteStatus status, string? reason = null) => status switch
 {
-    JsonWriteStatus.Succeeded => result.Item is { } item ? Found(http, item) : Results.NoContent(),
-    JsonWriteStatus.AlreadyExists => Results.Conflict(),
-    JsonWriteStatus.NotFound => Results.NotFound(),
-    _ => Results.StatusCode(StatusCodes.Status412PreconditionFailed),
+    JsonWriteStatus.AlreadyExists => Results.Problem("The order exists.", statusCode: 409),
+    JsonWriteStatus.UniqueViolation => Results.Problem("The coupon was already used.", statusCode: 409),
+    JsonWriteStatus.ETagMismatch => Results.Problem("The order has changed.", statusCode: 412),
+    _ => Results.Problem(reason, statusCode: 404),
 };
 // end
 
 // snippet: order
-internal sealed record Order(string Item, int Quantity, bool Shipped = false);
+internal sealed record Order(
+    string Item, int Quantity, string? Customer = null, string? Coupon = null, bool Shipped = false);
+
+internal sealed record Cart(string Item, int Quantity, string Customer);
+
+[JsonSourceGenerationOptions(JsonSerializerDefaults.Web)]
+[JsonSerializable(typeof(JsonPage<Order>))]
+[JsonSerializable(typeof(JsonItem<Cart>))]
+[JsonSerializable(typeof(IAsyncEnumerable<IReadOnlyDictionary<string, string>>))]
+internal sealed partial class ShopJson : JsonSerializerContext;
 // end

@@ -1,11 +1,45 @@
 using System.Net;
 using System.Net.Http.Json;
 using Microsoft.AspNetCore.Mvc.Testing;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Replication.AspNetCore.Tests;
 
 public sealed class WebServiceTests
 {
+    [Fact]
+    public async Task A_cart_becomes_one_order_unless_it_has_expired_or_its_coupon_was_used()
+    {
+        FakeTimeProvider clock = new(DateTimeOffset.UtcNow);
+        await using var factory = new WebApplicationFactory<Program>().WithWebHostBuilder(
+            web => web.ConfigureServices(services => services.UseIsolatedReplicationNode(clock)));
+        using HttpClient http = factory.CreateClient();
+        foreach (char id in "123")
+        {
+            using var put = await http.PutAsJsonAsync($"/carts/{id}", new { Item = "tea", Customer = "ada" });
+            Assert.Contains("expiresAt", await put.EnsureSuccessStatusCode().Content.ReadAsStringAsync());
+        }
+
+        await CheckOutAsync(HttpStatusCode.Created, "1/checkout?coupon=SPRING");
+        await CheckOutAsync(HttpStatusCode.NotFound, "1/checkout");
+        await CheckOutAsync(HttpStatusCode.Conflict, "2/checkout?coupon=spring");
+        await CheckOutAsync(HttpStatusCode.Created, "2/checkout");
+        clock.Advance(TimeSpan.FromHours(1));
+        await CheckOutAsync(HttpStatusCode.NotFound, "3/checkout");
+
+        Assert.Equal(["1", "2"], await OrdersOfAsync("ada"));
+        Assert.Empty(await OrdersOfAsync("bob"));
+
+        async Task CheckOutAsync(HttpStatusCode status, string path)
+        {
+            using HttpResponseMessage response = await http.PostAsync($"/carts/{path}", null);
+            Assert.Equal(status, response.StatusCode);
+        }
+
+        async Task<IEnumerable<string>> OrdersOfAsync(string name) =>
+            (await http.GetFromJsonAsync<JsonPage<object>>($"/customers/{name}/orders"))!.Items.Select(item => item.Id);
+    }
+
     [Fact]
     public async Task The_order_service_answers_conflicts_and_bad_input_with_their_status()
     {

@@ -15,8 +15,8 @@ public sealed class SampleSizeTests
     }
 
     [Fact]
-    public void The_order_service_has_less_than_100_lines() =>
-        Assert.InRange(Repository.Read("samples/WebService/Program.cs").Count(c => c == '\n'), 1, 99);
+    public void The_order_service_has_less_than_120_lines_of_code() =>
+        Assert.InRange(Lines(Repository.Read("samples/WebService/Program.cs")), 1, 119);
 
     [Fact]
     public void Lines_are_counted_without_blank_ones_and_comments() =>

@@ -74,6 +74,6 @@ internal sealed class ToolProcesses : IAsyncDisposable
         _directory.Dispose();
     }
 
-    private Process StartTool(string arguments) =>
+    public Process StartTool(string arguments) =>
         Start(KvNodeProgram.Prepare(arguments.Split(' '), assembly: Program));
 }

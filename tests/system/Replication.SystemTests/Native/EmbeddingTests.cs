@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
+using System.Net.Http.Json;
 using System.Reflection;
 using Replication.Grpc;
 using Replication.Hosting;
@@ -58,6 +59,33 @@ public sealed class EmbeddingTests
         using HttpResponseMessage refused = await http.GetAsync("/remote/1");
         Assert.Equal(HttpStatusCode.BadRequest, refused.StatusCode);
         Assert.Contains("InvalidSignature", await refused.Content.ReadAsStringAsync());
+    }
+
+    [Fact]
+    [Trait("Size", "Full")]
+    public async Task The_native_order_service_checks_out_a_cart_and_finds_its_order()
+    {
+        await using ToolProcesses processes = new();
+        processes.Program = Environment.GetEnvironmentVariable("NATIVE_WEB_SERVICE")
+            ?? await NativeBuild.PublishAsync("samples/WebService", "WebService");
+        IReadOnlyList<int> ports = FreePorts.Take(2);
+        processes.StartTool($"--urls http://127.0.0.1:{ports[0]} --environment Development "
+            + $"--Replication:Transport:Listen 127.0.0.1:{ports[1]} --Logging:LogLevel:Default Warning");
+        using HttpClient http = new(new SocketsHttpHandler { UseProxy = false });
+        http.BaseAddress = new($"http://127.0.0.1:{ports[0]}");
+        await Wait.PassesAsync(() => http.GetStringAsync("/health/ready"));
+
+        foreach ((int id, HttpStatusCode status) in new[] { (1, HttpStatusCode.Created), (2, HttpStatusCode.Conflict) })
+        {
+            using var cart = await http.PutAsJsonAsync($"/carts/{id}", new { Item = "tea", Customer = "ada" });
+            Assert.Contains("expiresAt", await cart.Content.ReadAsStringAsync());
+            using HttpResponseMessage checkout = await http.PostAsync($"/carts/{id}/checkout?coupon=SPRING", null);
+            Assert.Equal(status, checkout.StatusCode);
+        }
+
+        var page = await http.GetFromJsonAsync<JsonPage<object>>("/customers/ada/orders");
+        Assert.Equal("1", Assert.Single(page!.Items).Id);
+        await Wait.UntilAsync(async () => (await http.GetStringAsync("/events")).Contains("placed"));
     }
 
     private static IEnumerable<Type> ClassesIn(Type type) =>

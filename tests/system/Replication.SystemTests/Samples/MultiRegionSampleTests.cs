@@ -47,6 +47,7 @@ public sealed partial class MultiRegionSampleTests(ITestOutputHelper output)
 
         // The lost orders are first in the report, and after the import on the primary.
         Assert.Matches(@"(?s)( +[1-9]\d*){3}( +0){3}\s.*OK: .*( +[1-9]\d*){2}( +0){4}\s.*OK: ", run.Output);
+        Assert.Matches("(?s)(no coupon works twice.*){2}", run.Output);
         Assert.Matches(@"West accepted an order \d", run.Output);
         Assert.InRange(Commands().Count(run.Output), 1, 5);
     }
