@@ -36,13 +36,14 @@ public sealed partial class IndexMemberTests(SharedCluster.Nodes cluster)
             FullName = "Zoe", Count = 9, Price = 9.5m, Quoted = 9, At = Noon.ToOffset(TimeSpan.FromHours(5)),
             Utc = Noon.UtcDateTime, Day = new(2026, 3, 1), Size = Size.Small, Named = Size.Large, Seconds = Noon,
             Key = new("0a000000-0000-0000-0000-000000000000"), Owner = new("a"), Home = new("Bern"), Spot = new(9),
+            Cents = 0.09m, Percent = 9,
         };
         Thing high = new()
         {
             FullName = "ann", Count = 10, Price = 10m, Quoted = 10, At = Noon.AddHours(1), IsOpen = true,
             Utc = Noon.UtcDateTime.AddTicks(1), Day = new(2026, 3, 2), Size = Size.Large, Named = Size.Small,
             Seconds = Noon.AddSeconds(1), Key = new("f0000000-0000-0000-0000-000000000000"), Owner = new("b"),
-            Home = new("Oslo"), Spot = new(10),
+            Home = new("Oslo"), Spot = new(10), Cents = 0.1m, Percent = 10,
         };
         await things.AddAsync("low", low);
         await things.AddAsync("high", high);
@@ -55,6 +56,7 @@ public sealed partial class IndexMemberTests(SharedCluster.Nodes cluster)
             (t => t.Named, "named String"), (t => t.Key, "key String"), (t => t.Seconds, "seconds Number"),
             (t => t.Owner, "owner String"), (t => t.Home!.City, "home.city String"),
             (t => t.Spot!.Value.X, "spot.x Number"), (t => t.Double, "double Number"),
+            (t => t.Cents, "cents Number"), (t => t.Percent, "percent Number"),
         ];
         foreach ((Expression<Func<Thing, object?>> member, string expected) in cases)
         {
@@ -75,7 +77,8 @@ public sealed partial class IndexMemberTests(SharedCluster.Nodes cluster)
     {
         IKeyValueStore store = await cluster.ResetAsync(remote: false);
         JsonCollection<Thing> things = new JsonCollection<Thing>(store, "values/")
-            .WithIndex("mixed", t => t.Price, t => t.Utc, t => t.Key).WithIndex("named", t => t.Named);
+            .WithIndex("mixed", t => t.Price, t => t.Utc, t => t.Key).WithIndex("named", t => t.Named)
+            .WithIndex("scaled", t => t.Percent);
         await things.CreateIndexesAsync();
         Guid key = new("abcdef00-0000-0000-0000-000000000000");
         await store.PutAsync(
@@ -85,6 +88,7 @@ public sealed partial class IndexMemberTests(SharedCluster.Nodes cluster)
         Assert.Equal("a", IdsOf(await mixed.GetPageAsync([10, Noon.ToOffset(TimeSpan.FromHours(2)), key])));
         Assert.Equal("a", IdsOf(await things.Index("named").GetPageAsync([null])));
         await RefusedAsync("has the type Decimal, but the lookup has a String", () => mixed.GetPageAsync(["10"]));
+        await RefusedAsync("has the type Decimal", () => things.Index("scaled").GetPageAsync([10]));
         await RefusedAsync("is not a Number", () => mixed.GetPageAsync([double.NaN]));
         await RefusedAsync("3 value(s) and a range", () => mixed.GetPageAsync([1, Noon, key], new() { To = 1 }));
         await RefusedAsync("alphabetical", () => things.Index("named").GetPageAsync([], new() { To = Size.Large }));
@@ -185,6 +189,12 @@ public sealed partial class IndexMemberTests(SharedCluster.Nodes cluster)
         [JsonConverter(typeof(UnixConverter))]
         public DateTimeOffset? Seconds { get; init; }
 
+        [JsonConverter(typeof(ScaleConverter))]
+        public decimal Cents { get; init; }
+
+        [JsonConverter(typeof(ScaleConverter))]
+        public decimal? Percent { get; init; }
+
         public UserId? Owner { get; init; }
 
         public Address? Home { get; init; }
@@ -259,6 +269,16 @@ public sealed partial class IndexMemberTests(SharedCluster.Nodes cluster)
 
         public override void Write(Utf8JsonWriter writer, DateTimeOffset value, JsonSerializerOptions options) =>
             writer.WriteNumberValue(value.ToUnixTimeSeconds());
+    }
+
+    // It passes a value of its own type back to the serializer.
+    internal sealed class ScaleConverter : JsonConverter<decimal>
+    {
+        public override decimal Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            reader.GetDecimal() / 100;
+
+        public override void Write(Utf8JsonWriter writer, decimal value, JsonSerializerOptions options) =>
+            JsonSerializer.Serialize(writer, value * 100, options);
     }
 
     internal sealed class GermanDateConverter : JsonConverter<DateOnly>

@@ -40,7 +40,8 @@ internal sealed class DeclaredIndex
             catch (NotSupportedException error)
             {
                 throw new ArgumentException(
-                    $"Index '{name}' of collection '{prefix}' cannot use '{selector}'. {error.Message}", error);
+                    $"Index '{name}' of collection '{prefix}' cannot use '{MemberPath.BodyOf(selector)}'. "
+                    + error.Message, error);
             }
         }
     }

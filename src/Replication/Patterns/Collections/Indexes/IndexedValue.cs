@@ -32,8 +32,8 @@ internal sealed class IndexedValue
     public IndexedValue(JsonPropertyInfo property)
     {
         _type = Nullable.GetUnderlyingType(property.PropertyType) ?? property.PropertyType;
-        _info = InfoOf(property);
-        _isBuiltIn = IsBuiltIn(_info.Converter)
+        _info = PropertyConverter.InfoOf(property);
+        _isBuiltIn = property.CustomConverter is null && IsBuiltIn(_info.Converter)
             && (!_info.Options.TryGetTypeInfo(_type, out JsonTypeInfo? inner) || IsBuiltIn(inner.Converter));
         if (_info.Kind != JsonTypeInfoKind.None || (_isBuiltIn && HoldsAnything(_type)))
         {
@@ -77,20 +77,6 @@ internal sealed class IndexedValue
         type == typeof(object) || type == typeof(JsonElement) || type == typeof(JsonDocument)
         || type.IsAssignableTo(typeof(JsonNode)) || type == typeof(byte[]) || type == typeof(Memory<byte>)
         || type == typeof(ReadOnlyMemory<byte>);
-
-    // Only options can apply a converter whose type argument is not known at compile time.
-    private static JsonTypeInfo InfoOf(JsonPropertyInfo property)
-    {
-        JsonSerializerOptions options = property.Options;
-        if (property.CustomConverter is { } converter)
-        {
-            options = new(options);
-            options.Converters.Insert(0, converter);
-            options.MakeReadOnly();
-        }
-
-        return options.GetTypeInfo(property.PropertyType);
-    }
 
     private IndexMemberType TypeOf(JsonElement sample)
     {

@@ -40,11 +40,16 @@ internal static class MemberPath
         return (string.Join('.', path.Select(property => property.Name)), path[^1]);
     }
 
+    /// <summary>Gets the expression as its author wrote it, without the conversion to object.</summary>
+    public static Expression BodyOf(LambdaExpression selector) =>
+        selector.Body is UnaryExpression { NodeType: ExpressionType.Convert } boxing && boxing.Type == typeof(object)
+            ? boxing.Operand
+            : selector.Body;
+
     private static Stack<MemberInfo> MembersOf(LambdaExpression selector)
     {
         Stack<MemberInfo> members = [];
-        Expression? at = selector.Body is UnaryExpression { NodeType: ExpressionType.Convert } boxing
-            && boxing.Type == typeof(object) ? boxing.Operand : selector.Body;
+        Expression? at = BodyOf(selector);
         for (; at is MemberExpression access; at = access.Expression)
         {
             if (access is not { Member.Name: "Value", Expression.Type: var type }
