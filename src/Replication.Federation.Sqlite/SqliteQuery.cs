@@ -1,7 +1,9 @@
 using System.Buffers;
+using System.Globalization;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using System.Text.Unicode;
 using Microsoft.Data.Sqlite;
 using Replication.Errors;
 using Replication.Federation.Databases;
@@ -12,8 +14,16 @@ namespace Replication.Federation.Sqlite;
 /// <summary>Runs one read on an open connection. Blocks.</summary>
 internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
 {
-    // Keys are bound as bytes, because they need not be valid UTF-8.
-    private const string Bound = "CAST($key AS TEXT)";
+    // Keys are bound as bytes, because they need not be valid UTF-8. The plus removes the cast's affinity, with which
+    // SQLite would not use an index on an expression.
+    private const string Bound = "+CAST($key AS TEXT)";
+
+    // The numbers that lie just outside the intervals in which a scan looks for integers, such as 9.5 and -0.5.
+    private static readonly long[] Gaps =
+    [
+        -1, .. SqlKeys.IntegerIntervals([], []).Where(interval => interval is (> long.MinValue, < long.MaxValue))
+            .Select(interval => interval.Min < 0 ? interval.Min - 1 : interval.Max),
+    ];
 
     private string Columns => $"{table.Key}, {table.Value ?? "t.*"}";
 
@@ -21,7 +31,7 @@ internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
     // an index, so queries combine this with a plain comparison.
     private string Exact => $"+{table.Key} COLLATE BINARY";
 
-    public void Get(PageBuilder page)
+    public PageBuilder Get(PageBuilder page)
     {
         object? key = table.KeyType switch
         {
@@ -34,15 +44,25 @@ internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
         {
             CheckKeyType();
         }
+
+        return page;
     }
 
-    public void Scan(PageBuilder page)
+    public PageBuilder Scan(PageBuilder page)
     {
         CheckKeyType();
+        if (table.KeyType == SqlKeyType.Integer
+            && HasRow(string.Join(" OR ", Gaps.Select(gap =>
+                $"({table.Key} > {SqlKeys.Spell(gap)} AND {table.Key} < {SqlKeys.Spell(gap + 1)})"))))
+        {
+            throw WrongKey();
+        }
+
         Fill(page, ScanSql(page), page.From);
+        return page;
     }
 
-    /// <summary>Finds a wrong encoding or key type, or missing indexes.</summary>
+    /// <summary>Finds a wrong encoding, keys that the mapping cannot represent, and missing indexes.</summary>
     public List<string> FindProblems()
     {
         try
@@ -50,32 +70,55 @@ internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
             CheckEncoding();
             CheckKeyType();
         }
-        catch (ReplicationException e)
+        catch (Exception e) when (e is ReplicationException or NotSupportedException)
         {
             return [e.Message];
         }
 
-        List<string> problems = [];
+        // Any column can hold any type, so only the rows can tell.
+        string hex = "[0-9a-f]", uuid = string.Join('-', ((int[])[8, 4, 4, 4, 12])
+            .Select(digits => string.Concat(Enumerable.Repeat(hex, digits))));
+        string? isWrong = table.KeyType switch
+        {
+            SqlKeyType.Integer => $"typeof({table.Key}) = 'real'",
+            SqlKeyType.Uuid => $"NOT ({table.Key} GLOB '{uuid}' OR {table.Key} GLOB '{uuid.ToUpperInvariant()}')",
+            _ => null,
+        };
+        if (isWrong is not null && HasRow(isWrong))
+        {
+            return [WrongKey().Message];
+        }
+
         PageBuilder page = new(default, default, 1);
-        if (ReadsAllRows(GetSql(page)))
-        {
-            problems.Add(table.MissingIndex(forGets: true, Index("key", table.KeyName)));
-        }
+        IndexAdvice advice = new(connection, table);
+        string?[] problems =
+        [
+            advice.For(of => new SqliteQuery(connection, of).GetSql(page), isScan: false),
 
-        // Scans of integers use the same index as gets.
-        if (table.KeyType != SqlKeyType.Integer && ReadsAllRows(ScanSql(page)))
-        {
-            string key = table.KeyType == SqlKeyType.Uuid ? $"lower({table.KeyName})" : table.KeyName;
-            problems.Add(table.MissingIndex(forGets: false, Index("scan", $"{key} COLLATE BINARY")));
-        }
-
-        return problems;
-
-        string Index(string suffix, string of) => $"CREATE INDEX {table.Name[..^1]}_{suffix}\" ON {table.Name} ({of})";
+            // Scans of integers use the same index as gets.
+            table.KeyType == SqlKeyType.Integer
+                ? null
+                : advice.For(of => new SqliteQuery(connection, of).ScanSql(page), isScan: true),
+            HasRow($"{table.Key} IS NULL OR ({table.Key} = '' AND {Exact} = '')")
+                ? $"{table.Name} has rows whose key is NULL or empty, which no read returns. Give them keys, or "
+                    + "mount a view without them."
+                : null,
+        ];
+        return [.. problems.OfType<string>()];
     }
 
     private static byte[] Bytes(SqliteDataReader row, int column) =>
         raw.sqlite3_column_blob(row.Handle, column).ToArray();
+
+    // SQLite rounds a REAL to 15 digits when it converts it to text.
+    private static byte[] Value(SqliteDataReader row)
+    {
+        double? real = raw.sqlite3_column_type(row.Handle, 1) == raw.SQLITE_FLOAT ? row.GetDouble(1) : null;
+        byte[] text = Bytes(row, 1);
+        return real is { } exact && double.IsFinite(exact) && double.Parse(text, CultureInfo.InvariantCulture) != exact
+            ? Encoding.UTF8.GetBytes(exact.ToString(CultureInfo.InvariantCulture))
+            : text;
+    }
 
     private static byte[] Json(SqliteDataReader row)
     {
@@ -99,9 +142,12 @@ internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
                 case byte[] blob:
                     json.WriteBase64StringValue(blob);
                     break;
-                default:
-                    json.WriteStringValue(Bytes(row, i));
+                case var _ when Bytes(row, i) is var text && Utf8.IsValid(text):
+                    json.WriteStringValue(text);
                     break;
+                default:
+                    throw new NotSupportedException($"The column '{row.GetName(i)}' has text that is not UTF-8, which "
+                        + "JSON cannot hold. Make it the ValueColumn, or mount a view that casts it to BLOB.");
             }
         }
 
@@ -129,26 +175,15 @@ internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
         return table.KeyType switch
         {
             SqlKeyType.Integer => table.SelectIntegers(columns, page.From, page.To, "BINARY", page.Rows),
-            SqlKeyType.Uuid => table.Select(columns, $"{lower} >= +{Bound}", lower, page.Rows),
+            SqlKeyType.Uuid => table.Select(columns, $"{lower} >= {Bound}", lower, page.Rows),
             _ => table.Select(columns, $"{binary} >= {Bound} AND {Exact} >= {Bound}", binary, page.Rows),
         };
     }
 
-    // A plan says SEARCH where an index narrows the rows, and SCAN otherwise.
-    private bool ReadsAllRows(string sql)
+    private bool HasRow(string condition)
     {
-        using SqliteCommand command = new($"EXPLAIN QUERY PLAN {sql}", connection);
-        command.Parameters.AddWithValue("$key", "1");
-        using SqliteDataReader steps = command.ExecuteReader();
-        while (steps.Read())
-        {
-            if (steps["detail"] is string step && step.StartsWith("SCAN ", StringComparison.Ordinal))
-            {
-                return true;
-            }
-        }
-
-        return false;
+        using SqliteCommand command = new($"SELECT 1 FROM {table.Name} AS t WHERE {condition} LIMIT 1", connection);
+        return command.ExecuteScalar() is not null;
     }
 
     private void CheckEncoding()
@@ -169,7 +204,7 @@ internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
         bool hasRoom = true;
         while (hasRoom && rows.Read())
         {
-            hasRoom = page.TryAdd(Key(rows, 0), page.KeysOnly ? [] : table.Value is null ? Json(rows) : Bytes(rows, 1));
+            hasRoom = page.TryAdd(Key(rows, 0), page.KeysOnly ? [] : table.Value is null ? Json(rows) : Value(rows));
         }
     }
 
@@ -194,8 +229,10 @@ internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
         (SqlKeyType.Text, string) or (SqlKeyType.Integer, long) => Bytes(row, column),
         (SqlKeyType.Uuid, string text) when Guid.TryParse(text, out Guid uuid) && uuid.ToString() is var lower
             && ((string[])[lower, lower.ToUpperInvariant()]).Contains(text) => Encoding.UTF8.GetBytes(lower),
-        _ => throw new ReplicationException(
-            $"{table.Name} has a key that does not match KeyType {table.KeyType}. "
-                + "Correct KeyType, or mount a view that converts the column."),
+        _ => throw WrongKey(),
     };
+
+    // Unlike a failure, this does not open the circuit for the keys that can be read.
+    private NotSupportedException WrongKey() => new($"{table.Name} has a key that does not match KeyType "
+        + $"{table.KeyType}. Correct KeyType, or mount a view that converts the column.");
 }

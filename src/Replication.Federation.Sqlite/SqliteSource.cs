@@ -6,15 +6,17 @@ using Replication.Kv;
 namespace Replication.Federation.Sqlite;
 
 /// <summary>Reads a SQLite table or view as keys and values. Thread-safe.</summary>
-/// <remarks>Reads are linearizable. A failure of the database is a <see cref="ReplicationException"/>.</remarks>
+/// <remarks>Reads are linearizable. A failure of the database is a <see cref="ReplicationException"/>, and
+/// a row that the mapping cannot represent a <see cref="NotSupportedException"/>.</remarks>
 public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
 {
-    private const int MaxThreads = 8, LockTimeoutSeconds = 5, InstructionsPerCheck = 10_000;
+    private const int MaxThreads = 8;
 
     private readonly ReadSlots _threads = new(MaxThreads);
     private readonly ServerRole _role = new(ScanSupport.Forward, configuredAsCopy: false);
     private readonly SqlTable _table;
-    private readonly string _path, _connectionString;
+    private readonly SqliteFile _file;
+    private readonly string _path;
     private volatile bool _isDisposed;
 
     /// <summary>Creates the source. It opens the file for each read, so it also sees a file that was replaced.
@@ -27,13 +29,7 @@ public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
         _path = string.IsNullOrEmpty(options.Path)
             ? throw new ArgumentException("Path is empty. Set it to the database file.")
             : Path.GetFullPath(options.Path);
-        _connectionString = new SqliteConnectionStringBuilder
-        {
-            DataSource = _path,
-            Mode = SqliteOpenMode.ReadOnly,
-            Pooling = false,
-            DefaultTimeout = LockTimeoutSeconds,
-        }.ToString();
+        _file = new(_path);
     }
 
     /// <inheritdoc/>
@@ -44,7 +40,7 @@ public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
         ReadOnlyMemory<byte> key, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
         PageBuilder page = PageBuilder.ForKey(key);
-        await ReadAsync(query => query.Get(page), isScan: false, cancellationToken).ConfigureAwait(false);
+        page = await ReadAsync(query => query.Get(Empty(page)), isScan: false, cancellationToken).ConfigureAwait(false);
         return page.ToResult(_role.Served(consistency, isPrimary: true));
     }
 
@@ -60,13 +56,8 @@ public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
         ScanAsync(PageBuilder.ForRange(query), consistency, cancellationToken);
 
     /// <inheritdoc/>
-    public async ValueTask<IReadOnlyList<string>> CheckAsync(CancellationToken cancellationToken = default)
-    {
-        List<string> problems = [];
-        await ReadAsync(query => problems.AddRange(query.FindProblems()), isScan: true, cancellationToken)
-            .ConfigureAwait(false);
-        return problems;
-    }
+    public async ValueTask<IReadOnlyList<string>> CheckAsync(CancellationToken cancellationToken = default) =>
+        await ReadAsync(query => query.FindProblems(), isScan: true, cancellationToken).ConfigureAwait(false);
 
     /// <summary>Interrupts running reads, and waits until they have closed the file.</summary>
     public async ValueTask DisposeAsync()
@@ -87,38 +78,41 @@ public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
         }
     }
 
+    // A read that is repeated must not keep the rows of its first attempt.
+    private static PageBuilder Empty(PageBuilder page) =>
+        new(page.From, page.To, page.Rows - 1) { KeysOnly = page.KeysOnly };
+
     private async ValueTask<KeyValuePage> ScanAsync(
         PageBuilder page, ReadConsistency consistency, CancellationToken cancellationToken)
     {
-        await ReadAsync(query => query.Scan(page), isScan: true, cancellationToken).ConfigureAwait(false);
+        page = await ReadAsync(query => query.Scan(Empty(page)), isScan: true, cancellationToken).ConfigureAwait(false);
         return page.ToPage(_role.Served(consistency, isPrimary: true));
     }
 
     // SQLite only has blocking calls. On the thread pool, a locked file would starve the other sources.
-    private async Task ReadAsync(Action<SqliteQuery> read, bool isScan, CancellationToken token)
+    private async Task<T> ReadAsync<T>(Func<SqliteQuery, T> read, bool isScan, CancellationToken token)
     {
         await _threads.EnterAsync(isScan, token).ConfigureAwait(false);
-        await Task.Factory.StartNew(() => Read(read, isScan, token), CancellationToken.None,
+        T result = await Task.Factory.StartNew(() => Read(read, isScan, token), CancellationToken.None,
                 TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously,
                 TaskScheduler.Default)
             .WaitAsync(token).ConfigureAwait(false);
         token.ThrowIfCancellationRequested();
+        return result;
     }
 
-    private void Read(Action<SqliteQuery> read, bool isScan, CancellationToken token)
+    private T Read<T>(Func<SqliteQuery, T> read, bool isScan, CancellationToken token)
     {
         try
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
-            using SqliteConnection connection = new(_connectionString);
-            connection.Open();
-            SQLitePCL.raw.sqlite3_progress_handler(connection.Handle, InstructionsPerCheck,
-                _ => token.IsCancellationRequested || _isDisposed ? 1 : 0, null);
-            read(new(connection, _table));
+            return _file.Read(
+                connection => read(new(connection, _table)), () => token.IsCancellationRequested || _isDisposed);
         }
         catch (SqliteException) when (token.IsCancellationRequested)
         {
             // ReadAsync reports the cancellation.
+            return default!;
         }
         catch (SqliteException e)
         {

@@ -1,6 +1,7 @@
 using Microsoft.Data.Sqlite;
 using Replication.Errors;
 using Replication.Federation.Sqlite;
+using Replication.Kv;
 using Replication.Testing.Conformance.Stores;
 
 namespace Replication.Federation.Tests.Databases;
@@ -66,15 +67,89 @@ public sealed class SqliteSourceTests : IDisposable
     [Theory]
     [InlineData("CREATE TABLE other (k, v)", "no such table")]
     [InlineData("CREATE TABLE items (id, v)", "no such column")]
-    [InlineData("CREATE TABLE items AS SELECT 1 AS k, 1 AS v", "does not match KeyType Text")]
-    [InlineData("CREATE TABLE items AS SELECT '2' AS k, 1 AS v UNION SELECT x'31', 2", "does not match KeyType Text")]
     [InlineData("CREATE TABLE items AS SELECT '1' AS k, 1 AS v UNION SELECT '1', 2", "must be unique")]
     [InlineData("PRAGMA encoding = 'UTF-16le'; CREATE TABLE items (k, v)", "UTF-16le")]
+    [InlineData("PRAGMA encoding = 'UTF-16be'; CREATE TABLE items AS SELECT '1' AS k, 1 AS v", "UTF-16be")]
     public async Task A_wrong_mapping_is_an_error(string setup, string message)
     {
         await ExecuteAsync(setup);
         Assert.Contains(message, await ErrorAsync(Source().GetAsync("1")));
         Assert.Contains(message, await ErrorAsync(Source().ScanPageAsync(default, default, 1)));
+    }
+
+    [Theory]
+    [InlineData(SqlKeyType.Text, "1")]
+    [InlineData(SqlKeyType.Text, "'2'), (x'31'")]
+    [InlineData(SqlKeyType.Integer, "1), (2.5), (3")]
+    [InlineData(SqlKeyType.Integer, "1), (9.5), (10")]
+    [InlineData(SqlKeyType.Integer, "-1), (-0.5), (1")]
+    [InlineData(SqlKeyType.Integer, "-100), (-99.5), (1")]
+    [InlineData(SqlKeyType.Integer, "1), (18446744073709551615")]
+    [InlineData(SqlKeyType.Uuid, "'00000000-0000-0000-0000-000000000000'), ('1000000a-0000-0000-0000-00000000000A'), "
+        + "('ffffffff-0000-0000-0000-000000000000'")]
+    public async Task A_key_of_another_type_is_never_left_out_silently(SqlKeyType type, string keys)
+    {
+        await ExecuteAsync($"CREATE TABLE items (k PRIMARY KEY, v DEFAULT 1); INSERT INTO items (k) VALUES ({keys})");
+        Assert.Contains("KeyType", Assert.Single(await Source(type).CheckAsync()));
+        foreach (int limit in (int[])[1, 100])
+        {
+            await Assert.ThrowsAsync<NotSupportedException>(() => KeysAsync(Source(type), limit));
+        }
+    }
+
+    [Fact]
+    public async Task Every_affinity_and_collation_lists_text_keys_in_byte_order()
+    {
+        string[] keys = [" x", "1x", "5 x", "A", "B", "a", "a\0b", "a ", "b", "é", "\uFFFD", "\U0001F600"];
+        foreach (string affinity in (string[])["TEXT", "NUMERIC", "INTEGER", "REAL", "BLOB", ""])
+        {
+            foreach (string collation in (string[])["BINARY", "NOCASE", "RTRIM"])
+            {
+                await ExecuteAsync($"DROP TABLE IF EXISTS items; CREATE TABLE items (k {affinity} COLLATE {collation}, "
+                    + "v); CREATE INDEX by_key ON items (k)");
+                foreach (string key in keys)
+                {
+                    await WriteAsync(key, key);
+                }
+
+                Assert.Equal(keys, await KeysAsync(Source(), 5));
+                Assert.Equal(keys, await Task.WhenAll(keys.Select(key => Source().GetStringAsync(key))));
+                Assert.Equal(keys[2..], (await Source().ScanPageAsync("5"u8.ToArray(), default, 99)).Items
+                    .Select(item => item.KeyAsString()));
+            }
+        }
+    }
+
+    [Fact]
+    public async Task Values_are_not_rounded_or_repaired_and_rows_without_a_key_are_reported()
+    {
+        await ExecuteAsync("""
+            CREATE TABLE items (k TEXT PRIMARY KEY, v);
+            INSERT INTO items VALUES ('a', 0.1 + 0.2), ('b', 2.0), ('c', CAST(x'e9' AS TEXT)), (NULL, 1)
+            """);
+        Assert.Equal("0.30000000000000004", await Source().GetStringAsync("a"));
+        Assert.Equal("2.0", await Source().GetStringAsync("b"));
+        Assert.Equal([0xE9], (await Source().GetAsync("c")).Value.ToArray());
+        await Assert.ThrowsAsync<NotSupportedException>(() => Source(value: null).GetStringAsync("c"));
+        Assert.Contains("NULL or empty", Assert.Single(await Source().CheckAsync()));
+    }
+
+    [Theory]
+    [InlineData("SELECT a AS k, b AS v FROM base", SqlKeyType.Text, null)]
+    [InlineData("SELECT a AS k, b AS v FROM base", SqlKeyType.Integer, null)]
+    [InlineData("SELECT a AS k, count(*) AS v FROM base GROUP BY a", SqlKeyType.Text, null)]
+    [InlineData("SELECT a || '/' || b AS k, b AS v FROM base", SqlKeyType.Text, "base (a || '/' || b)")]
+    [InlineData("SELECT id AS k, b AS v FROM other JOIN base ON a = id", SqlKeyType.Text, "base (a)")]
+    public async Task Advice_for_a_view_ends_the_warning(string view, SqlKeyType type, string? index)
+    {
+        await ExecuteAsync("CREATE TABLE base (a, b); CREATE INDEX base_a_key ON base (b); "
+            + $"CREATE TABLE other (id PRIMARY KEY); CREATE VIEW items AS {view}");
+        string problem = (await Source(type).CheckAsync())[0];
+        Assert.Equal(index is null, problem.Contains("CREATE INDEX"));
+
+        await ExecuteAsync(index is null ? problem.Split(": ")[1] : $"CREATE INDEX advised ON {index}");
+
+        Assert.Empty(await Source(type).CheckAsync());
     }
 
     [Fact]
@@ -163,6 +238,18 @@ public sealed class SqliteSourceTests : IDisposable
 
     private static async Task<IEnumerable<string>> ValuesAsync(SqliteSource source) =>
         (await source.ScanPageAsync(default, default, 100)).Items.Select(item => item.ValueAsString());
+
+    private static async Task<List<string>> KeysAsync(SqliteSource source, int limit)
+    {
+        List<string> keys = [];
+        for (KeyValuePage? page = null; page is not { HasMore: false };)
+        {
+            page = await source.ScanPageAsync(page?.NextFrom ?? default, default, limit);
+            keys.AddRange(page.Items.Select(item => item.KeyAsString()));
+        }
+
+        return keys;
+    }
 
     private SqliteSource Source(SqlKeyType type = default, string table = "items", string? value = "v") =>
         new(new() { Path = _writer.DataSource, Table = table, KeyColumn = "k", KeyType = type, ValueColumn = value });
