@@ -1,72 +1,107 @@
+using Replication.Access;
 using Replication.Errors;
 using Replication.Federation.Databases;
+using Replication.Federation.Planning;
 using Replication.Kv;
 using StackExchange.Redis;
 
 namespace Replication.Federation.Redis;
 
-/// <summary>Reads the strings of a Redis database. Thread-safe.</summary>
-/// <remarks>A primary serves linearizable reads, and a replica a consistent prefix. A failure of the database is a
-/// <see cref="ReplicationException"/>.</remarks>
+/// <summary>Reads the strings, and optionally the hashes, of a Redis database. Thread-safe.</summary>
+/// <remarks>A primary serves linearizable reads. A replica serves a consistent prefix, and bounded staleness if the
+/// source names its primary. A failure of the database is a <see cref="ReplicationException"/>.</remarks>
 public sealed class RedisSource : IFederatedSource, IAsyncDisposable
 {
-    private const int ScanKeysLimit = 100_000, MaxIndexScans = 4;
+    private const int ScanKeysLimit = 100_000, MaxScans = 4;
 
-    private readonly Lock _lock = new();
-    private readonly ConfigurationOptions _configuration;
+    // Redis runs one script at a time and cannot withdraw one. Scans wait here, where gets can overtake them and a
+    // caller can still give up.
+    private readonly SemaphoreSlim _scans = new(MaxScans);
     private readonly ServerRole _role;
-    private readonly CommandFlags _routing;
-    private readonly RedisKey[] _index;
-    private readonly string _prefix;
-    private readonly string? _scanScript;
-    private readonly SemaphoreSlim _scans;
-    private readonly int _maxScanKeys;
-    private Task<ConnectionMultiplexer>? _connection;
-    private bool _isDisposed;
+    private readonly KeyReader _keys;
+    private readonly ScriptRunner _server;
+    private readonly ScriptRunner? _primary;
+    private readonly LagMonitor? _monitor;
+    private readonly bool _hasIndex, _prefersReplica;
 
     /// <summary>Creates the source. It connects on the first read.</summary>
     /// <exception cref="ArgumentException">An option is missing or invalid.</exception>
     public RedisSource(RedisSourceOptions options)
+        : this(null, null, options)
+    {
+    }
+
+    /// <summary>Creates a source that reads through the application's multiplexer, and does not dispose it.</summary>
+    /// <param name="options">The mapping, without <see cref="RedisSourceOptions.ConnectionString"/>.</param>
+    /// <param name="connection">The multiplexer, whose settings decide the database and how soon it reconnects.</param>
+    /// <param name="primary">Takes the place of <see cref="RedisSourceOptions.PrimaryConnectionString"/>. It may be
+    /// the same multiplexer.</param>
+    /// <exception cref="ArgumentException">An option is missing or invalid.</exception>
+    public RedisSource(
+        RedisSourceOptions options, IConnectionMultiplexer connection, IConnectionMultiplexer? primary = null)
+        : this(connection ?? throw new ArgumentNullException(nameof(connection)), primary, options)
+    {
+    }
+
+    private RedisSource(IConnectionMultiplexer? connection, IConnectionMultiplexer? primary, RedisSourceOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
-        _scanScript = options switch
+        string? problem = options switch
         {
-            { MaxScanKeys: < 0 or > ScanKeysLimit } => throw new ArgumentException(
-                $"MaxScanKeys is {options.MaxScanKeys}; it must be from 0 to {ScanKeysLimit}. For more, use an Index."),
-            { Index: "" } => throw new ArgumentException("Index is empty. Name a sorted set, or leave it out."),
-            { Index: not null, MaxScanKeys: > 0 } => throw new ArgumentException("Set Index or MaxScanKeys, not both."),
-            { Index: not null } => ReadScripts.ScanIndex,
-            { MaxScanKeys: > 0 } => ReadScripts.ScanAll,
+            { MaxScanKeys: < 0 or > ScanKeysLimit } =>
+                $"MaxScanKeys is {options.MaxScanKeys}; it must be from 0 to {ScanKeysLimit}. For more, use an Index.",
+            { Index: "" } => "Index is empty. Name a sorted set, or leave it out.",
+            { Index: not null, MaxScanKeys: > 0 } => "Set Index or MaxScanKeys, not both.",
+            { ConnectionString.Length: > 0 } when connection is not null =>
+                "Set ConnectionString or pass a multiplexer, not both.",
+            { PrimaryConnectionString: not null } when primary is not null =>
+                "Set PrimaryConnectionString or pass the primary's multiplexer, not both.",
             _ => null,
         };
-        _configuration = Parse(options.ConnectionString) ?? throw new ArgumentException(
-            "ConnectionString is not a valid StackExchange.Redis connection string. "
-                + "Use the form 'HOST:PORT,password=PASSWORD', not a URL.");
-        _configuration.AbortOnConnectFail = false;
-        _configuration.BacklogPolicy = BacklogPolicy.FailFast;
-        _configuration.IncludeDetailInExceptions = false;
-        _role = new(_scanScript is null ? ScanSupport.None : ScanSupport.Forward, options.Replica);
-        _routing = options.Replica ? CommandFlags.PreferReplica : CommandFlags.PreferMaster;
-        _scans = new(options.Index is null ? 1 : MaxIndexScans);
-        _index = options.Index is null ? [] : [options.Index];
-        (_prefix, _maxScanKeys) = (options.KeyPrefix ?? "", options.MaxScanKeys);
+        if (problem is not null)
+        {
+            throw new ArgumentException(problem);
+        }
+
+        (_keys, _hasIndex, _prefersReplica) = (new(options), options.Index is not null, options.Replica);
+        _server = new(
+            connection is null ? new(options.ConnectionString, nameof(options.ConnectionString)) : new(connection),
+            options.Replica ? CommandFlags.PreferReplica : CommandFlags.PreferMaster);
+        RedisConnection? toPrimary = options.PrimaryConnectionString is { } text
+            ? new(text, nameof(options.PrimaryConnectionString))
+            : primary is null ? null : new(primary);
+        if (toPrimary is not null)
+        {
+            _primary = new(toPrimary, CommandFlags.PreferMaster);
+            _monitor = new(SampleAsync, MeasureAsync);
+        }
+
+        ScanSupport scans = _hasIndex || options.MaxScanKeys > 0 ? ScanSupport.Forward : ScanSupport.None;
+        _role = new(scans, options.Replica, isMeasured: _monitor is not null);
     }
 
     /// <inheritdoc/>
     public SourceCapabilities Capabilities => _role.Capabilities;
 
     /// <inheritdoc/>
+    public TimeSpan? Lag => _monitor?.Lag;
+
+    /// <inheritdoc/>
+    /// <exception cref="NotSupportedException">The key has a type that the options do not allow.</exception>
+    /// <exception cref="AccessDeniedException">The ACL of the Redis user hides the key.</exception>
     public async ValueTask<KeyValueReadResult> GetAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
-        PageBuilder page = PageBuilder.ForKey(key);
-        bool isPrimary = await ReadAsync(ReadScripts.Get, page, cancellationToken).ConfigureAwait(false);
-        return page.ToResult(_role.Served(consistency, isPrimary));
+        (RedisRows rows, ReadLevel level, TimeSpan? staleness) =
+            await ServeAsync(PageBuilder.ForKey(key), isScan: false, consistency, cancellationToken)
+                .ConfigureAwait(false);
+        return rows.Page.ToResult(level, staleness) with { Omission = rows.Omission };
     }
 
     /// <inheritdoc/>
-    /// <exception cref="NotSupportedException">The options allow no scans, the index is unusable, or the database
-    /// has too many keys.</exception>
+    /// <exception cref="NotSupportedException">The options allow no scans, the index is unusable, the database has
+    /// too many keys, or a key has a type that the options do not allow.</exception>
+    /// <exception cref="AccessDeniedException">The ACL of the Redis user hides the index or a key.</exception>
     public ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
@@ -82,120 +117,135 @@ public sealed class RedisSource : IFederatedSource, IAsyncDisposable
     {
         try
         {
-            PageBuilder empty = new(new byte[1], new byte[1], 1) { KeysOnly = true };
-            await ReadAsync(_scanScript ?? ReadScripts.Get, empty, cancellationToken).ConfigureAwait(false);
-            return [];
+            // Only an ACL that allows the whole prefix allows its lowest key.
+            PageBuilder page = new(default, default, PageBuilder.MaxItems) { KeysOnly = true };
+            await ReadAsync(page, isScan: false, needsPrimary: false, cancellationToken).ConfigureAwait(false);
+            if (Capabilities.Scans != ScanSupport.None)
+            {
+                await ReadAsync(page, isScan: true, needsPrimary: false, cancellationToken).ConfigureAwait(false);
+            }
         }
-        catch (NotSupportedException e)
+        catch (Exception e) when (e is NotSupportedException or AccessDeniedException)
         {
             return [e.Message];
         }
+
+        return _primary is not null && await FindPrimaryProblemAsync(cancellationToken).ConfigureAwait(false) is { } why
+            ? [$"The staleness of the Redis replica is unknown. {why}"]
+            : [];
     }
 
-    /// <summary>Closes the connection.</summary>
+    /// <summary>Closes the connections that the source has opened.</summary>
     public async ValueTask DisposeAsync()
     {
-        Task<ConnectionMultiplexer>? connection;
-        lock (_lock)
-        {
-            (connection, _connection, _isDisposed) = (_connection, null, true);
-        }
-
-        await (connection ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (connection is { IsCompletedSuccessfully: true })
-        {
-            await connection.Result.DisposeAsync().ConfigureAwait(false);
-        }
+        await (_monitor?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
+        await Task.WhenAll(_server.DisposeAsync().AsTask(), _primary?.DisposeAsync().AsTask() ?? Task.CompletedTask)
+            .ConfigureAwait(false);
     }
 
-    private static ConfigurationOptions? Parse(string text)
+    // A command that was sent keeps running, and holds its slot.
+    private static Task<T> WaitAsync<T>(Task<T> read, CancellationToken token)
     {
+        _ = read.ContinueWith(static abandoned => abandoned.Exception, CancellationToken.None,
+            TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously,
+            TaskScheduler.Default);
+        return read.WaitAsync(token);
+    }
+
+    private static Task<ServerState> StateAsync(ScriptRunner runner, bool needsPrimary, CancellationToken token) =>
+        WaitAsync(
+            runner.RunAsync(
+                async evaluate => ServerState.Of(await evaluate(ReadScripts.State, [], []).ConfigureAwait(false)),
+                state => state.IsPrimary || !needsPrimary),
+            token);
+
+    private async Task<LogPosition?> SampleAsync(CancellationToken token) =>
+        await StateAsync(_primary!, needsPrimary: true, token).ConfigureAwait(false) is { IsPrimary: true } state
+            ? state.Position
+            : null;
+
+    private async Task<TimeSpan?> MeasureAsync(CancellationToken token)
+    {
+        TimeSpan begun = LagMonitor.Now;
+        ServerState state = await StateAsync(_server, needsPrimary: false, token).ConfigureAwait(false);
+        _role.Observe(IsPrimary(state));
+        return IsPrimary(state) && !_prefersReplica ? TimeSpan.Zero : _monitor!.StalenessOf(begun, state.Position);
+    }
+
+    // A replica that was detached from a primary that still runs calls itself a primary too.
+    private bool IsPrimary(ServerState state) =>
+        state.IsPrimary && (_monitor?.PrimaryHistory is not { } history || history == state.History);
+
+    private async Task<string?> FindPrimaryProblemAsync(CancellationToken token)
+    {
+        ServerState copy = await StateAsync(_server, needsPrimary: false, token).ConfigureAwait(false);
         try
         {
-            // The driver would take a URL for a host name, and quote it with its password in errors.
-            ConfigurationOptions parsed = ConfigurationOptions.Parse(text);
-            return parsed.EndPoints.Count == 0
-                || parsed.EndPoints.Any(host => $"{host}".Contains("://", StringComparison.Ordinal)) ? null : parsed;
+            ServerState primary = await StateAsync(_primary!, needsPrimary: true, token).ConfigureAwait(false);
+            return !primary.IsPrimary ? "The server that is named as its primary is a replica. Name the primary."
+                : primary.History != copy.History ? "It does not follow the named primary. Name its own primary."
+                : copy is { IsPrimary: false, Offset: null } ? "Set replica-read-only, and let it synchronize."
+                : null;
         }
-        catch (ArgumentException)
+        catch (Exception e) when (e is ReplicationException or NotSupportedException)
         {
-            return null;
+            return $"Its primary cannot be read: {e.Message}";
         }
     }
 
     private async ValueTask<KeyValuePage> ScanAsync(
         PageBuilder page, ReadConsistency consistency, CancellationToken cancellationToken)
     {
-        string script = _scanScript
-            ?? throw new NotSupportedException("Redis does not order its keys. To scan, set Index or MaxScanKeys.");
-        bool isPrimary = await ReadAsync(script, page, cancellationToken).ConfigureAwait(false);
-        return page.ToPage(_role.Served(consistency, isPrimary));
+        if (Capabilities.Scans == ScanSupport.None)
+        {
+            throw new NotSupportedException("Redis does not order its keys. To scan, set Index or MaxScanKeys.");
+        }
+
+        (RedisRows rows, ReadLevel level, TimeSpan? staleness) =
+            await ServeAsync(page, isScan: true, consistency, cancellationToken).ConfigureAwait(false);
+        return rows.Page.ToPage(level, staleness) with { Omission = rows.Omission };
     }
 
-    // Once created, the multiplexer reconnects by itself.
-    private Task<ConnectionMultiplexer> ConnectAsync()
+    private async Task<(RedisRows, ReadLevel, TimeSpan?)> ServeAsync(
+        PageBuilder page, bool isScan, ReadConsistency consistency, CancellationToken token)
     {
-        lock (_lock)
-        {
-            ObjectDisposedException.ThrowIf(_isDisposed, this);
-            return _connection is { IsFaulted: false }
-                ? _connection
-                : _connection = Task.Run(() => ConnectionMultiplexer.ConnectAsync(_configuration));
-        }
+        await (_monitor?.StartAsync(token) ?? Task.CompletedTask).ConfigureAwait(false);
+        TimeSpan begun = LagMonitor.Now;
+        bool needsPrimary = !_prefersReplica && !(_monitor is null ? ReadLevel.ConsistentPrefix
+            : ReadLevel.BoundedStaleness).Implies(consistency.Level);
+        RedisRows rows = await ReadAsync(page, isScan, needsPrimary, token).ConfigureAwait(false);
+        TimeSpan? staleness = _monitor?.StalenessOf(begun, rows.State.Position);
+        return (rows, _role.Served(consistency, IsPrimary(rows.State), staleness), staleness);
     }
 
-    // Redis runs one script at a time and cannot withdraw one. Scans wait here, where gets can overtake them and a
-    // caller can still give up.
-    private async Task<RedisResult> EvaluateAsync(
-        IDatabase database, string script, PageBuilder page, CancellationToken token)
-    {
-        SemaphoreSlim? limit = script == ReadScripts.Get ? null : _scans;
-        await (limit?.WaitAsync(token) ?? Task.CompletedTask).ConfigureAwait(false);
-        try
-        {
-            token.ThrowIfCancellationRequested();
-            RedisValue[] arguments =
-                [_prefix, page.From, page.To, page.Rows, PageBuilder.MaxBytes, _maxScanKeys, page.KeysOnly ? 1 : 0];
-            return await database.ScriptEvaluateAsync(script, _index, arguments, _routing).ConfigureAwait(false);
-        }
-        finally
-        {
-            limit?.Release();
-        }
-    }
-
-    /// <summary>Fills the page, and returns whether the server is a primary.</summary>
-    private async Task<bool> ReadAsync(string script, PageBuilder page, CancellationToken token)
+    private Task<RedisRows> ReadAsync(PageBuilder page, bool isScan, bool needsPrimary, CancellationToken token)
     {
         token.ThrowIfCancellationRequested();
-        try
-        {
-            ConnectionMultiplexer connection = await ConnectAsync().WaitAsync(token).ConfigureAwait(false);
-            RedisResult reply = await EvaluateAsync(connection.GetDatabase(), script, page, token)
-                .WaitAsync(token).ConfigureAwait(false);
-            bool hasRoom = true;
-            for (int i = 1; hasRoom && i < reply.Length; i += 2)
-            {
-                hasRoom = page.TryAdd((byte[])reply[i]!, (byte[])reply[i + 1]!);
-            }
+        return WaitAsync(isScan ? UseSlotAsync() : RunAsync(), token);
 
-            return (bool)reply[0];
-        }
-        catch (RedisServerException e) when (e.Message.Contains("WRONGTYPE", StringComparison.Ordinal))
+        async Task<RedisRows> UseSlotAsync()
         {
-            throw new NotSupportedException("A Redis key is not a string, or the index is not a sorted set. "
-                + "Choose a KeyPrefix or an Index that has only strings.", e);
+            await _scans.WaitAsync(token).ConfigureAwait(false);
+            try
+            {
+                return await RunAsync().ConfigureAwait(false);
+            }
+            finally
+            {
+                _scans.Release();
+            }
         }
-        catch (RedisServerException e) when (e.Message.Split(' ', 2) is ["UNSUPPORTED", string reason])
+
+        Task<RedisRows> RunAsync() =>
+            _server.RunAsync(AttemptAsync, rows => rows.State.IsPrimary || !needsPrimary, isScan && !_hasIndex);
+
+        Task<RedisRows> AttemptAsync(Evaluate evaluate)
         {
-            // Unlike a failure, this does not open the circuit for the reads that still work.
-            throw new NotSupportedException(reason, e);
-        }
-        catch (Exception e) when (e is RedisException or RedisTimeoutException or RedisCommandException)
-        {
-            // A gateway sends the message to its callers, and the driver's can name hosts and users.
-            string reason = e is RedisServerException ? "refused the read" : "is not connected or did not respond";
-            throw new ReplicationException($"Redis {reason}. The reader's log has the details.", e);
+            token.ThrowIfCancellationRequested();
+            page.Clear();
+            return !isScan ? _keys.GetAsync(evaluate, page)
+                : _hasIndex ? _keys.ScanIndexAsync(evaluate, page)
+                : _keys.ScanAllAsync(evaluate, page, token);
         }
     }
 }

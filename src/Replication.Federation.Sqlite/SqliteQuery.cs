@@ -197,6 +197,7 @@ internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
 
     private void Fill(PageBuilder page, string sql, object? key)
     {
+        page.Clear();
         CheckEncoding();
         using SqliteCommand command = new(sql, connection);
         command.Parameters.AddWithValue("$key", key ?? DBNull.Value);

@@ -40,7 +40,7 @@ public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
         ReadOnlyMemory<byte> key, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
         PageBuilder page = PageBuilder.ForKey(key);
-        page = await ReadAsync(query => query.Get(Empty(page)), isScan: false, cancellationToken).ConfigureAwait(false);
+        await ReadAsync(query => query.Get(page), isScan: false, cancellationToken).ConfigureAwait(false);
         return page.ToResult(_role.Served(consistency, isPrimary: true));
     }
 
@@ -78,14 +78,10 @@ public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
         }
     }
 
-    // A read that is repeated must not keep the rows of its first attempt.
-    private static PageBuilder Empty(PageBuilder page) =>
-        new(page.From, page.To, page.Rows - 1) { KeysOnly = page.KeysOnly };
-
     private async ValueTask<KeyValuePage> ScanAsync(
         PageBuilder page, ReadConsistency consistency, CancellationToken cancellationToken)
     {
-        page = await ReadAsync(query => query.Scan(Empty(page)), isScan: true, cancellationToken).ConfigureAwait(false);
+        await ReadAsync(query => query.Scan(page), isScan: true, cancellationToken).ConfigureAwait(false);
         return page.ToPage(_role.Served(consistency, isPrimary: true));
     }
 

@@ -98,8 +98,11 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
         SourceType.Cache =>
             Cache(map.Only([.. Common.Except(["region"]), "of", "prefix", "maxBytes", "bypassOwnerPolicy"])),
         SourceType.PostgreSql => PostgreSql(map.Only([.. Sql, "connectionString", "schema", "standby"])),
-        SourceType.Redis =>
-            Redis(map.Only([.. Common, "connectionString", "keyPrefix", "index", "maxScanKeys", "replica"])),
+        SourceType.Redis => Redis(map.Only(
+        [
+            .. Common, "connectionString", "keyPrefix", "index", "maxScanKeys", "replica", "primaryConnectionString",
+            "hashesAsJson", "skipOtherTypes",
+        ])),
         SourceType.Sqlite => new SqliteSource(WithTable(
             map.Only([.. Sql, "path"]),
             new SqliteSourceOptions { Path = values.FullPath(values.Required(map, "path")) })),
@@ -151,9 +154,12 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
             ConnectionString = values.Required(map, "connectionString"),
             KeyPrefix = values.Prefix(map["keyPrefix"]),
             Index = values.Optional(map, "index"),
+            PrimaryConnectionString = values.Optional(map, "primaryConnectionString"),
         };
         values.Set(map, "maxScanKeys", text => options.MaxScanKeys = Quantities.Count(text));
         values.Set(map, "replica", text => options.Replica = SettingText.Flag(text));
+        values.Set(map, "hashesAsJson", text => options.HashesAsJson = SettingText.Flag(text));
+        values.Set(map, "skipOtherTypes", text => options.SkipOtherTypes = SettingText.Flag(text));
         return new(options);
     }
 

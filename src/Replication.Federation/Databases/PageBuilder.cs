@@ -37,6 +37,10 @@ internal sealed class PageBuilder
 
     public int Count => _items.Count;
 
+    public IReadOnlyList<KeyValueItem> Items => _items;
+
+    public bool HasMore => _hasMore;
+
     /// <summary>Gets whether the query should return empty values.</summary>
     public bool KeysOnly { get; init; }
 
@@ -75,6 +79,13 @@ internal sealed class PageBuilder
         }
 
         return !_hasMore;
+    }
+
+    /// <summary>Removes all rows, for another attempt.</summary>
+    public void Clear()
+    {
+        _items.Clear();
+        (_bytes, _hasMore) = (0, false);
     }
 
     /// <summary>Estimates how many rows like those seen so far fill a page. The page must not be empty.</summary>

@@ -7,8 +7,9 @@ namespace Replication.Federation.Databases;
 /// <summary>Derives levels from the role that a database reports with each read. Thread-safe.</summary>
 internal sealed class ServerRole
 {
-    // A detected copy gets no linearizable reads, so the finding must expire for them to notice a promotion.
-    private const int RecheckMilliseconds = 10_000;
+    // A detected copy gets no linearizable reads, so the finding must expire for them to notice a promotion. That can
+    // take two rounds, if the first still reaches the old server.
+    private const int RecheckMilliseconds = 3_000;
 
     private readonly SourceCapabilities _primary, _copy;
     private readonly bool _configuredAsCopy;

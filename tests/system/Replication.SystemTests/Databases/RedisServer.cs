@@ -14,6 +14,21 @@ public sealed class RedisServer(params string[] options) : DatabaseServer
 
     protected override int StopSignal => PosixSignals.Kill;
 
+    public static async Task<RedisServer> StartNewAsync(params string[] options)
+    {
+        RedisServer server = new(options);
+        await server.StartAsync();
+        return server;
+    }
+
+    /// <summary>Starts a replica, and waits until it has synchronized.</summary>
+    public static async Task<RedisServer> StartReplicaAsync(int primaryPort)
+    {
+        RedisServer replica = await StartNewAsync("--replicaof", "127.0.0.1", $"{primaryPort}");
+        await UntilAsync(async () => (await replica.ExecuteAsync("INFO")).Contains("link_status:up"));
+        return replica;
+    }
+
     public async Task<string> ExecuteAsync(params string[] command)
     {
         ToolResult result = await CallAsync(command);

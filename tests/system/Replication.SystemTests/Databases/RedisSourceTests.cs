@@ -1,4 +1,5 @@
 using KvProcesses.Processes;
+using Replication.Access;
 using Replication.Errors;
 using Replication.Federation;
 using Replication.Federation.Redis;
@@ -86,11 +87,101 @@ public sealed class RedisSourceTests
     }
 
     [Fact]
+    public async Task A_scan_without_an_index_takes_short_steps_and_runs_while_writes_are_paused()
+    {
+        await using RedisServer server = await StartAsync();
+        await server.ExecuteAsync(
+            "EVAL", "for i = 1, 20000 do redis.call(i > 2500 and 'SADD' or 'SET', ARGV[1] .. i, i) end", "0", Prefix);
+        await server.ExecuteAsync("CLIENT", "PAUSE", "600000", "WRITE");
+        await using RedisSource source = new(new()
+        {
+            ConnectionString = server.ConnectionString,
+            KeyPrefix = Prefix,
+            MaxScanKeys = 20_000,
+            SkipOtherTypes = true,
+        });
+        await using FederatedReader reader = SourceChecks.Mount(source);
+
+        Assert.Equal(
+            Enumerable.Range(1, 2500).Select(n => $"db/{n}").Order(StringComparer.Ordinal),
+            await reader.ScanPagesAsync(new(KeyRange.All)).SelectMany(page => page.Items)
+                .Select(item => item.KeyAsString()).ToListAsync());
+        string commands = await server.ExecuteAsync("INFO", "commandstats");
+        Assert.DoesNotContain("cmdstat_keys", commands);
+        Assert.Matches(@"cmdstat_scan:calls=\d\d", commands);
+    }
+
+    [Theory]
+    [InlineData("index", 0)]
+    [InlineData(null, 9)]
+    public async Task Hashes_become_JSON_and_skipped_keys_show_in_the_coverage(string? index, int maxScanKeys)
+    {
+        await using RedisServer server = await StartAsync();
+        await server.ExecuteAsync("HSET", "k:a", "name", "\"é\"", "count", "2");
+        await server.ExecuteAsync("RPUSH", "k:b", "1");
+        await server.ExecuteAsync("SET", "k:c", "text");
+        await server.ExecuteAsync("ZADD", "index", "0", "a", "0", "b", "0", "c");
+        await using ConnectionMultiplexer own = await ConnectionMultiplexer.ConnectAsync(server.ConnectionString);
+        RedisSourceOptions options =
+            new() { KeyPrefix = "k:", Index = index, MaxScanKeys = maxScanKeys, HashesAsJson = true };
+        await using (FederatedReader strict = SourceChecks.Mount(new RedisSource(options, own)))
+        {
+            await AssertNoFaultAsync(strict, "db/b", CoverageStatus.Unsupported, "db/c");
+        }
+
+        options.SkipOtherTypes = true;
+        await using FederatedReader reader = SourceChecks.Mount(new RedisSource(options, own));
+        FederatedPage page = await reader.ScanPageAsync(new(KeyRange.All));
+        Assert.Equal(["""{"count":"2","name":"\"é\""}""", "text"], page.Items.Select(item => item.ValueAsString()));
+        Assert.Equal(CoverageStatus.Filtered, Assert.Single(page.Coverage).Status);
+        Assert.Equal(2, (await reader.ScanPageAsync(new(KeyRange.All) { KeysOnly = true })).Items.Count);
+        Assert.True((await reader.ScanPageAsync(new(KeyRange.Prefix("db/c")))).Coverage.IsComplete);
+        Assert.True(await reader.GetAsync("db/b") is { Found: false, IsAbsent: false });
+        Assert.True((await reader.GetAsync("db/d")).IsAbsent);
+
+        await own.GetDatabase().HashSetAsync("k:binary", "field", new byte[] { 0xFF });
+        await own.GetDatabase().HashSetAsync(
+            "k:huge", [.. Enumerable.Range(0, 10_001).Select(n => new HashEntry(n, n))]);
+        await AssertNoFaultAsync(reader, "db/binary", CoverageStatus.Unsupported, "db/c");
+        await AssertNoFaultAsync(reader, "db/huge", CoverageStatus.Unsupported, "db/c");
+    }
+
+    [Theory]
+    [InlineData("~", "index", 0)]
+    [InlineData("~", null, 9)]
+    [InlineData("%R~", "index", 0)]
+    public async Task Keys_that_the_ACL_hides_are_denied_and_never_absent(string right, string? index, int maxScanKeys)
+    {
+        await using RedisServer server = await StartAsync();
+        await server.ExecuteAsync("ACL", "SETUSER", "reader", "on", ">test", $"{right}k:a*", $"{right}index", "&*",
+            "+@read", "+@connection", "+info", "+subscribe", "+eval", "+evalsha", "+script|load");
+        await server.ExecuteAsync("MSET", "k:a", "1", "k:b", "2");
+        await server.ExecuteAsync("ZADD", "index", "0", "a", "0", "b");
+        RedisSource source = new(new()
+        {
+            ConnectionString = $"{server.ConnectionString},user=reader,password=test",
+            KeyPrefix = "k:",
+            Index = index,
+            MaxScanKeys = maxScanKeys,
+            SkipOtherTypes = true,
+        });
+        await using FederatedReader reader = SourceChecks.Mount(source);
+
+        Assert.Contains("ACL", Assert.Single(await source.CheckAsync()));
+        await AssertNoFaultAsync(reader, "db/b", CoverageStatus.Denied, "db/a");
+        Assert.Contains("hides a key", await source.ScanErrorAsync<AccessDeniedException>());
+        Assert.Single((await reader.ScanPageAsync(new(KeyRange.Prefix("db/a")))).Items);
+
+        await server.ExecuteAsync("ACL", "SETUSER", "reader", "-get");
+        await Assert.ThrowsAsync<ReplicationException>(() => source.GetStringAsync("a"));
+    }
+
+    [Fact]
     public async Task Abandoned_scans_do_not_queue_up_in_the_server()
     {
         await using RedisServer server = await StartAsync();
         await using RedisSource source = Source(server, null, 9);
-        await source.GetAsync("a");
+        await source.ValuesAsync();
         using CancellationTokenSource cancel = new();
         server.Signal(PosixSignals.Stop);
         Task scans = Task.WhenAll(Enumerable.Range(0, 20)
@@ -101,7 +192,7 @@ public sealed class RedisSourceTests
 
         await source.GetAsync("a");
 
-        Assert.Matches(@"cmdstat_keys:calls=\d,", await server.ExecuteAsync("INFO", "commandstats"));
+        Assert.Matches(@"cmdstat_scan:calls=\d,", await server.ExecuteAsync("INFO", "commandstats"));
     }
 
     [Fact]
@@ -137,12 +228,19 @@ public sealed class RedisSourceTests
         await SourceChecks.AssertCopyAsync(declared);
     }
 
-    private static async Task<RedisServer> StartAsync(params string[] options)
+    /// <summary>Gets a key often enough to open a circuit, and then a key that must still be served.</summary>
+    private static async Task AssertNoFaultAsync(FederatedReader reader, string bad, CoverageStatus status, string good)
     {
-        RedisServer server = new(options);
-        await server.StartAsync();
-        return server;
+        for (int i = 0; i < 10; i++)
+        {
+            FederatedValue value = await reader.GetAsync(bad, new(Partial: PartialResults.AllowAny));
+            Assert.Equal(status, Assert.Single(value.Coverage).Status);
+        }
+
+        Assert.True((await reader.GetAsync(good)).Found);
     }
+
+    private static Task<RedisServer> StartAsync(params string[] options) => RedisServer.StartNewAsync(options);
 
     private static RedisSource Source(RedisServer server, string? index, int maxScanKeys = 0, bool replica = false) =>
         new(new()

@@ -56,7 +56,7 @@ internal static class SourceChecks
     public static async Task<string> ScanErrorAsync<T>(this IFederatedSource source)
         where T : Exception => (await Assert.ThrowsAsync<T>(source.ValuesAsync)).ToString();
 
-    private static FederatedReader Mount(IFederatedSource source) => new(options =>
+    public static FederatedReader Mount(IFederatedSource source) => new(options =>
     {
         SourceOptions limits = options.AddSource("db", source);
         (limits.Timeout, limits.BreakDuration) = (TimeSpan.FromMinutes(2), TimeSpan.FromSeconds(0.5));

@@ -4,6 +4,7 @@ using Replication.Federation.Sqlite;
 namespace Replication.SystemTests.Databases;
 
 /// <summary>File locks work between processes, so the database's owner is one of its own.</summary>
+[Trait("Size", "Full")]
 public sealed class SqliteOwnerTests
 {
     [Theory]
