@@ -1,4 +1,3 @@
-using KvProcesses.Processes;
 using Replication.Federation.Sqlite;
 
 namespace Replication.SystemTests.Databases;
