@@ -67,10 +67,14 @@ public sealed record CoverageEntry
     /// <summary>Gets why the status is not <see cref="CoverageStatus.Ok"/>.</summary>
     public string? Reason { get; init; }
 
+    /// <summary>Gets whether the source, or a policy of its own, may have left out keys or masked values.</summary>
+    internal bool IsFiltered { get; init; }
+
     /// <summary>Describes the entry on one line.</summary>
     public override string ToString() => $"{Range.Describe()}: {Status}"
         + (Level is null ? "" : $" from '{Source}' at {Level}")
         + (Position.Revision == 0 ? "" : $", revision {Position.Revision}")
+        + (Staleness is { Ticks: > 0 } age ? $", at most {Math.Ceiling(age.TotalMilliseconds)} ms stale" : "")
         + (Reason is null ? "" : $" ({Reason})");
 }
 

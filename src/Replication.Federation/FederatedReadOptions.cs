@@ -10,6 +10,9 @@ namespace Replication.Federation;
 public readonly record struct FederatedReadOptions(
     ReadConsistency Consistency = default, PartialResults Partial = PartialResults.Fail, Principal? Principal = null)
 {
+    /// <summary>Gets how long the caller of a scan waits for its page; null if unknown.</summary>
+    internal TimeSpan? Deadline { get; init; }
+
     /// <summary>Creates options that set only the level.</summary>
     public static implicit operator FederatedReadOptions(ReadConsistency consistency) => new(consistency);
 }

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Replication.Access;
+using Replication.Federation.Adapters;
 using Replication.Federation.Routing;
 using Replication.Federation.Scanning;
 using Replication.Kv;
@@ -51,12 +52,17 @@ public sealed class FederatedReader : IAsyncDisposable
             mount, Array.ConvertAll(mount.Sources, source => _sources[source.Name]), options.HedgeBudget))];
         _mounts = new(mounts);
         (_router, _access, _store) = (new(_mounts, options), options.Access, options.Store);
+        Probe = new(_router, mounts);
         foreach (IsolatedSource source in _sources.Values)
         {
             (source.Source as WatchCache)?.MayCopy =
                 () => mounts.All(mount => !mount.Sources.Contains(source) || _router.MayCopy(mount.Range, source));
         }
     }
+
+    internal string Store => _store;
+
+    internal MountProbe Probe { get; }
 
     /// <summary>Reads a key. A key outside every mount is absent.</summary>
     public ValueTask<FederatedValue> GetAsync(
@@ -141,6 +147,16 @@ public sealed class FederatedReader : IAsyncDisposable
 
     /// <summary>Gets a view for the string and JSON helpers. It never returns partial results.</summary>
     public IKeyValueReader AsReader(Principal? principal = null) => new PlainReader(this, principal);
+
+    /// <summary>Gets the items under a prefix as a read-only collection. It never returns partial results.</summary>
+    /// <remarks>A column matches the member that has its name without underscores, in any case. Writes, watches and
+    /// indexes throw <see cref="NotSupportedException"/>. The items of one call do not share one state.</remarks>
+    /// <param name="prefix">The start of the federated keys, usually that of a mount.</param>
+    /// <param name="options">The level and the serializer's options.</param>
+    /// <param name="principal">The caller, if the reader has a policy.</param>
+    public JsonCollection<T> AsCollection<T>(
+        string prefix, JsonCollectionOptions? options = null, Principal? principal = null) =>
+        new(new FederatedStore(this, principal), prefix, options ?? new());
 
     /// <summary>Disposes the sources.</summary>
     public async ValueTask DisposeAsync()

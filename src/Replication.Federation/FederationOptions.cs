@@ -73,6 +73,22 @@ public sealed class FederationOptions
                 + $"{string.Join(", ", Sources.Keys)}."))));
         return Mounts[^1];
     }
+
+    /// <summary>Disposes the sources if no reader came to own them. None has been read, so this does no I/O.</summary>
+    internal void DisposeUnusedSources()
+    {
+        foreach (IFederatedSource source in Sources.Values.Select(each => each.Source))
+        {
+            if (source is IAsyncDisposable disposable)
+            {
+                disposable.DisposeAsync().AsTask().GetAwaiter().GetResult();
+            }
+            else
+            {
+                (source as IDisposable)?.Dispose();
+            }
+        }
+    }
 }
 
 /// <summary>The limits that isolate a source from the others.</summary>

@@ -25,7 +25,7 @@ internal sealed class PlainReader(FederatedReader reader, Principal? principal) 
             Level = page.Coverage.WeakestLevel ?? requested.Level,
             Staleness = page.Coverage.Staleness,
             Omission = omission,
-            IsFiltered = omission is not null,
+            IsFiltered = page.Coverage.Any(entry => entry.IsFiltered),
 
             // Given a revision, a client would ask for the next page at that revision, even from another mount.
             Position = page is { HasMore: false, Coverage: [var only] } ? only.Position : default,

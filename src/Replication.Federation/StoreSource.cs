@@ -69,7 +69,7 @@ public sealed class StoreSource : IFederatedSource
 
         try
         {
-            if ((query.Reverse || query.KeysOnly) && _store is IKeyValueHistory store)
+            if ((query.Reverse || query.KeysOnly || query.WithDeadlines) && _store is IKeyValueHistory store)
             {
                 return await store.ReadRangeAsync(query, consistency, cancellationToken).ConfigureAwait(false);
             }

@@ -1,57 +1,93 @@
-using System.Collections.Immutable;
 using Replication.Access;
 using Replication.Errors;
+using Replication.Federation.Caching;
 using Replication.Federation.Planning;
+using Replication.Federation.Routing;
 using Replication.Kv;
+using Replication.Partitioning;
 
 namespace Replication.Federation;
 
 /// <summary>An in-memory copy of a store's prefix, kept current by a watch. Thread-safe.</summary>
-/// <remarks>A watch can lag without notice, so the cache serves only ConsistentPrefix and Eventual. It starts loading
-/// at its first read, so that it copies nothing where residency rules exclude it. It refuses reads until it is loaded,
-/// and keeps serving while the store is unreachable. It does not own the store.</remarks>
+/// <remarks>It reads the store's position twice a second, and serves BoundedStaleness while those positions prove the
+/// bound. It starts loading at its first read, so that it copies nothing where residency rules exclude it. It refuses
+/// reads until it is loaded, and keeps serving ConsistentPrefix while the store is unreachable. It does not own the
+/// store.</remarks>
 public sealed class WatchCache : IFederatedSource, IAsyncDisposable
 {
     internal const long DefaultMaxBytes = 64 << 20;
 
-    // The tree node and the two arrays of an entry.
-    private const int EntryOverheadBytes = 176;
+    private const string Operation = "following its store";
 
-    private readonly IKeyValueHistory _store;
+    // Well above the age that the proof of a healthy cache reaches between two samples.
+    private static readonly TimeSpan CutOffAfter = TimeSpan.FromSeconds(3);
+
+    private readonly Func<CancellationToken, Task<IReadOnlyList<IKeyValueHistory>>> _open;
     private readonly KeyRange _range;
     private readonly long _maxBytes;
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource _stop = new();
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lazy<Task> _loop;
-    private volatile Copy? _copy;
-    private volatile string _problem = "It is still loading.";
+    private volatile CacheFeed? _feed;
+    private volatile string? _problem;
     private bool _isDisposed;
 
     /// <summary>Creates an empty cache.</summary>
     /// <param name="store">The store to copy.</param>
     /// <param name="prefix">The keys to copy. It must equal <see cref="MountOptions.SourcePrefix"/>.</param>
     /// <param name="maxBytes">The memory limit. A cache that exceeds it drops its copy and refuses reads.</param>
-    /// <param name="timeProvider">The clock for retries; by default the system's.</param>
+    /// <param name="timeProvider">The clock for retries and staleness; by default the system's.</param>
     public WatchCache(
         IKeyValueHistory store, string prefix = "", long maxBytes = DefaultMaxBytes, TimeProvider? timeProvider = null)
-    {
+        : this(prefix, maxBytes, timeProvider, _ => Task.FromResult<IReadOnlyList<IKeyValueHistory>>([store])) =>
         ArgumentNullException.ThrowIfNull(store);
+
+    internal WatchCache(
+        string prefix, long maxBytes, TimeProvider? timeProvider,
+        Func<CancellationToken, Task<IReadOnlyList<IKeyValueHistory>>> open)
+    {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(maxBytes);
-        (_store, Prefix, _range, _maxBytes) = (store, prefix, KeyRange.Prefix(prefix), maxBytes);
+        (_open, Prefix, _range, _maxBytes) = (open, prefix, KeyRange.Prefix(prefix), maxBytes);
         _time = timeProvider ?? TimeProvider.System;
         CancellationToken stop = _stop.Token;
-        _loop = new(() => Task.Run(() => RunAsync(stop), CancellationToken.None));
+        _loop = new(() =>
+        {
+            // The loop outlives the read that starts it, and must not join its trace or session.
+            using AsyncFlowControl flow = ExecutionContext.SuppressFlow();
+            return Task.Run(() => RunAsync(stop), CancellationToken.None);
+        });
     }
 
     /// <inheritdoc/>
-    public SourceCapabilities Capabilities { get; } =
-        new(ScanSupport.ForwardAndReverse, ReadLevel.ConsistentPrefix, ReadLevel.Eventual);
+    public SourceCapabilities Capabilities { get; } = new(
+        ScanSupport.ForwardAndReverse, ReadLevel.BoundedStaleness, ReadLevel.ConsistentPrefix, ReadLevel.Eventual);
+
+    /// <inheritdoc/>
+    public TimeSpan? Lag => _feed is { } feed && feed.StalenessOf(feed.State) is { } staleness
+        ? (staleness > CutOffAfter ? staleness : TimeSpan.Zero)
+        : null;
 
     internal string Prefix { get; }
 
+    internal bool HasCopy => _feed is not null;
+
+    /// <summary>Gets whether the cache lags, or has failed since it was last known to be current.</summary>
+    internal bool IsCutOff => Lag is { } lag ? lag > TimeSpan.Zero : _problem is not null;
+
     /// <summary>Gets or sets the reader's residency check, whose result a new policy can change.</summary>
     internal Func<bool>? MayCopy { get; set; }
+
+    internal FailureLog? Log { get; set; }
+
+    /// <summary>Creates an empty cache of all partitions. Its staleness is that of the one furthest behind.</summary>
+    /// <inheritdoc cref="WatchCache(IKeyValueHistory, string, long, TimeProvider)" path="/param"/>
+    public static WatchCache ForPartitions(
+        PartitionedStore store, string prefix = "", long maxBytes = DefaultMaxBytes, TimeProvider? timeProvider = null)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        return new(prefix, maxBytes, timeProvider, _ => Task.FromResult(PartitionsOf(store, prefix)));
+    }
 
     /// <summary>Starts loading now, and waits for the first attempt.</summary>
     /// <exception cref="KeyValueStoreException">The cache has no copy. It keeps trying in the background.</exception>
@@ -62,11 +98,16 @@ public sealed class WatchCache : IFederatedSource, IAsyncDisposable
         _ = Open(_range, ReadConsistency.Eventual, cancellationToken);
     }
 
+    /// <summary>Reports a cache that is cut off from its store. It does not start loading.</summary>
+    public ValueTask<IReadOnlyList<string>> CheckAsync(CancellationToken cancellationToken = default) => new(
+        IsCutOff ? [$"The cache does not follow its store. {_problem ?? "Its watch is behind."}"] : []);
+
     /// <inheritdoc/>
     public ValueTask<KeyValueReadResult> GetAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
-        Copy copy = Open(KeyRange.Key(key), consistency, cancellationToken);
+        (CacheState copy, ReadLevel level, TimeSpan? staleness) =
+            Open(KeyRange.Key(key), consistency, cancellationToken);
         bool found = copy.Items.TryGetValue(new() { Key = key }, out KeyValueItem item);
         return new(new KeyValueReadResult
         {
@@ -77,7 +118,8 @@ public sealed class WatchCache : IFederatedSource, IAsyncDisposable
             ModRevision = item.ModRevision,
             ChangeCount = item.ChangeCount,
             LeaseId = item.LeaseId,
-            Level = ReadLevel.ConsistentPrefix,
+            Level = level,
+            Staleness = staleness,
             Position = copy.Position,
         });
     }
@@ -94,7 +136,8 @@ public sealed class WatchCache : IFederatedSource, IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(query);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(query.Limit);
-        Copy copy = Open(query.Range, consistency, cancellationToken);
+        (CacheState copy, ReadLevel level, TimeSpan? staleness) =
+            Open(query.Range, consistency, cancellationToken);
         int start = copy.CountBefore(query.Range.From);
         int end = query.Range.To.IsEmpty ? copy.Items.Count : copy.CountBefore(query.Range.To);
         IEnumerable<KeyValueItem> items = Enumerable.Range(0, Math.Clamp(end - start, 0, query.Limit))
@@ -103,7 +146,9 @@ public sealed class WatchCache : IFederatedSource, IAsyncDisposable
         {
             Items = [.. query.KeysOnly ? items.Select(item => item with { Value = default }) : items],
             HasMore = end - start > query.Limit,
-            Level = ReadLevel.ConsistentPrefix,
+            IsFiltered = copy.IsFiltered,
+            Level = level,
+            Staleness = staleness,
             Position = copy.Position,
         });
     }
@@ -116,118 +161,98 @@ public sealed class WatchCache : IFederatedSource, IAsyncDisposable
             await _stop.CancelAsync().ConfigureAwait(false);
             await _loop.Value.ConfigureAwait(false);
             _loaded.TrySetResult();
-            _copy = null;
+            _feed = null;
             _stop.Dispose();
         }
     }
 
-    private Copy Open(KeyRange range, ReadConsistency consistency, CancellationToken cancellationToken)
+    internal static IReadOnlyList<IKeyValueHistory> PartitionsOf(PartitionedStore store, string prefix) =>
+        [.. store.PartitionsOf(KeyRange.Prefix(prefix)).Select(index => store.Partitions[index])];
+
+    private (CacheState, ReadLevel, TimeSpan?) Open(
+        KeyRange range, ReadConsistency consistency, CancellationToken cancellationToken)
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         cancellationToken.ThrowIfCancellationRequested();
         if (Capabilities.LevelFor(consistency.Level) is null || !_range.Covers(range))
         {
-            throw new NotSupportedException($"The cache serves only the prefix '{Prefix}', at ConsistentPrefix.");
+            throw new NotSupportedException(
+                $"The cache serves only the prefix '{Prefix}', at BoundedStaleness or ConsistentPrefix.");
         }
 
         _ = _loop.Value;
-        return _copy
-            ?? throw new KeyValueStoreException(StoreError.NotReplicated, $"The cache has no copy. {_problem}");
+        CacheFeed feed = _feed ?? throw new KeyValueStoreException(
+            StoreError.NotReplicated, $"The cache has no copy. {_problem ?? "It is still loading."}");
+        CacheState state = feed.State;
+        TimeSpan? staleness = feed.StalenessOf(state);
+        return consistency.Level != ReadLevel.BoundedStaleness ? (state, ReadLevel.ConsistentPrefix, staleness)
+            : staleness <= consistency.MaxStaleness ? (state, ReadLevel.BoundedStaleness, staleness)
+            : throw new KeyValueStoreException(
+                StoreError.TooStale, $"The cache cannot prove that it is at most {consistency.MaxStaleness} stale.")
+            {
+                Staleness = staleness,
+            };
     }
 
     private async Task RunAsync(CancellationToken stop)
     {
-        RetrySchedule schedule = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1));
         for (long retry = 0; !stop.IsCancellationRequested; retry++)
         {
+            bool isTooLarge = false;
             try
             {
-                RequireResidency();
-                Copy copy = _copy ??= await ListAsync(stop).ConfigureAwait(false);
+                Check(CacheState.Empty);
+                CacheFeed feed = new(await _open(stop).ConfigureAwait(false), _range, _time, Check, Report);
+                await feed.ListAsync(stop).ConfigureAwait(false);
+                (_feed, _problem, retry) = (feed, null, 0);
                 _loaded.TrySetResult();
-
-                // Progress keeps the position of a quiet prefix within the retained history.
-                ChangeQuery query = new(_range) { ProgressInterval = TimeSpan.FromSeconds(5) };
-                await foreach (ChangeBatch batch in
-                    _store.WatchAsync(query.ContinueAfter(copy.Position), stop).ConfigureAwait(false))
-                {
-                    _copy = copy = Apply(copy, batch.Changes.Select(c => (c.Item, c.IsDelete)), batch.Position);
-                    retry = 0;
-                }
+                await feed.FollowAsync(stop).ConfigureAwait(false);
             }
             catch (Exception error)
             {
-                _problem = error is ReplicationException or ArgumentException ? error.Message : error.GetType().Name;
-                if (error is AccessDeniedException or KeyValueStoreException { IsSafeToRetry: false })
+                if (!stop.IsCancellationRequested)
                 {
-                    _copy = null;
+                    Report(error);
                 }
 
+                _feed = null;
                 _loaded.TrySetResult();
             }
 
+            // Listing too much data is costly, and rarely helps soon.
+            RetrySchedule schedule = new(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(isTooLarge ? 60 : 4));
             await Task.Delay(schedule.DelayOf(retry), _time, stop)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-    }
 
-    private async Task<Copy> ListAsync(CancellationToken stop)
-    {
-        Copy copy = Copy.Empty;
-        await foreach (KeyValuePage page in
-            _store.EnumeratePagesAsync(new(_range), ReadConsistency.ConsistentPrefix, stop).ConfigureAwait(false))
-        {
-            copy = page.Position.HistoryId != 0
-                ? Apply(copy, page.Items.Select(item => (item, false)), page.Position)
-                : throw new ReplicationException("The store has no revisions to watch yet.");
-        }
-
-        return copy;
-    }
-
-    private Copy Apply(Copy copy, IEnumerable<(KeyValueItem, bool)> changes, StorePosition position)
-    {
-        RequireResidency();
-        (ImmutableSortedSet<KeyValueItem>.Builder items, long bytes) = (copy.Items.ToBuilder(), copy.Bytes);
-        foreach ((KeyValueItem item, bool isDelete) in changes)
-        {
-            if (items.TryGetValue(item, out KeyValueItem old))
+            void Check(CacheState state)
             {
-                items.Remove(old);
-                bytes -= old.Key.Length + old.Value.Length + EntryOverheadBytes;
-            }
+                if (MayCopy?.Invoke() == false)
+                {
+                    throw new AccessDeniedException("A residency rule forbids a copy in this region.");
+                }
 
-            if (!isDelete)
-            {
-                // A slice would keep its whole response alive.
-                items.Add(item with { Key = item.Key.ToArray(), Value = item.Value.ToArray() });
-                bytes += item.Key.Length + item.Value.Length + EntryOverheadBytes;
+                if (state.Bytes > _maxBytes)
+                {
+                    isTooLarge = true;
+                    throw new KeyValueStoreException(
+                        StoreError.NotReplicated,
+                        $"The data exceeds {_maxBytes} bytes. Raise maxBytes, or cache fewer keys.");
+                }
             }
         }
-
-        return bytes <= _maxBytes ? new(items.ToImmutable(), bytes, position) : throw new KeyValueStoreException(
-            StoreError.NotReplicated, $"The data exceeds {_maxBytes} bytes. Raise maxBytes, or cache fewer keys.");
     }
 
-    private void RequireResidency()
+    private void Report(Exception? error)
     {
-        if (MayCopy?.Invoke() == false)
+        if (error is not null)
         {
-            throw new AccessDeniedException("A residency rule forbids a copy in this region.");
+            _problem = error is ReplicationException or ArgumentException ? error.Message : error.GetType().Name;
+            Log?.Failed(Operation, error);
         }
-    }
-
-    private sealed record Copy(ImmutableSortedSet<KeyValueItem> Items, long Bytes, StorePosition Position)
-    {
-        public static Copy Empty { get; } = new(
-            ImmutableSortedSet.Create<KeyValueItem>(
-                Comparer<KeyValueItem>.Create((a, b) => KeyRanges.Compare(a.Key, b.Key))),
-            0, default);
-
-        public int CountBefore(ReadOnlyMemory<byte> key)
+        else if (Lag == TimeSpan.Zero)
         {
-            int index = Items.IndexOf(new() { Key = key });
-            return index < 0 ? ~index : index;
+            _problem = null;
+            Log?.Recovered(Operation);
         }
     }
 }

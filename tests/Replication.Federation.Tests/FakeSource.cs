@@ -18,6 +18,8 @@ internal sealed class FakeSource(params IEnumerable<string> keys) : IFederatedSo
 
     public Func<KeyValuePage, KeyValuePage> Distort { get; init; } = page => page;
 
+    public TimeSpan? Lag { get; set; }
+
     public int MaxPage { get; init; } = int.MaxValue;
 
     public int Calls => _calls;
@@ -36,7 +38,13 @@ internal sealed class FakeSource(params IEnumerable<string> keys) : IFederatedSo
         ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken)
     {
         KeyValuePage page = await ReadRangeAsync(new(KeyRange.Key(key)), consistency, cancellationToken);
-        return new() { Found = page.Count > 0, Value = page.Items.SingleOrDefault().Value, Level = page.Level };
+        return new()
+        {
+            Found = page.Count > 0,
+            Value = page.Items.SingleOrDefault().Value,
+            Level = page.Level,
+            Omission = page.Omission,
+        };
     }
 
     public ValueTask<KeyValuePage> ScanPageAsync(

@@ -107,7 +107,7 @@ public sealed class StoreSourceTests : IAsyncLifetime
         });
         RangeQuery query = new(KeyRange.Prefix("c/")) { Reverse = true, Limit = 2 };
         await UntilAsync("cache", "c/c c/b c/a");
-        Assert.Equal("eu", (await reader.GetAsync("c/a", ReadConsistency.Parse("bounded:1h"))).Coverage[0].Source);
+        Assert.Equal("eu", (await reader.GetAsync("c/a", ReadConsistency.LeaseLinearizable)).Coverage[0].Source);
         await _eu.PutAsync("a", "new");
         await _eu.DeleteAsync(Bytes("b"));
         await UntilAsync("cache", "c/c c/a");

@@ -47,5 +47,5 @@ internal sealed record Attempt(IsolatedSource Source, SourceResponse? Response, 
     public static bool IsFault(Exception? error) => error is not (null or OperationCanceledException
         or ArgumentException or NotSupportedException or AccessDeniedException { IsUnauthenticated: false }
         or KeyValueStoreException or RateLimiterRejectedException or BrokenCircuitException
-        or TimeoutRejectedException);
+        or TimeoutRejectedException or NotPrimaryException { IsFromStandby: true });
 }

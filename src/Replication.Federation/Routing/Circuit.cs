@@ -1,7 +1,7 @@
 using System.Threading.RateLimiting;
-using Microsoft.Extensions.Logging;
 using Polly;
 using Polly.CircuitBreaker;
+using Replication.Errors;
 using Replication.Kv;
 
 namespace Replication.Federation.Routing;
@@ -9,20 +9,20 @@ namespace Replication.Federation.Routing;
 /// <summary>The resilience pipeline and health of a source's gets or scans at one level. Thread-safe.</summary>
 /// <remarks>Levels fail separately: a node without a quorum still serves a consistent prefix. So do scans:
 /// a table without an index for them still serves gets.</remarks>
-internal sealed partial class Circuit
+internal sealed class Circuit
 {
     private const long Never = long.MinValue;
 
     private readonly string _name;
     private readonly TimeSpan _breakDuration;
     private readonly TimeProvider _time;
-    private readonly ILogger _logger;
+    private readonly FailureLog _log;
     private long _openedAt = Never;
     private long _failedAt = Never;
 
-    public Circuit(string name, SourceOptions options, RateLimiter[] limiters, TimeProvider time, ILogger logger)
+    public Circuit(string name, SourceOptions options, RateLimiter[] limiters, TimeProvider time, FailureLog log)
     {
-        (_name, _breakDuration, _time, _logger) = (name, options.BreakDuration, time, logger);
+        (_name, _breakDuration, _time, _log) = (name, options.BreakDuration, time, log);
         Latency = new(time);
 
         // The timeout includes the queue. The breaker is innermost, so that rejections do not count as successes.
@@ -66,25 +66,32 @@ internal sealed partial class Circuit
 
     public void End(Exception? error, bool isMeasured)
     {
-        // A lagging copy ranks last, or by its lag if that is measured. Its circuit stays closed, because it may
-        // still meet other bounds and tokens.
-        bool hasFailed = Attempt.IsFault(error) || (!isMeasured
-            && error is KeyValueStoreException { Error: StoreError.TooStale or StoreError.SessionNotReady });
-        if (error is null && Interlocked.Exchange(ref _failedAt, Never) != Never)
+        if (error is null)
         {
-            LogRecovered(_logger, _name);
+            if (Interlocked.Exchange(ref _failedAt, Never) != Never)
+            {
+                _log.Recovered(_name);
+            }
         }
-        else if (hasFailed && Interlocked.Exchange(ref _failedAt, _time.GetTimestamp()) == Never)
+        else if (Attempt.IsFault(error) || Lowers(error, isMeasured))
         {
-            LogFailed(_logger, _name, error);
+            Volatile.Write(ref _failedAt, _time.GetTimestamp());
+            Log(error);
         }
     }
 
-    [LoggerMessage(7001, LogLevel.Warning, "Source {Source} failed.")]
-    private static partial void LogFailed(ILogger logger, string source, Exception? error);
+    public void Log(Exception? error)
+    {
+        if (Attempt.IsFault(error))
+        {
+            _log.Failed(_name, error!);
+        }
+    }
 
-    [LoggerMessage(7002, LogLevel.Information, "Source {Source} recovered.")]
-    private static partial void LogRecovered(ILogger logger, string source);
+    // These refusals rank a copy last, unless its measured lag does that. Its circuit stays closed, because it may
+    // meet other bounds and tokens, or be promoted.
+    private static bool Lowers(Exception error, bool isMeasured) => error is NotPrimaryException || (!isMeasured
+        && error is KeyValueStoreException { Error: StoreError.TooStale or StoreError.SessionNotReady });
 
     private bool IsRecent(long timestamp) => timestamp != Never && _time.GetElapsedTime(timestamp) < _breakDuration;
 }

@@ -41,7 +41,7 @@ internal sealed class FederationTelemetry : IDisposable
     public void Observe(IsolatedSource[] sources) => _meter.CreateObservableGauge(
         MetricNames.SourceUp,
         () => sources.Select(source => new Measurement<long>(source.IsUp ? 1 : 0, TagOf(source))),
-        description: "0 if a source's last request failed or one of its circuits is open.");
+        description: "0 if a source's last request failed, a circuit is open, or a cache is cut off.");
 
     public void Ended(Attempt attempt, ReadLevel level, TimeSpan duration, Activity? span)
     {

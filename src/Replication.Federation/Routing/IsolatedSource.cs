@@ -3,6 +3,7 @@ using System.Threading.RateLimiting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Polly;
+using Polly.Timeout;
 using Replication.Kv;
 
 namespace Replication.Federation.Routing;
@@ -17,6 +18,7 @@ internal sealed class IsolatedSource : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly FederationTelemetry _telemetry;
     private volatile bool _hasFailed;
+    private long _servedAt = long.MinValue;
 
     public IsolatedSource(SourceOptions options, FederationOptions federation, FederationTelemetry telemetry)
     {
@@ -30,11 +32,14 @@ internal sealed class IsolatedSource : IAsyncDisposable
         int maxScans = Math.Max((int)(options.MaxConcurrency * 0.75), 1);
         _scanLimiter = new(new() { PermitLimit = maxScans, QueueLimit = options.MaxQueue });
         ILogger logger = federation.LoggerFactory?.CreateLogger("Replication.Federation") ?? NullLogger.Instance;
+        FailureLog log = new(Name, _time, logger);
+        (Source as WatchCache)?.Log = log;
+        Timeout = options.Timeout;
         (_gets, _scans) = (Circuits("", [_limiter]), Circuits(" scans", [_scanLimiter, _limiter]));
 
         Circuit[] Circuits(string kind, RateLimiter[] limiters) => Array.ConvertAll(
             Enum.GetValues<ReadLevel>(),
-            level => new Circuit($"{Name} ({level}{kind})", options, limiters, _time, logger));
+            level => new Circuit($"{level}{kind}", options, limiters, _time, log));
     }
 
     public string Name { get; }
@@ -45,8 +50,12 @@ internal sealed class IsolatedSource : IAsyncDisposable
 
     public bool IsLocal { get; }
 
-    /// <summary>Gets whether the last request that reached the source succeeded, and no circuit is open.</summary>
-    public bool IsUp => !_hasFailed && !_gets.Concat(_scans).Any(circuit => circuit.IsOpen);
+    public TimeSpan Timeout { get; }
+
+    /// <summary>Gets whether the last request that reached the source succeeded, no circuit is open, and it is not a
+    /// cache that is cut off.</summary>
+    public bool IsUp => !_hasFailed && Source is not WatchCache { IsCutOff: true }
+        && !_gets.Concat(_scans).Any(circuit => circuit.IsOpen);
 
     public Circuit CircuitOf(SourceRequest request, ReadLevel level) =>
         (request.Query is null ? _gets : _scans)[(int)level];
@@ -65,10 +74,9 @@ internal sealed class IsolatedSource : IAsyncDisposable
         circuit.Latency.Begin(start);
         ResilienceContext context = ResilienceContextPool.Shared.Get(cancellationToken);
         Outcome<SourceResponse> outcome = await circuit.Pipeline.ExecuteOutcomeAsync(
-            static (inner, call) => WaitAsync(
-                call.request.SendAsync(call.Source, call.level, inner.CancellationToken),
-                call.cancellationToken, inner.CancellationToken),
-            context, (request, Source, level, cancellationToken)).ConfigureAwait(false);
+            static (inner, call) => call.source.SendAsync(
+                call.request, call.level, call.start, call.cancellationToken, inner.CancellationToken),
+            context, (source: this, request, level, start, cancellationToken)).ConfigureAwait(false);
         ResilienceContextPool.Shared.Return(context);
         circuit.End(outcome.Exception, isMeasured: Source.Lag is not null);
         TimeSpan duration = _time.GetElapsedTime(start);
@@ -76,6 +84,7 @@ internal sealed class IsolatedSource : IAsyncDisposable
         {
             circuit.Latency.Add(duration);
             _hasFailed = false;
+            Volatile.Write(ref _servedAt, _time.GetTimestamp());
         }
         else if (Attempt.IsFault(outcome.Exception))
         {
@@ -102,22 +111,39 @@ internal sealed class IsolatedSource : IAsyncDisposable
     }
 
     // Polly's timeout only cancels a token, and a driver may take long to react.
-    private static async ValueTask<Outcome<SourceResponse>> WaitAsync(
-        Task<SourceResponse> call, CancellationToken caller, CancellationToken callerOrTimeout)
+    private async ValueTask<Outcome<SourceResponse>> SendAsync(
+        SourceRequest request, ReadConsistency level, long start, CancellationToken caller,
+        CancellationToken callerOrTimeout)
     {
+        long sentAt = _time.GetTimestamp();
+        Task<SourceResponse> call = request.SendAsync(Source, level, callerOrTimeout);
         await ((Task)call).WaitAsync(callerOrTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (call.IsCompletedSuccessfully)
         {
             return Outcome.FromResult(await call.ConfigureAwait(false));
         }
 
+        if (!callerOrTimeout.IsCancellationRequested && call.Exception?.InnerException is { } error)
+        {
+            return Outcome.FromException<SourceResponse>(error);
+        }
+
+        // The driver's own error, when it comes, says more than a timeout.
         _ = call.ContinueWith(
-            static abandoned => abandoned.Exception, CancellationToken.None,
+            static (abandoned, circuit) =>
+            {
+                Exception? late = abandoned.Exception!.InnerException;
+                (circuit as Circuit)?.Log(late);
+            },
+            caller.IsCancellationRequested ? null : CircuitOf(request, level.Level), CancellationToken.None,
             TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously,
             TaskScheduler.Default);
+
+        // The reader's own queue used up the time, while the source served others.
+        bool wasStarved = _time.GetElapsedTime(start, sentAt) > Timeout / 2 && Volatile.Read(ref _servedAt) > start;
         return Outcome.FromException<SourceResponse>(
             caller.IsCancellationRequested ? new OperationCanceledException(caller)
-            : !callerOrTimeout.IsCancellationRequested && call.Exception?.InnerException is { } error ? error
+            : wasStarved ? new TimeoutRejectedException("The request spent most of its timeout in the queue.")
             : new TimeoutException("The source did not respond within its timeout."));
     }
 }

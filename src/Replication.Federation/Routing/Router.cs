@@ -16,6 +16,9 @@ internal sealed record MountRead(
 {
     public IEnumerable<(ReadConsistency Level, LevelKind Kind)> Levels => ReadPlanner.LevelsOf(
         Options.Consistency.IsSpecified ? Options.Consistency : Mount.Consistency, Options.Partial, Pin);
+
+    public bool MayBeLeftOut => Options.Partial is PartialResults.AllowAny or PartialResults.AllowStale
+        || (Options.Partial == PartialResults.AllowOptional && !Mount.Required);
 }
 
 /// <summary>The result of a <see cref="MountRead"/>. Without an attempt, the mount was left out.</summary>
@@ -29,6 +32,8 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
     private readonly AccessController? _access = options.Access;
     private readonly TimeProvider _time = options.TimeProvider;
     private readonly bool _isAttested = options.RequiresAttestedRegion;
+
+    public TimeProvider Time => _time;
 
     private string? Region => _isAttested ? _access?.Region : _region;
 
@@ -79,6 +84,32 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
         return LeaveOut(read, failures!);
     }
 
+    /// <summary>Leaves a mount out, if that is allowed, while there is still time to tell the caller.</summary>
+    public async ValueTask<MountResult> ReadInTimeAsync(MountRead read, CancellationToken cancellationToken)
+    {
+        if (read.Options.Deadline is not { Ticks: > 0, TotalDays: < 1 } deadline || !read.MayBeLeftOut)
+        {
+            return await ReadAsync(read, cancellationToken).ConfigureAwait(false);
+        }
+
+        using CancellationTokenSource limit = new(deadline * 0.8, _time);
+        using CancellationTokenRegistration link = cancellationToken.Register(limit.Cancel);
+        try
+        {
+            return await ReadAsync(read, limit.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return new(new()
+            {
+                Mount = read.Mount.Prefix,
+                Range = read.Range,
+                Status = CoverageStatus.TimedOut,
+                Reason = "no source responded before the request's deadline",
+            });
+        }
+    }
+
     public ReadPlan Explain(MountRead read)
     {
         List<PlannedSource> steps = [], excluded = [];
@@ -94,6 +125,8 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
 
         return new(read.Mount.Prefix, read.Request.Key, steps, excluded);
     }
+
+    public bool IsPermitted(MountRead read, IsolatedSource source) => ResidencyOf(read, source) == Exclusion.None;
 
     public bool MayCopy(KeyRange range, IsolatedSource cache) => mounts.Split(range).All(
         segment => segment.Mounts.All(mount => ResidencyOf(mount, segment.Range, cache) == Exclusion.None));
@@ -122,6 +155,7 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
             Position = header.Position,
             Staleness = header.Staleness,
             IsHedged = attempt.IsHedged,
+            IsFiltered = attempt.Response?.Page is { IsFiltered: true } or { Omission: not null },
         };
 
     private static string? OmissionOf(in KeyValueReadResult header) => header.Found ? null : header.Omission;
@@ -221,9 +255,6 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
             _ = _access?.Deny(read.Options.Principal ?? Principal.Anonymous, _store, "read", failures.Reason);
         }
 
-        return read.Options.Partial is PartialResults.AllowAny or PartialResults.AllowStale
-            || (read.Options.Partial == PartialResults.AllowOptional && !read.Mount.Required)
-                ? new(entry)
-                : throw new FederatedReadException(entry, failures.Last?.Error);
+        return read.MayBeLeftOut ? new(entry) : throw new FederatedReadException(entry, failures.Last?.Error);
     }
 }

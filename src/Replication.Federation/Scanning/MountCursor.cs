@@ -22,6 +22,9 @@ internal sealed class MountCursor(
 
     public Pin? Pin { get; set; }
 
+    /// <summary>Gets or sets why the mount's sources failed earlier in this page.</summary>
+    public CoverageEntry? Failure { get; set; }
+
     /// <summary>Gets adjacent entries from the start of the segment to the end of what was read.</summary>
     public List<CoverageEntry> Coverage { get; } = [];
 
@@ -48,8 +51,9 @@ internal sealed class MountCursor(
             KeyRange part = _unread.Pop();
             SourceRequest request =
                 new(default, query with { Range = mount.ToSource(part), Limit = limit }, options.Principal);
-            MountResult result = await router
-                .ReadAsync(new(mount, part, request, options, Pin?.Position), cancellationToken).ConfigureAwait(false);
+            MountResult result = Failure is { } failure ? new(failure) : await router
+                .ReadInTimeAsync(new(mount, part, request, options, Pin?.Position), cancellationToken)
+                .ConfigureAwait(false);
             if (result.Attempt?.Response?.Page is { } page)
             {
                 (_items, _next) = (page.Items, 0);
@@ -64,10 +68,11 @@ internal sealed class MountCursor(
             }
             else
             {
-                // One timeout per segment is enough. A denial, however, concerns only its part.
+                // One timeout per page is enough. A denial, however, concerns only its part.
                 if (result.Coverage.Status != CoverageStatus.Denied)
                 {
                     _unread.Clear();
+                    Failure = result.Coverage.Status == CoverageStatus.Unsupported ? null : result.Coverage;
                 }
 
                 Cover(result.Coverage, part);

@@ -17,6 +17,7 @@ internal sealed class PageScan(Router router, RangeQuery query, FederatedReadOpt
     private readonly List<KeyValueItem> _items = [];
     private readonly List<CoverageEntry> _coverage = [];
     private readonly Dictionary<ulong, Pin> _pins = [];
+    private readonly Dictionary<Mount, CoverageEntry?> _failures = [];
     private long _count;
     private long _bytes;
 
@@ -39,21 +40,28 @@ internal sealed class PageScan(Router router, RangeQuery query, FederatedReadOpt
         KeyRange? remaining = resumeToken is null
             ? query.Range
             : query.Range.Beyond(KeyRange.Key(ResumeToken.Decode(query, resumeToken, _pins)), query.Reverse);
-        IEnumerable<Segment> segments = remaining is { } range ? mounts.Split(range) : [];
-        foreach (Segment segment in query.Reverse ? segments.Reverse() : segments)
+        IEnumerable<Segment> ascending = remaining is { } range ? mounts.Split(range) : [];
+        Segment[] segments = [.. query.Reverse ? ascending.Reverse() : ascending];
+        Lookahead lookahead = new(segments, Open, cancellationToken);
+        await using var owner = lookahead.ConfigureAwait(false);
+        for (int i = 0; i < segments.Length; i++)
         {
-            RangeQuery part = new(segment.Range)
+            Task<(MountCursor[], bool)> read = ReadSegmentAsync(lookahead.OpenAsync(i), cancellationToken);
+            if (options.Partial != PartialResults.Fail && i + 1 < segments.Length)
             {
-                Reverse = query.Reverse,
-                KeysOnly = query.KeysOnly || query.CountOnly,
-            };
-            IReadOnlyList<KeyRange> visible = rights?.ReadableParts(segment.Range) ?? [segment.Range];
-            MountCursor[] cursors = Array.ConvertAll(segment.Mounts, mount =>
-                new MountCursor(router, mount, part, visible, options) { Pin = _pins.GetValueOrDefault(mount.Id) });
-            bool isFinished = await MergeAsync(cursors, cancellationToken).ConfigureAwait(false);
+                await ((Task)read).WaitAsync(PatienceFor(segments[i]), router.Time, CancellationToken.None)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                if (!read.IsCompleted)
+                {
+                    lookahead.StartAfter(i);
+                }
+            }
+
+            (MountCursor[] cursors, bool isFinished) = await read.ConfigureAwait(false);
             foreach (MountCursor cursor in cursors)
             {
                 _coverage.AddRange(cursor.Coverage);
+                _failures[cursor.Mount] = cursor.Failure;
                 _pins.Remove(cursor.Mount.Id);
                 if (cursor.Pin is { } pin)
                 {
@@ -70,9 +78,33 @@ internal sealed class PageScan(Router router, RangeQuery query, FederatedReadOpt
         return new(_items, _count, new(_coverage), null);
     }
 
-    // Returns whether the cursors reached their end before the page was full.
-    private async ValueTask<bool> MergeAsync(MountCursor[] cursors, CancellationToken cancellationToken)
+    private MountCursor[] Open(Segment segment)
     {
+        RangeQuery part = new(segment.Range)
+        {
+            Reverse = query.Reverse,
+            KeysOnly = query.KeysOnly || query.CountOnly,
+            WithDeadlines = query.WithDeadlines,
+        };
+        IReadOnlyList<KeyRange> visible = rights?.ReadableParts(segment.Range) ?? [segment.Range];
+        return Array.ConvertAll(segment.Mounts, mount => new MountCursor(router, mount, part, visible, options)
+        {
+            Pin = _pins.GetValueOrDefault(mount.Id),
+            Failure = _failures.GetValueOrDefault(mount),
+        });
+    }
+
+    private TimeSpan PatienceFor(Segment segment)
+    {
+        TimeSpan timeout = segment.Mounts.SelectMany(mount => mount.Sources).Min(source => source.Timeout);
+        return (options.Deadline is { Ticks: > 0 } deadline && deadline < timeout ? deadline : timeout) / 10;
+    }
+
+    // Finished means that the cursors reached their end before the page was full.
+    private async Task<(MountCursor[] Cursors, bool IsFinished)> ReadSegmentAsync(
+        Task<MountCursor[]> opening, CancellationToken cancellationToken)
+    {
+        MountCursor[] cursors = await opening.ConfigureAwait(false);
         KeyMerge<MountCursor> merge = new(cursors, query.Reverse, FillAsync);
         while (_items.Count < query.Limit && await merge.PeekAsync().ConfigureAwait(false) is { } next
             && TryAdd(next.Current))
@@ -80,7 +112,7 @@ internal sealed class PageScan(Router router, RangeQuery query, FederatedReadOpt
             merge.Advance();
         }
 
-        return merge.IsFinished;
+        return (cursors, merge.IsFinished);
 
         Task FillAsync(MountCursor cursor) => cursor.FillAsync(
             query.CountOnly ? MaxSourceItems : Math.Min(query.Limit - _items.Count, MaxSourceItems), cancellationToken);

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Replication.Kv;
+using Replication.Values;
 
 namespace Replication.Patterns.Collections;
 
@@ -9,7 +10,10 @@ internal sealed class ItemMapper<T>(CollectionKeys keys, ItemCodec<T> codec)
     public JsonItem<T> ItemOf(KeyValueItem item, ReadFacts facts) => new()
     {
         Id = keys.IdOf(item.Key),
-        Value = codec.Read(item),
+
+        // Only the row of a federated database has no revision.
+        Value = codec.Read(
+            item.ModRevision > 0 ? item : item with { Value = ColumnNames.Map(item.Value, codec.Shape) }),
         ETag = ETags.Of(item),
         ExpiresAt = item.ExpiresAt,
         Level = facts.Level,

@@ -42,6 +42,7 @@ internal sealed class PartitionedReader(PartitionedStore store) : IKeyValueReade
         {
             Items = items,
             HasMore = !merge.IsFinished,
+            IsFiltered = cursors.Any(cursor => cursor.IsFiltered),
             Level = cursors.Max(cursor => cursor.Level),
             Staleness = cursors.All(each => each.Staleness is not null) ? cursors.Max(each => each.Staleness) : null,
         };
@@ -59,6 +60,8 @@ internal sealed class PartitionedReader(PartitionedStore store) : IKeyValueReade
 
         public TimeSpan? Staleness { get; private set; } = TimeSpan.Zero;
 
+        public bool IsFiltered { get; private set; }
+
         public bool HasCurrent => _offset < _page?.Items.Count;
 
         public KeyValueItem Current => _page!.Items[_offset];
@@ -71,6 +74,7 @@ internal sealed class PartitionedReader(PartitionedStore store) : IKeyValueReade
         {
             RangeQuery next = _page is null ? query : query.ContinueAfter(_page.Items[^1].Key);
             (_page, _offset) = (await partition.ReadRangeAsync(next, consistency, token).ConfigureAwait(false), 0);
+            IsFiltered |= _page.IsFiltered;
             Level = _page.Level > Level ? _page.Level : Level;
             Staleness = _page.Staleness is null || _page.Staleness > Staleness ? _page.Staleness : Staleness;
         }

@@ -1,0 +1,24 @@
+using Replication.Access;
+using Replication.Kv;
+
+namespace Replication.Federation.Adapters;
+
+/// <summary>Presents a federation to a <see cref="JsonCollection{T}"/>.</summary>
+internal sealed class FederatedStore(FederatedReader reader, Principal? principal) : ReadOnlyStore(reader.Store)
+{
+    public override async ValueTask<KeyValueReadResult> GetAsync(
+        ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken)
+    {
+        FederatedValue value =
+            await reader.GetAsync(key, new(consistency, Principal: principal), cancellationToken).ConfigureAwait(false);
+
+        // Given a revision, a collection would ask for further keys at that revision, even from another source.
+        return value.Result with { Position = default };
+    }
+
+    public override async ValueTask<KeyValuePage> ReadRangeAsync(
+        RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken) => PlainReader.Flatten(
+        await reader.ScanPageAsync(query, new(consistency, Principal: principal), null, cancellationToken)
+            .ConfigureAwait(false),
+        consistency);
+}
