@@ -110,6 +110,6 @@ internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet e
     }
 
     private static string Describe(Status status) => status.StatusCode == StatusCode.Unimplemented
-        ? "This release has no backups. Upgrade the node."
+        ? "This server has no backups. Back up through a node of a current release, not through a gateway."
         : status.DebugException?.GetBaseException().Message ?? status.Detail;
 }

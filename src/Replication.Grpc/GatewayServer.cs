@@ -93,7 +93,7 @@ public sealed class GatewayServer : IAsyncDisposable
         }
 
         GatewayApi api = new(_store, reader);
-        ServiceTable services = new ServiceTable()
+        ServiceTable services = new ServiceTable { LackReason = GatewayApi.LackReason }
             .Add(new HealthService(_health, () => Task.FromResult(true), _time))
             .Add(new GatewayKeyValueService(api, _time, _logger))
             .Add(new GatewayMembershipService(api))

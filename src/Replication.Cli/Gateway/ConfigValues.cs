@@ -9,7 +9,8 @@ namespace Replication.Cli.Gateway;
 /// <summary>Reads the values of a gateway file, which may come from the environment or from other files.</summary>
 /// <param name="directory">The base of relative paths.</param>
 /// <param name="environment">Looks up an environment variable.</param>
-internal sealed partial class ConfigValues(string directory, Func<string, string?> environment)
+/// <param name="files">Remembers the files that are read.</param>
+internal sealed partial class ConfigValues(string directory, Func<string, string?> environment, WatchedFiles files)
 {
     /// <summary>Runs an action, and reports its validation error at a line.</summary>
     public static T At<T>(YamlValue value, string subject, Func<T> action)
@@ -35,7 +36,7 @@ internal sealed partial class ConfigValues(string directory, Func<string, string
         return value.Only("env", "file").Entries switch
         {
             [("env", var name)] => Variable(name, name.Text),
-            [("file", var path)] => At(path, "file", () => File.ReadAllText(FullPath(Text(path))).TrimEnd('\r', '\n')),
+            [("file", var path)] => At(path, "file", () => files.Read(FullPath(Text(path))).TrimEnd('\r', '\n')),
             _ => throw value.Error("Give either {env: NAME} or {file: PATH}."),
         };
     }

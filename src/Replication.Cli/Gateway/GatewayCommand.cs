@@ -4,7 +4,6 @@ using Microsoft.Extensions.Logging;
 using Replication.Cli.Commands;
 using Replication.Cli.Http;
 using Replication.Cli.Settings;
-using Replication.Federation;
 using Replication.Grpc;
 using Replication.Parsing;
 
@@ -29,7 +28,8 @@ internal static class GatewayCommand
 
     private static async Task<ExitCode> RunAsync(string path, ParseResult parsed)
     {
-        using GatewayFile file = GatewayFile.Load(path, parsed);
+        WatchedFiles files = new();
+        using GatewayFile file = GatewayFile.Load(path, parsed, files);
         GrpcTransportOptions network = file.Settings.Network;
         network.Listen = file.Settings.Listen ?? new IPEndPoint(IPAddress.Loopback, DefaultPort);
         network.CertificateFiles = Tls.FilesOf(file.Settings);
@@ -43,7 +43,9 @@ internal static class GatewayCommand
         string? region = file.Federation.Region ??= server.Access?.Region;
 
         // The server stops before the sources do.
-        await using FederatedReader reader = new(file.Federation);
+        ILogger logger = loggers.CreateLogger("Replication.Federation");
+        LoadedFederation first = new(file, logger);
+        await using ReloadingReader reader = new(first, files, next => GatewayFile.Load(path, parsed, next), logger);
         await using (server)
         {
             if (server.Access?.Region is { } attested && !attested.Equals(region, StringComparison.OrdinalIgnoreCase))
@@ -54,15 +56,19 @@ internal static class GatewayCommand
 
             if (file.AuditLog is { } log)
             {
-                server.Access!.Audit.AttachLog(log.Name, () => log);
+                server.Access!.Audit.AttachLog(log.Name, () => reader.File.AuditLog!);
             }
 
-            using ReloadSignal reload = new() { Reload = server.ReloadAsync };
-            await using StartupChecks checks = new(file, loggers.CreateLogger("Replication.Federation"));
-            await checks.WaitAsync();
+            using ReloadSignal reload = new();
+            reload.Reload = () =>
+            {
+                reader.RequestReload();
+                return server.ReloadAsync();
+            };
+            await first.WarmUpAsync(null, CancellationToken.None);
             try
             {
-                await server.StartAsync(new GatewayReader(reader), CancellationToken.None);
+                await server.StartAsync(reader, CancellationToken.None);
             }
             catch (IOException e)
             {

@@ -22,16 +22,24 @@ internal sealed class GatewayFile : IDisposable
     private readonly ConfigValues _values;
     private readonly SourceFactory _sources;
 
+    // The top-level keys that only a start applies.
+    private readonly Dictionary<string, string?> _fixed;
+
     /// <summary>Reads a file, without contacting a source.</summary>
     /// <param name="path">The file.</param>
     /// <param name="environment">Looks up an environment variable.</param>
     /// <param name="settings">The settings from the command line.</param>
     /// <param name="isSet">Tells whether the command line has set a setting, which overrides the file.</param>
+    /// <param name="files">Remembers the files that are read, also if one is invalid.</param>
     /// <exception cref="YamlFileException">The file is unreadable or invalid.</exception>
-    public GatewayFile(string path, Func<string, string?> environment, NodeSettings settings, Predicate<Setting> isSet)
+    public GatewayFile(
+        string path, Func<string, string?> environment, NodeSettings settings, Predicate<Setting> isSet,
+        WatchedFiles? files = null)
     {
+        files ??= new();
+        files.Add(path);
         YamlValue root = YamlValue.Load(path);
-        ConfigValues values = new(Path.GetDirectoryName(Path.GetFullPath(path))!, environment);
+        ConfigValues values = new(Path.GetDirectoryName(Path.GetFullPath(path))!, environment, files);
         (_values, _sources, Settings) = (values, new(values), settings);
         Setting[] known = [.. SettingTable.All.Where(setting => SettingNames.Contains(setting.Name))];
         root.Only(
@@ -56,16 +64,20 @@ internal sealed class GatewayFile : IDisposable
             {
                 RequirePolicy(audit, "An audit log");
                 AuditLog = ConfigValues.At(audit, "audit", () =>
-                    _sources.ClusterOf(audit.Required("source")).Client.ReplicatedLog(values.Required(audit, "log")));
+                    _sources.ClusterOf(audit.Required("source")).Log(values.Required(audit, "log")));
             }
         }
         catch
         {
+            Federation.DisposeUnusedSources();
             Dispose();
             throw;
         }
 
         Warnings = root.Warnings;
+        _fixed = root.Entries.Where(entry => entry.Key is not ("version" or "hedgeBudget" or "sources" or "mounts"))
+            .ToDictionary(entry => entry.Key, string? (entry) => TextOf(entry.Value));
+        (_fixed["store"], _fixed["region"]) = (Federation.Store, Federation.Region);
     }
 
     public NodeSettings Settings { get; }
@@ -76,14 +88,20 @@ internal sealed class GatewayFile : IDisposable
 
     public IReplicatedLog? AuditLog { get; }
 
-    public static GatewayFile Load(string path, ParseResult parsed) => new(
+    public static GatewayFile Load(string path, ParseResult parsed, WatchedFiles? files = null) => new(
         path, Environment.GetEnvironmentVariable, SettingSources.ReadCommandLine(parsed),
-        setting => parsed.ValuesOf(setting.Option).Any());
+        setting => parsed.ValuesOf(setting.Option).Any(), files);
 
-    public Task<bool> IsPartitionedAsync(string source, CancellationToken token) =>
-        _sources.IsPartitionedAsync(source, token);
+    /// <summary>Lists the keys that differ from another version of the file, and that a reload cannot apply.</summary>
+    public IEnumerable<string> FixedKeysChangedFrom(GatewayFile other) => _fixed.Keys.Union(other._fixed.Keys)
+        .Where(key => _fixed.GetValueOrDefault(key) != other._fixed.GetValueOrDefault(key));
 
     public void Dispose() => _sources.Dispose();
+
+    private static string TextOf(YamlValue value) =>
+        value.IsMap ? string.Join('\n', value.Entries.Select(entry => $"{entry.Key}: {TextOf(entry.Value)}").Order())
+        : value.IsList ? string.Join('\n', value.Items.Select(TextOf))
+        : value.Text;
 
     private void AddMounts(YamlValue mounts)
     {

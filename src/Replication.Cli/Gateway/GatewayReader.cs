@@ -20,8 +20,8 @@ internal sealed class GatewayReader(FederatedReader reader) : IGatewayReader
     public async ValueTask<GatewayResult<KeyValuePage>> ReadRangeAsync(
         RangeQuery query, GatewayRead read, CancellationToken cancellationToken)
     {
-        FederatedPage page =
-            await TranslateAsync(reader.ScanPageAsync(query, OptionsOf(read), null, cancellationToken));
+        FederatedReadOptions options = OptionsOf(read) with { Deadline = read.Timeout };
+        FederatedPage page = await TranslateAsync(reader.ScanPageAsync(query, options, null, cancellationToken));
         return new(PlainReader.Flatten(page, read.Consistency), [.. page.Coverage.Select(ToGateway)]);
     }
 

@@ -28,7 +28,9 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
             .OrderBy(setting => setting.Name == "Endpoints"),
     ];
 
-    private readonly Dictionary<string, (ReplicationClient Client, string Store)> _clusters = [];
+    private static readonly string[] ClusterKeys = [.. Common, "store", .. ClientSettings.Select(ConfigValues.KeyOf)];
+
+    private readonly Dictionary<string, ClusterConnection> _clusters = [];
 
     /// <summary>The values of <c>type</c>, in the order of creation: a cache needs its cluster.</summary>
     private enum SourceType
@@ -64,21 +66,19 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
         }
     }
 
-    public (ReplicationClient Client, string Store) ClusterOf(YamlValue name) =>
+    public ClusterConnection ClusterOf(YamlValue name) =>
         _clusters.TryGetValue(values.Text(name), out var cluster)
             ? cluster
             : throw name.Error($"'{values.Text(name)}' is not a source of type cluster or standby.");
 
-    public async Task<bool> IsPartitionedAsync(string source, CancellationToken token) =>
-        _clusters.TryGetValue(source, out var cluster)
-        && await cluster.Client.GetPartitionCountAsync(cluster.Store, token) is not null;
-
     public void Dispose()
     {
-        foreach ((ReplicationClient client, _) in _clusters.Values)
+        foreach (ClusterConnection cluster in _clusters.Values)
         {
-            client.Dispose();
+            cluster.Dispose();
         }
+
+        _clusters.Clear();
     }
 
     private SourceType TypeOf(YamlValue map) => values.Required(map, "type").ToUpperInvariant() switch
@@ -106,10 +106,11 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
         SourceType.Sqlite => new SqliteSource(WithTable(
             map.Only([.. Sql, "path"]),
             new SqliteSourceOptions { Path = values.FullPath(values.Required(map, "path")) })),
-        _ => Cluster(name, map.Only([.. Common, "store", .. ClientSettings.Select(ConfigValues.KeyOf)])),
+        SourceType.Standby => Cluster(name, map.Only(ClusterKeys)),
+        _ => Cluster(name, map.Only([.. ClusterKeys, "linkedCluster"])),
     };
 
-    private StoreSource Cluster(string name, YamlValue map)
+    private ClusterSource Cluster(string name, YamlValue map)
     {
         _ = map.Required("endpoints");
         NodeSettings settings = new();
@@ -120,20 +121,31 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
         values.Set(map, "timeout", text => timeout = InputWarnings.Duration("timeout", text));
         double milliseconds = Math.Clamp(timeout.TotalMilliseconds * 0.9, 10, 600_000);
         string group = values.Optional(map, "store") ?? "kv";
-        ReplicationClient client = new(ClientContext.OptionsOf(settings, TimeSpan.FromMilliseconds(milliseconds)));
-        _clusters.Add(name, (client, group));
-        RemoteKeyValueStore store = client.KeyValueStore(group);
-        return TypeOf(map) == SourceType.Standby
-            ? StoreSource.Standby(store, store.OnBehalfOf)
-            : StoreSource.Primary(store, store.OnBehalfOf);
+        ReplicationClientOptions first = ClientContext.OptionsOf(settings, TimeSpan.FromMilliseconds(milliseconds));
+        ReplicationClientOptions? second = null;
+        if (map["linkedCluster"]?.Only("endpoints", "clusterId") is { } linked)
+        {
+            // The two clusters share all other settings.
+            _ = linked.Required("endpoints");
+            NodeSettings other = new();
+            values.Apply(map, ClientSettings.Where(each => each.Name is not ("Endpoints" or "ClusterId")), other);
+            values.Apply(linked, ClientSettings, other);
+            second = ClientContext.OptionsOf(other, first.CallTimeout);
+        }
+
+        _clusters.Add(name, new(group, first, second));
+        return new(_clusters[name], isStandby: TypeOf(map) == SourceType.Standby);
     }
 
     private WatchCache Cache(YamlValue map)
     {
-        (ReplicationClient client, string store) = ClusterOf(map.Required("of"));
+        ClusterConnection cluster = ClusterOf(map.Required("of"));
         long maxBytes = WatchCache.DefaultMaxBytes;
         values.Set(map, "maxBytes", text => maxBytes = Quantities.Size(text));
-        return new(client.KeyValueStore(store), values.Prefix(map["prefix"]), maxBytes);
+        string prefix = values.Prefix(map["prefix"]);
+        return new(
+            prefix, maxBytes, null,
+            async token => WatchCache.PartitionsOf(await cluster.FindPartitionsAsync(token), prefix));
     }
 
     private PostgreSqlSource PostgreSql(YamlValue map)

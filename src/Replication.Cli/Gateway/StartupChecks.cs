@@ -22,7 +22,7 @@ internal sealed partial class StartupChecks : IAsyncDisposable
             LogDoubtful(logger, warning);
         }
 
-        _sources = Task.WhenAll(file.Federation.Sources.Values.Select(source => CheckAsync(file, source)));
+        _sources = Task.WhenAll(file.Federation.Sources.Values.Select(CheckAsync));
     }
 
     /// <summary>Gets the findings that need no source.</summary>
@@ -61,19 +61,13 @@ internal sealed partial class StartupChecks : IAsyncDisposable
     [LoggerMessage(8703, LogLevel.Warning, "Source {Source} could not be checked: {Reason} {Cause}")]
     private static partial void LogUnchecked(ILogger logger, string source, string reason, string cause);
 
-    private async Task CheckAsync(GatewayFile file, SourceOptions source)
+    private async Task CheckAsync(SourceOptions source)
     {
         try
         {
             foreach (string problem in await source.Source.CheckAsync(_stop.Token))
             {
                 LogProblem(_logger, source.Name, problem);
-            }
-
-            if (await file.IsPartitionedAsync(source.Name, _stop.Token))
-            {
-                LogProblem(_logger, source.Name, "Its store is partitioned, so scans across partitions and caches of "
-                    + "it fail. Read it by key, or name one partition in 'store'.");
             }
         }
         catch (Exception e) when (!_stop.IsCancellationRequested)

@@ -75,8 +75,15 @@ internal static class ExportCommand
             progress.Clear();
             if (done.IsFiltered)
             {
-                InputWarnings.Write("The access policy hides keys or masks values for this caller, so the export is "
-                    + "not a faithful copy. For one, export as a caller who may read the whole range without a mask.");
+                InputWarnings.Write("The access policy hides keys or masks values for this caller, or a gateway's "
+                    + "source omits keys, so the export is not a faithful copy. For one, export as a caller who may "
+                    + "read the whole range without a mask. 'scan --partial none' shows what a source omits.");
+            }
+
+            if (done.MayLackExpiry)
+            {
+                InputWarnings.Write("A gateway does not report expiry. Keys that expire in their source, as in Redis, "
+                    + "are permanent in this export. Give --ignore-expiry to accept that without a warning.");
             }
 
             return done;

@@ -17,6 +17,14 @@ internal static class ErrorDetails
         return new RpcException(new Status(code, message, inner), Pack(error, code, message));
     }
 
+    /// <summary>Says that a server lacks a service by design, so that a client does not advise an upgrade.</summary>
+    public static CallException ToUnimplemented(string message) => ToException(new CallFailure
+    {
+        Code = (int)StatusCode.Unimplemented,
+        Message = message,
+        Error = new() { Reason = RejectReason.InvalidArgument, Outcome = WriteOutcome.Rejected },
+    });
+
     /// <summary>Finds the error in how a call ended; null if it carries none.</summary>
     public static ReplicationError? Find(RpcException exception)
     {

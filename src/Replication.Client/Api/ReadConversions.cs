@@ -168,6 +168,7 @@ internal static class ReadConversions
         HasMore = response.HasMore,
         Count = response.Count,
         IsFiltered = response.Filtered,
+        IsFromGateway = response.Coverage.Count > 0,
         Level = (Kv.ReadLevel)response.Header.Level,
         Node = new(response.Header.NodeId),
         Position = response.Header.Position,

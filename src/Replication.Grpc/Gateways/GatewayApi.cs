@@ -14,6 +14,9 @@ namespace Replication.Grpc.Gateways;
 /// <summary>Answers the reads of one caller from an <see cref="IGatewayReader"/>.</summary>
 internal sealed class GatewayApi(string store, IGatewayReader reader, Caller? caller = null) : IPipelineApi
 {
+    public const string LackReason =
+        "This server is a gateway, which serves only gets and scans. Send the request to a node of the cluster.";
+
     private static readonly ApiErrors StoreErrors = new(default, new());
 
     public string Store => store;
@@ -25,6 +28,8 @@ internal sealed class GatewayApi(string store, IGatewayReader reader, Caller? ca
         RejectReason.InvalidArgument,
         "A gateway serves only gets and scans. Send writes, watches and calls for indexes to the cluster that owns the "
         + "key.");
+
+    public static RpcException Lacks() => ErrorDetails.ToUnimplemented(LackReason);
 
     public GatewayApi For(ServerCallContext context) => new(store, reader, Caller.Of(context));
 

@@ -87,6 +87,12 @@ internal sealed class GatewayKeyValueService(GatewayApi api, TimeProvider time, 
     public override Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context) =>
         throw GatewayApi.ReadOnly();
 
+    public override Task<CloseSessionResponse> CloseSession(CloseSessionRequest request, ServerCallContext context) =>
+        throw GatewayApi.Lacks();
+
+    public override Task<GetOutcomeResponse> GetOutcome(GetOutcomeRequest request, ServerCallContext context) =>
+        throw GatewayApi.Lacks();
+
     private Task ServeAsync(IBatchStream<PipelinedCall, PipelinedAnswer> stream, ServerCallContext context) =>
         new ServedPipeline(api, time, logger, stream, new(CallMemory.Of(context))) { Caller = Caller.Of(context) }
             .ServeAsync(context.WorkToken());
@@ -100,6 +106,12 @@ internal sealed class GatewayMembershipService(GatewayApi api) : Membership.Memb
         api.RequireStore(request.Group.Length > 0 ? request.Group : api.Store);
         return Task.FromResult(new GetMembersResponse { Groups = { new GroupMembers { Group = api.Store } } });
     }
+
+    public override Task<ChangeMembersResponse> ChangeMembers(
+        ChangeMembersRequest request, ServerCallContext context) => throw GatewayApi.Lacks();
+
+    public override Task<TransferLeadershipResponse> TransferLeadership(
+        TransferLeadershipRequest request, ServerCallContext context) => throw GatewayApi.Lacks();
 }
 
 /// <summary>Tells clients that a gateway has no watches.</summary>
@@ -112,6 +124,16 @@ internal sealed class GatewayHistoryService : History.HistoryBase
     public override Task ReadChanges(
         ChangesRequest request, IServerStreamWriter<ChangesResponse> responseStream, ServerCallContext context) =>
         throw GatewayApi.ReadOnly();
+
+    public override Task Watch(
+        ChangesRequest request, IServerStreamWriter<ChangesResponse> responseStream, ServerCallContext context) =>
+        throw GatewayApi.Lacks();
+
+    public override Task<CompactResponse> Compact(CompactRequest request, ServerCallContext context) =>
+        throw GatewayApi.Lacks();
+
+    public override Task<HoldResponse> Hold(HoldRequest request, ServerCallContext context) =>
+        throw GatewayApi.Lacks();
 }
 
 /// <summary>Tells clients that a gateway has no leases, and so no locks.</summary>
@@ -119,6 +141,18 @@ internal sealed class GatewayLeaseService : Leases.LeasesBase
 {
     public override Task<LeaseResponse> Grant(GrantLeaseRequest request, ServerCallContext context) =>
         throw GatewayApi.ReadOnly();
+
+    public override Task<LeaseResponse> KeepAlive(LeaseRequest request, ServerCallContext context) =>
+        throw GatewayApi.Lacks();
+
+    public override Task<LeaseResponse> Revoke(LeaseRequest request, ServerCallContext context) =>
+        throw GatewayApi.Lacks();
+
+    public override Task<LeaseResponse> Get(LeaseRequest request, ServerCallContext context) =>
+        throw GatewayApi.Lacks();
+
+    public override Task<ListLeasesResponse> List(ListLeasesRequest request, ServerCallContext context) =>
+        throw GatewayApi.Lacks();
 }
 
 /// <summary>Tells clients that a gateway has no indexes.</summary>

@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
+using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Wire;
 using ServiceDescriptor = Google.Protobuf.Reflection.ServiceDescriptor;
@@ -20,6 +21,9 @@ internal sealed class ServiceTable
         | DynamicallyAccessedMemberTypes.PublicMethods | DynamicallyAccessedMemberTypes.NonPublicMethods;
 
     private readonly List<(object Instance, Action<IEndpointRouteBuilder> Map)> _services = [];
+
+    /// <summary>Gets why the server lacks the other services of a node; null if it has them all.</summary>
+    public string? LackReason { get; init; }
 
     /// <summary>Adds an implementation of a generated base class. This one instance serves all calls.</summary>
     public ServiceTable Add<[DynamicallyAccessedMembers(BoundMembers)] TService>(TService service)
@@ -52,11 +56,28 @@ internal sealed class ServiceTable
             routes.MapGrpcService<ReflectionServiceImpl>();
             routes.MapGrpcService<ReflectionV1ServiceImpl>();
             routes.MapPost("/etcdserverpb.{service}/{method}", RefuseEtcdCall);
+            if (LackReason is not null)
+            {
+                routes.MapPost("/replication.v1.{service}/{method}", RefuseLackingCall);
+            }
         });
         RequestDelegate routed = pipeline.Build();
         var store = _services.Select(each => each.Instance).OfType<KeyValue.KeyValueBase>().FirstOrDefault();
         routed = store is null ? routed : DirectRoutes.Before(routed, store, container, Configure);
         return new(routed, container, new(KnownServices()));
+    }
+
+    private Task RefuseLackingCall(HttpContext http)
+    {
+        http.Response.ContentType = "application/grpc";
+        http.Response.Headers.GrpcStatus = $"{(int)StatusCode.Unimplemented}";
+        http.Response.Headers.GrpcMessage = LackReason;
+        foreach (var trailer in ErrorDetails.ToUnimplemented(LackReason!).Trailers)
+        {
+            http.Response.Headers[trailer.Key] = Convert.ToBase64String(trailer.ValueBytes);
+        }
+
+        return Task.CompletedTask;
     }
 
     private static Task RefuseEtcdCall(HttpContext http)

@@ -36,7 +36,8 @@ internal sealed class PartialReads(ClientContext context, IKeyValueStore store, 
             || read.Coverage.All(part => part.Status is GatewayCoverageStatus.Ok or GatewayCoverageStatus.Stale)
             ? read.Result
             : throw new NodeException(
-                ExitCode.NotDone, $"Key '{DataText.Escape(key)}' may exist, but its source could not be read.");
+                ExitCode.NotDone,
+                $"Key '{DataText.Escape(key)}' may exist, but its source could not be read or hides keys.");
     }
 
     public async Task<KeyValuePage> ReadRangeAsync(RangeQuery query) => _partial is { } partial
@@ -80,7 +81,11 @@ internal sealed class PartialReads(ClientContext context, IKeyValueStore store, 
         foreach (GatewayCoverage part in read.Coverage)
         {
             string?[] facts =
-                [NameOf(part.Status), part.Source, part.Level is { } at ? ResultJson.NameOf(at) : null, part.Reason];
+            [
+                NameOf(part.Status), part.Source, part.Level is { } at ? ResultJson.NameOf(at) : null,
+                part.Staleness is { Ticks: > 0 } age ? $"at most {Math.Ceiling(age.TotalMilliseconds)} ms stale" : null,
+                part.Reason,
+            ];
             Console.Error.WriteLine(
                 $"Coverage ['{DataText.Escape(part.Range.From.Span)}', '{DataText.Escape(part.Range.To.Span)}'): "
                 + DataText.Printable(string.Join(", ", facts.Where(fact => !string.IsNullOrEmpty(fact)))));

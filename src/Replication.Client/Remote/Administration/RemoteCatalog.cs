@@ -118,7 +118,7 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
                 RemoteOutcomes.DetailOf(result)),
             { Failure.StatusCode: StatusCode.Unimplemented } => new CatalogException(
                 CatalogError.MembersNotReady,
-                $"The server at {result.Endpoint?.Address.Authority} "
+                result.LackReason ?? $"The server at {result.Endpoint?.Address.Authority} "
                     + (request is CreatePlacedStoreRequest ? "cannot place or partition stores."
                         : request is CreateRestoredStoreRequest ? "cannot restore into a running cluster."
                         : request is UpdateStoreRequest ? "cannot change replica counts." : "has no catalog.")

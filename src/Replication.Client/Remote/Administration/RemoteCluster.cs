@@ -77,7 +77,8 @@ internal sealed class RemoteCluster(RemoteCaller caller) : IClusterCalls, INodeE
                 RemoteOutcomes.DetailOf(result)),
             { Failure.StatusCode: StatusCode.Unimplemented } => new ClusterException(
                 ClusterError.Refused,
-                $"The server at {result.Endpoint?.Address.Authority} is a gateway or runs a release before "
+                result.LackReason
+                ?? $"The server at {result.Endpoint?.Address.Authority} is a gateway or runs a release before "
                     + (request is EnrollNodeRequest ? "0.4. " : "0.3. ")
                     + "Upgrade all nodes, and send the request to one of them."),
             _ => RemoteOutcomes.OfFailedRead(result, "the cluster", token),

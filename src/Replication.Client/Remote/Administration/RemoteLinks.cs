@@ -42,7 +42,8 @@ internal sealed class RemoteLinks(string group, RemoteCaller caller, TimeSpan ca
         return result.Response?.Message.Memory ?? throw (result.Failure?.StatusCode == StatusCode.Unimplemented
             ? new LinkException(
                 LinkError.Incompatible,
-                $"The node at {result.Endpoint?.Address.Authority} does not support links. Upgrade all nodes.")
+                result.LackReason
+                    ?? $"The node at {result.Endpoint?.Address.Authority} does not support links. Upgrade all nodes.")
             : RemoteOutcomes.OfFailedRead(result, group, token));
     }
 

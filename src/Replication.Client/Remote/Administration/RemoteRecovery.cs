@@ -31,6 +31,7 @@ internal sealed class RemoteRecovery(RemoteCaller caller)
         where T : class => result.Failure?.StatusCode == StatusCode.Unimplemented
         ? new ClusterException(
             ClusterError.Refused,
-            $"The server at {result.Endpoint?.Address.Authority} is a gateway or runs a release before {needed}")
+            result.LackReason
+                ?? $"The server at {result.Endpoint?.Address.Authority} is a gateway or runs a release before {needed}")
         : RemoteOutcomes.OfFailedRead(result, "the cluster", token);
 }

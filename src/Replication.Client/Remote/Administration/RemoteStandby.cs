@@ -22,7 +22,8 @@ internal sealed class RemoteStandby(RemoteCaller caller, TimeSpan callTimeout)
                 || ErrorDetails.Find(failure)?.Reason == RejectReason.UnknownGroup)
                 ? new LinkException(
                     LinkError.Incompatible,
-                    $"The node at {result.Endpoint?.Address.Authority} cannot have a standby cluster before release "
+                    result.LackReason
+                    ?? $"The node at {result.Endpoint?.Address.Authority} cannot have a standby cluster before release "
                     + "0.5. Upgrade all nodes.")
                 : RemoteOutcomes.OfFailedRead(result, "the cluster", token));
     }

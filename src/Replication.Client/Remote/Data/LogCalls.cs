@@ -97,7 +97,8 @@ internal sealed class LogCalls(string name, RemoteCaller caller, WriteDurability
                 new LogTrimmedException(name, start.Position.GetValueOrDefault(), error.FirstPosition),
             { Failure: { IsFromServer: true, StatusCode: StatusCode.Unimplemented } } => new KeyValueStoreException(
                 StoreError.UpgradePending,
-                $"The node at {result.Endpoint?.Address.Authority} does not support this request to log '{name}'. "
+                result.LackReason
+                ?? $"The node at {result.Endpoint?.Address.Authority} does not support this request to log '{name}'. "
                 + "Upgrade all nodes."),
             _ => null,
         };

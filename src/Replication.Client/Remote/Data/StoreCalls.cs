@@ -173,8 +173,8 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
         && (status.StatusCode == StatusCode.Unimplemented
             || status.Detail.StartsWith("An operation is empty or unknown", StringComparison.Ordinal)
             || status.Detail.StartsWith("Read level ", StringComparison.Ordinal))
-            ? new(Outdated.Error,
-                $"The node at {result.Endpoint?.Address.Authority} does not support this request to store '{name}' "
+            ? new(Outdated.Error, result.LackReason
+                ?? $"The node at {result.Endpoint?.Address.Authority} does not support this request to store '{name}' "
                 + $"({status.Detail.TrimEnd('.')}). {Outdated.Advice}")
             : null;
 }

@@ -50,6 +50,9 @@ public sealed record KeyValuePage
     /// <summary>Gets whether a policy hides or masks part of the range, whether or not it has keys there.</summary>
     internal bool IsFiltered { get; init; }
 
+    /// <summary>Gets whether a gateway served the page. It has no leases, and its pages share no revision.</summary>
+    internal bool IsFromGateway { get; init; }
+
     /// <summary>Gets the items in place of <see cref="Items"/>, if a server asked for them encoded.</summary>
     internal EncodedItems? Encoded { get; init; }
 

@@ -16,6 +16,7 @@ internal static class Export
     {
         using ExportWriter writer = new(output, options.Progress);
         long? revision = null;
+        bool lacksExpiry = false;
         var pages = new PagedScan(store, precedesWatch: false).ReadAsync(new(options.Range), options.Consistency, stop);
         await foreach ((KeyValuePage page, Expiry[]? expiries) in
             ReadAsync(store, pages, options, stop).ConfigureAwait(false))
@@ -27,6 +28,7 @@ internal static class Export
             }
 
             writer.IsFiltered |= page.IsFiltered;
+            lacksExpiry |= page is { IsFromGateway: true, Items.Count: > 0 } && !options.IgnoreExpiry;
             for (int i = 0; i < page.Items.Count; i++)
             {
                 await writer.WriteAsync(page.Items[i], expiries?[i] ?? default, stop).ConfigureAwait(false);
@@ -34,7 +36,7 @@ internal static class Export
         }
 
         await writer.EndAsync(stop).ConfigureAwait(false);
-        return new(writer.Records, revision ?? 0, 0) { IsFiltered = writer.IsFiltered };
+        return new(writer.Records, revision ?? 0, 0) { IsFiltered = writer.IsFiltered, MayLackExpiry = lacksExpiry };
     }
 
     public static async Task<ExportResult> RunAsync(
@@ -108,7 +110,11 @@ internal static class Export
         {
             await foreach (KeyValuePage page in pages.WithCancellation(stop).ConfigureAwait(false))
             {
-                if (holding is null)
+                if (page.IsFromGateway)
+                {
+                    RefuseLeases(page, options);
+                }
+                else if (holding is null)
                 {
                     long revision = page is { Revision: 0, HasMore: true } ? throw NoRevisions(store) : page.Revision;
                     holding = HoldAsync(new HistoryHold(store, revision), timer);
@@ -164,6 +170,17 @@ internal static class Export
         }
 
         await hold.EndAsync(lingers: false).ConfigureAwait(false);
+    }
+
+    private static void RefuseLeases(KeyValuePage page, ExportOptions options)
+    {
+        if (!options.IgnoreExpiry && page.Items.FirstOrDefault(item => item.LeaseId != 0) is { LeaseId: not 0 } item)
+        {
+            throw new KeyValueStoreException(
+                StoreError.RevisionsUnavailable,
+                $"The key {ImportFormatException.Quote(item.Key.Span)} expires, but a gateway cannot tell when. Export "
+                + "from the cluster that owns it, or use --ignore-expiry (IgnoreExpiry) to make keys permanent.");
+        }
     }
 
     private static KeyValueStoreException NoRevisions(IKeyValueStore store) => new(

@@ -31,6 +31,10 @@ public sealed class ExportOptions
 public readonly record struct ExportResult(long Records, long Revision, long LastPosition)
 {
     /// <summary>Gets whether an access policy hides or masks part of the range for the caller. The export is then not
-    /// a faithful copy.</summary>
+    /// a faithful copy. The same holds if a gateway's source skips or may hide keys.</summary>
     public bool IsFiltered { get; init; }
+
+    /// <summary>Gets whether keys that expire in a gateway's source, such as Redis, are permanent in the export. It is
+    /// false with <see cref="ExportOptions.IgnoreExpiry"/>.</summary>
+    public bool MayLackExpiry { get; init; }
 }

@@ -1,16 +1,18 @@
 using System.Diagnostics;
+using System.Text;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
 using Microsoft.Data.Sqlite;
 using Replication.Grpc;
 using Replication.Kv;
+using Replication.Partitioning;
 
 namespace Replication.ProcessTests.Commands;
 
 public sealed class GatewayCommandTests : ToolTestBase
 {
     [Fact]
-    public Task Get_scan_and_explain_work_against_a_gateway() => WithDevAsync(["--nodes", "1"], async () =>
+    public Task Get_scan_explain_export_and_reload_work_against_a_gateway() => WithDevAsync(["--nodes", "1"], async () =>
     {
         using ReplicationClient cluster = Connect();
         await cluster.KeyValueStore("kv").PutAsync("orders/1", "paid");
@@ -29,14 +31,17 @@ public sealed class GatewayCommandTests : ToolTestBase
             sources:
               eu: {type: cluster, endpoints: ["{{Connection[1]}}"], timeout: 1min}
               parts: {type: cluster, endpoints: ["{{Connection[1]}}"], store: p, timeout: 1min}
+              all: {type: cache, of: parts}
               hot: {type: cache, of: eu, prefix: orders/}
-              old: {type: sqlite, path: old.db, table: t, keyColumn: k, valueColumn: v, timeout: 1min}
+              old: {type: sqlite, path: old.db, table: t, keyColumn: k, valueColumn: {file: column}, timeout: 1min}
               gone: {type: sqlite, path: gone.db, table: t, keyColumn: k, breakDuration: 10min}
             mounts:
               - {prefix: o/eu/, sources: [hot, eu], sourcePrefix: orders/}
               - {prefix: o/old/, sources: [old]}
+              - {prefix: p/, sources: [all, parts]}
               - {prefix: z/, sources: [gone], required: false}
             """);
+        await File.WriteAllTextAsync(PathOf("column"), "v");
         Connection = [];
         Process gateway = Start("gateway", "--config", PathOf("gateway.yaml"));
         Assert.Matches(
@@ -57,15 +62,45 @@ public sealed class GatewayCommandTests : ToolTestBase
         using ReplicationClient client = Connect();
         RangeQuery small = new(KeyRange.Prefix("o/")) { Limit = 1 };
         Assert.Equal(3, await client.KeyValueStore("kv").EnumerateAsync(small).CountAsync());
-        string warnings = "";
-        while (!warnings.Contains("Source parts: Its store is partitioned", StringComparison.Ordinal))
-        {
-            warnings += await gateway.StandardError.ReadLineAsync().WaitAsync(TimeSpan.FromMinutes(1))
-                ?? throw new EndOfStreamException(warnings);
-        }
+
+        // A partitioned store is one source, with a cache too, and an export takes more than one page.
+        PartitionedStore parts = await cluster.OpenPartitionedStoreAsync("p");
+        await Task.WhenAll(
+            Enumerable.Range(0, 1100).Select(i => parts.PutAsync(Encoding.UTF8.GetBytes($"{i}"), default).AsTask()));
+        ProgramResult export = await RunAsync("export", "--prefix", "p/");
+        Assert.Equal((0, 1102), (export.ExitCode, Lines(export.Output).Length));
+        Assert.Contains("does not report expiry", export.Error);
+        await Wait.UntilAsync("the cache serves", async () => await client.Gateway("kv").ReadRangeAsync(
+                new(KeyRange.Prefix("p/")) { CountOnly = true }, ReadConsistency.Parse("bounded:1min"))
+            is { Result: { Count: 1100, Staleness.Ticks: > 0 }, Coverage: [{ Source: "all" }, ..] });
+
+        await cluster.KeyValueStore("kv").CommitAsync(
+            new KeyValueTransaction().Then(TxnOperation.Put("orders/3", "held", ttl: TimeSpan.FromHours(1))));
+        Assert.Contains("--ignore-expiry", (await RunAsync("export", "--prefix", "o/")).Error);
+        Assert.Equal(6, Lines(await SucceedAsync("export", "--prefix", "o/", "--ignore-expiry")).Length);
+        Assert.Contains("This server is a gateway", (await RunAsync("store", "create", "x")).Error);
+
+        // A reload applies a changed secret, and neither a bad file nor a key that needs a restart changes anything.
+        string warnings = "", valid = await File.ReadAllTextAsync(PathOf("gateway.yaml"));
+        await ReloadAsync("gateway.yaml", valid.Replace("[old]", "[new]"), "unknown source 'new'");
+        await ReloadAsync("gateway.yaml", valid + "\nstore: other", "'store' needs a restart");
+        Assert.Equal("archived", await SucceedAsync("get", "o/old/x"));
+        await ReloadAsync("gateway.yaml", valid.Replace("o/old/", "o/new/"), "Reloaded");
+        await ReloadAsync("column", "k", "Reloaded");
+        Assert.Equal("x", await SucceedAsync("get", "o/new/x"));
 
         PosixSignals.Send(gateway.Id, PosixSignals.Terminate);
         Assert.Equal(0, await ExitCodeAsync(gateway));
         Assert.Contains("Source old: Every get reads all", warnings + await gateway.StandardError.ReadToEndAsync());
+
+        async Task ReloadAsync(string file, string text, string awaited)
+        {
+            await File.WriteAllTextAsync(PathOf(file), text);
+            for (string line = ""; !line.Contains(awaited, StringComparison.Ordinal); warnings += line)
+            {
+                line = await gateway.StandardError.ReadLineAsync().WaitAsync(TimeSpan.FromMinutes(1))
+                    ?? throw new EndOfStreamException(warnings);
+            }
+        }
     });
 }
