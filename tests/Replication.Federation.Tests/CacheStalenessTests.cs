@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Kv;
@@ -6,6 +7,7 @@ using static Replication.Federation.Tests.FakeSource;
 namespace Replication.Federation.Tests;
 
 /// <summary>A cache's staleness bound, against a real store whose watch or reads can be cut.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "xUnit calls DisposeAsync.")]
 public sealed class CacheStalenessTests : IAsyncLifetime
 {
     private static readonly ReadConsistency Bound = ReadConsistency.Parse("bounded:2s");
@@ -138,9 +140,9 @@ public sealed class CacheStalenessTests : IAsyncLifetime
     {
         private int _reads;
 
-        public required IKeyValueHistory Store { get; set; }
+        public required LocalStore Store { get; set; }
 
-        public IKeyValueHistory? Watched { get; private set; }
+        public LocalStore? Watched { get; private set; }
 
         public bool HoldsChanges { get; set; }
 

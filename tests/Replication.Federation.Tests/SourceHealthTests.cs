@@ -8,7 +8,7 @@ using static Replication.Federation.Tests.FakeSource;
 namespace Replication.Federation.Tests;
 
 /// <summary>What counts against a source, and what callers and the log learn of it, on a fake clock.</summary>
-public sealed class SourceHealthTests
+public sealed class SourceHealthTests : IDisposable
 {
     private static readonly FederatedReadOptions AllowAny = new(Partial: PartialResults.AllowAny);
 
@@ -16,6 +16,8 @@ public sealed class SourceHealthTests
     private readonly Warnings _log = new();
     private readonly FakeSource _far = new("k");
     private FakeSource _near = new("k");
+
+    public void Dispose() => _log.Dispose();
 
     [Theory]
     [InlineData(null, "eventual", "near")]
