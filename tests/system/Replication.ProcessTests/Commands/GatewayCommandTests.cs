@@ -71,7 +71,7 @@ public sealed class GatewayCommandTests : ToolTestBase
         Assert.Equal((0, 1102), (export.ExitCode, Lines(export.Output).Length));
         Assert.Contains("does not report expiry", export.Error);
         await Wait.UntilAsync("the cache serves", async () => await client.Gateway("kv").ReadRangeAsync(
-                new(KeyRange.Prefix("p/")) { CountOnly = true }, ReadConsistency.Parse("bounded:1min"))
+                new(KeyRange.Prefix("p/")) { CountOnly = true }, ReadConsistency.Parse("bounded:60s"))
             is { Result: { Count: 1100, Staleness.Ticks: > 0 }, Coverage: [{ Source: "all" }, ..] });
 
         await cluster.KeyValueStore("kv").CommitAsync(
