@@ -113,7 +113,7 @@ public sealed class RegistrationTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("KeyColumn", "KeyColum", "'Federation:Sources:shop:KeyColum' is unknown")]
+    [InlineData("KeyColumn", "KeyColum", "'KeyColum'")]
     [InlineData("1min", "soon", "'Federation:Sources:main:Timeout' is invalid")]
     [InlineData("sqlite", "oracle", "cache, sqlite, or add it with AddSourceType")]
     [InlineData("\"kv\"", "\"other\"", "'other' is not registered")]

@@ -12,8 +12,8 @@ internal sealed class FederatedStore(FederatedReader reader, Principal? principa
         FederatedValue value =
             await reader.GetAsync(key, new(consistency, Principal: principal), cancellationToken).ConfigureAwait(false);
 
-        // Given a revision, a collection would ask for further keys at that revision, even from another source.
-        return value.Result with { Position = default };
+        // Given a node, a collection would ask for further keys at this revision, even from another source.
+        return value.Result with { Node = default };
     }
 
     public override async ValueTask<KeyValuePage> ReadRangeAsync(

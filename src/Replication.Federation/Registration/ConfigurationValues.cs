@@ -56,8 +56,17 @@ internal static class ConfigurationValues
     public static TOptions Bind<[DynamicallyAccessedMembers(Bound)] TOptions>(
         this IConfigurationSection section, string[] otherKeys)
     {
-        section.Only(
-            [.. otherKeys, .. typeof(TOptions).GetProperties().Where(each => each.CanWrite).Select(each => each.Name)]);
-        return section.Get<TOptions>()!;
+        IConfiguration own = new ConfigurationBuilder().AddInMemoryCollection(
+            section.AsEnumerable(makePathsRelative: true)
+                .ExceptBy(otherKeys, pair => pair.Key, StringComparer.OrdinalIgnoreCase)).Build();
+        try
+        {
+            return own.Get<TOptions>(binder => binder.ErrorOnUnknownConfiguration = true)
+                ?? throw new FormatException("the source has no settings");
+        }
+        catch (InvalidOperationException error)
+        {
+            throw new FormatException(error.Message, error);
+        }
     }
 }

@@ -68,7 +68,7 @@ internal sealed class CollectionReader(CollectionView view)
         for (int attempt = 1; ; attempt++)
         {
             ItemRead first = await ItemRead.ReadAsync(partition, keys[0], default, token).ConfigureAwait(false);
-            ReadConsistency level = first.Position.Revision > 0 ? first.Snapshot : default;
+            ReadConsistency level = first.SharesPosition && first.Position.Revision > 0 ? first.Snapshot : default;
             try
             {
                 ItemRead[] rest = await PartitionCalls.EachAsync<byte[], ItemRead>(

@@ -29,6 +29,10 @@ internal sealed record ItemRead(
 {
     public ReadFacts Facts => new(Level, Staleness, SessionToken.At(Position));
 
+    /// <summary>Gets whether other keys share the position. Behind a gateway, which has no node id, they may be in
+    /// other sources or partitions.</summary>
+    public bool SharesPosition { get; init; }
+
     /// <summary>Gets the level that reads other keys in the same state.</summary>
     public ReadConsistency Snapshot => ReadConsistency.Snapshot(Position.Revision, Position.HistoryId);
 
@@ -44,12 +48,18 @@ internal sealed record ItemRead(
         if (read.LeaseId == 0)
         {
             KeyValueItem item = new() { Key = key, Value = read.Value, ModRevision = read.ModRevision };
-            return new(key, read.Found ? item : null, read.Position, read.Level, read.Staleness);
+            return new(key, read.Found ? item : null, read.Position, read.Level, read.Staleness)
+            {
+                SharesPosition = read.Node != default,
+            };
         }
 
         // Only a range read has deadlines. It cannot come first, because it takes a denied key for an absent one.
         RangeQuery query = new(KeyRange.Key(key)) { WithDeadlines = true };
         KeyValuePage page = await store.ReadRangeAsync(query, level, token).ConfigureAwait(false);
-        return new(key, page.Items is [var found] ? found : null, page.Position, page.Level, page.Staleness);
+        return new(key, page.Items is [var found] ? found : null, page.Position, page.Level, page.Staleness)
+        {
+            SharesPosition = read.Node != default,
+        };
     }
 }

@@ -65,8 +65,12 @@ public sealed class GatewayCommandTests : ToolTestBase
 
         // A partitioned store is one source, with a cache too, and an export takes more than one page.
         PartitionedStore parts = await cluster.OpenPartitionedStoreAsync("p");
+        byte[] json = "{}"u8.ToArray();
         await Task.WhenAll(
-            Enumerable.Range(0, 1100).Select(i => parts.PutAsync(Encoding.UTF8.GetBytes($"{i}"), default).AsTask()));
+            Enumerable.Range(0, 1100).Select(i => parts.PutAsync(Encoding.UTF8.GetBytes($"{i}"), json).AsTask()));
+        JsonCollection<JsonObject> items = new(client.KeyValueStore("kv"), "p/");
+        string[] ids = [.. Enumerable.Range(1080, 20).Select(i => $"{i}")];
+        Assert.Equal(20, (await items.GetManyAsync(ids)).Items.Count);
         ProgramResult export = await RunAsync("export", "--prefix", "p/");
         Assert.Equal((0, 1102), (export.ExitCode, Lines(export.Output).Length));
         Assert.Contains("does not report expiry", export.Error);
