@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Hosting;
+using Recipes.Packages;
 using Recipes.Programs;
 using Replication.Grpc;
 
@@ -68,6 +69,17 @@ public sealed class ManualProgramTests : Applications
             "environment=Development", $"contentRoot={Root.Path}", $"Replication:DataDirectory={directory}",
             "Logging:LogLevel:Default=None", "hostBuilder:reloadConfigOnChange=false",
         ];
+    }
+
+    [Fact]
+    public async Task The_programs_of_the_packages_work()
+    {
+        Assert.Equal("Leader, committed up to 2", RaftProgram.Run());
+        Assert.Equal("tea", await InMemoryProgram.RunAsync(
+            [$"contentRoot={Root.Path}", "Logging:LogLevel:Default=None", "hostBuilder:reloadConfigOnChange=false"]));
+        string? order = await PolicyProgram.RunAsync([await StartSiteAsync(1)]);
+        Assert.Contains("tea", order, StringComparison.Ordinal);
+        Assert.DoesNotContain("4111", order, StringComparison.Ordinal);
     }
 
     private async Task<string> StartSiteAsync(int site)

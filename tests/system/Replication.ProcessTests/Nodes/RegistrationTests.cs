@@ -46,8 +46,12 @@ public class RegistrationTests
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         builder.Configuration["Grpc:Listen"] = address.ToString();
         builder.Services.Configure<GrpcTransportOptions>(builder.Configuration.GetSection("Grpc"));
+
+        // snippet: register
         builder.Services.AddReplication(options => (options.ClusterId, options.NodeId) = (cluster, new NodeId(1)))
             .UseFaster(path).UseGrpc().AddKeyValueStore("orders");
+        // end
+
         using IHost application = builder.Build();
         await application.StartAsync();
         ReplicationClientOptions options = new();

@@ -1,6 +1,7 @@
 using System.IO.Compression;
 using Replication.Backup;
 using Replication.Backup.S3;
+using Replication.Grpc;
 
 namespace Replication.SystemTests.Backup;
 
@@ -33,6 +34,26 @@ public sealed class S3StorageTests : BackupToolTest
         aws.Faults.Enqueue(S3Fault.LoseReply);
         await bucket.CreateAsync("interrupted", content, stop.Token);
         Assert.True(stop.IsCancellationRequested);
+    }
+
+    [Fact]
+    public async Task The_example_of_the_package_takes_a_backup()
+    {
+        Environment.SetEnvironmentVariable("AWS_EC2_METADATA_DISABLED", "true");
+        await using MockAws aws = await MockAws.StartAsync();
+        S3BackupOptions options = new() { Endpoint = new(aws.Url), AccessKeyId = "id", SecretAccessKey = "secret" };
+        await RunAsync($"init {Node(4)}");
+        await RunNodeAsync(4);
+        using ReplicationClient client = Connect(4);
+        await client.KeyValueStore("kv").PutStringAsync("42", "tea");
+
+        // snippet: backup
+        using S3BackupStorage storage = new("s3://bucket/orders", options);
+        BackupInfo backup = await client.BackupAsync(storage);
+        // end
+
+        Assert.Equal(1, backup.Number);
+        Assert.NotEmpty(await storage.ListAsync());
     }
 
     [Fact]
