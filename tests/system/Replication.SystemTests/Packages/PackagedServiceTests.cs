@@ -99,6 +99,7 @@ public sealed class PackagedServiceTests : IDisposable
         Assert.Matches("Raft|Replication", metadata["description"]);
         Assert.Contains("raft", metadata["tags"]);
         Assert.True(package.GetEntry(metadata["readme"])?.Length > 100, $"{name} has no README.");
+        Assert.True(package.GetEntry(metadata["icon"])?.Length > 100, $"{name} has no icon.");
 
         XElement[] siblings = [.. root.Descendants(root.Name.Namespace + "dependency")
             .Where(dependency => dependency.Attribute("id")!.Value.Split('.')[0] == "Replication")];
