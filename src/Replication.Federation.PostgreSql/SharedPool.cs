@@ -4,8 +4,8 @@ using Replication.Federation.Databases;
 
 namespace Replication.Federation.PostgreSql;
 
-/// <summary>The connections of all sources in the process that have the same connection settings. Thread-safe.
-/// </summary>
+/// <summary>The connections of all sources in the process that have the same connection settings or data source.
+/// Thread-safe.</summary>
 /// <remarks>Sizes are fixed at the first read, when the other sources of a federation are known.</remarks>
 internal sealed class SharedPool
 {
@@ -17,57 +17,80 @@ internal sealed class SharedPool
     private const int MaxShares = 4;
 
     private static readonly Lock Registry = new();
-    private static readonly Dictionary<string, SharedPool> Pools = [];
+    private static readonly Dictionary<object, SharedPool> Pools = [];
 
-    private readonly string _key;
+    private readonly object _key;
     private readonly NpgsqlConnectionStringBuilder _settings;
     private readonly bool _hasSize;
-    private (NpgsqlDataSource Connections, ReadSlots Slots)? _open;
-    private int _sources;
+    private (ConnectionPool Connections, ReadSlots Slots, int Size)? _open;
+    private int _members, _sources;
 
-    private SharedPool(string key, NpgsqlConnectionStringBuilder settings, bool hasSize) =>
+    private SharedPool(object key, NpgsqlConnectionStringBuilder settings, bool hasSize) =>
         (_key, _settings, _hasSize) = (key, settings, hasSize);
 
-    /// <summary>Adds a source, which must call <see cref="LeaveAsync"/> once. It opens no connection.</summary>
-    public static SharedPool Join(string connectionString)
+    /// <summary>Describes the pool of a connection string, for <see cref="Join"/>.</summary>
+    /// <exception cref="ArgumentException">The string is invalid.</exception>
+    public static SharedPool For(string connectionString, string option)
     {
-        // Only a data source validates the combination of settings.
-        NpgsqlDataSource.Create(connectionString).Dispose();
-        NpgsqlConnectionStringBuilder settings = new(connectionString);
+        NpgsqlConnectionStringBuilder settings;
+        try
+        {
+            // Only a data source validates the combination of settings.
+            NpgsqlDataSource.Create(connectionString).Dispose();
+            settings = new(connectionString);
+        }
+        catch (Exception e) when (e is ArgumentException or NotSupportedException)
+        {
+            // Npgsql's message can quote the password.
+            throw new ArgumentException($"{option} is not a valid Npgsql connection string. "
+                + "Use the form 'Host=HOST;Database=NAME;Username=USER;Password=PASSWORD', not a URL.");
+        }
 
         // Npgsql's builder resolves synonyms, but cannot tell a default from a value that was given.
         DbConnectionStringBuilder given = new() { ConnectionString = settings.ConnectionString };
         string key = string.Join(
             '\0', given.Keys.Cast<string>().Order(StringComparer.Ordinal).Select(name => $"{name}={given[name]}"));
+
+        // Reads leave no state in a session, and Npgsql cannot cancel a query until its reset has been answered.
+        settings.NoResetOnClose |= !given.ContainsKey("No Reset On Close");
+        return new(key, settings, given.ContainsKey("Maximum Pool Size"));
+    }
+
+    /// <summary>Describes the pool of an application's data source, for <see cref="Join"/>.</summary>
+    public static SharedPool For(NpgsqlDataSource dataSource) =>
+        new(dataSource, new(dataSource.ConnectionString), hasSize: true);
+
+    /// <summary>Joins an equal pool or registers this one. It opens no connection.</summary>
+    /// <param name="isSampler">Whether the member only samples positions, and so reduces no source's share.</param>
+    public Member Join(bool isSampler)
+    {
         lock (Registry)
         {
-            if (!Pools.TryGetValue(key, out SharedPool? pool))
-            {
-                Pools[key] = pool = new(key, settings, given.ContainsKey("Maximum Pool Size"));
-            }
-
-            pool._sources++;
-            return pool;
+            SharedPool pool = Pools.TryAdd(_key, this) ? this : Pools[_key];
+            pool._members++;
+            pool._sources += isSampler ? 0 : 1;
+            return new(pool, isSampler);
         }
     }
 
     /// <summary>Gives a source its share, so that reads of a locked table cannot occupy the whole pool.</summary>
-    public (NpgsqlDataSource Connections, ReadSlots Slots) TakeShare()
+    private (ConnectionPool Connections, ReadSlots Slots) TakeShare(bool isSampler)
     {
         lock (Registry)
         {
-            ObjectDisposedException.ThrowIf(_sources == 0, this);
-            var (connections, all) = _open ??= Open();
-            int share = _settings.MaxPoolSize / Math.Min(_sources, MaxShares);
+            ObjectDisposedException.ThrowIf(_members == 0, typeof(PostgreSqlSource));
+            var (connections, all, size) = _open ??= Open();
+            int share = isSampler ? 0 : size / Math.Clamp(_sources, 1, MaxShares);
             return (connections, new(Math.Max(share, MinConnections), all));
         }
     }
 
-    public ValueTask LeaveAsync()
+    private ValueTask LeaveAsync(bool isSampler)
     {
         lock (Registry)
         {
-            if (--_sources > 0)
+            _sources -= isSampler ? 0 : 1;
+            if (--_members > 0)
             {
                 return default;
             }
@@ -78,8 +101,15 @@ internal sealed class SharedPool
         return _open is { } open ? open.Connections.DisposeAsync() : default;
     }
 
-    private (NpgsqlDataSource, ReadSlots) Open()
+    private (ConnectionPool, ReadSlots, int) Open()
     {
+        if (_key is NpgsqlDataSource dataSource)
+        {
+            // The application keeps half of its connections.
+            int half = Math.Max(_settings.MaxPoolSize / 2, 1);
+            return (new(dataSource), new(half), half);
+        }
+
         if (!_hasSize)
         {
             int pools = Pools.Values.Count(other => other._settings.Port == _settings.Port
@@ -89,6 +119,29 @@ internal sealed class SharedPool
         }
 
         _settings.ApplicationName ??= Environment.GetEnvironmentVariable("PGAPPNAME") ?? "replication-federation";
-        return (NpgsqlDataSource.Create(_settings.ConnectionString), new(Math.Max(_settings.MaxPoolSize, 1)));
+        int size = Math.Max(_settings.MaxPoolSize, 1);
+        return (new(_settings), new(size), size);
+    }
+
+    /// <summary>One user's share of the pool. Thread-safe.</summary>
+    internal sealed class Member(SharedPool pool, bool isSampler) : IAsyncDisposable
+    {
+        private readonly Lazy<(ConnectionPool Connections, ReadSlots Slots)> _share =
+            new(() => pool.TakeShare(isSampler));
+
+        private bool _isDisposed;
+
+        /// <inheritdoc cref="ConnectionPool.RunAsync"/>
+        public ValueTask<T> RunAsync<T>(bool isScan, ConnectionWork<T> work, CancellationToken token)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, typeof(PostgreSqlSource));
+            return _share.Value.Connections.RunAsync(_share.Value.Slots, isScan, work, token);
+        }
+
+        /// <inheritdoc cref="ConnectionPool.SearchForPrimary"/>
+        public void SearchForPrimary() => _share.Value.Connections.SearchForPrimary();
+
+        public ValueTask DisposeAsync() =>
+            Interlocked.Exchange(ref _isDisposed, true) ? default : pool.LeaveAsync(isSampler);
     }
 }

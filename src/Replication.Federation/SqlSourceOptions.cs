@@ -24,8 +24,8 @@ public enum SqlKeyType
     /// <summary>The text in UTF-8.</summary>
     Text,
 
-    /// <summary>A signed integer of up to 64 bits, in decimal without padding. <c>10</c> sorts before <c>9</c>.
-    /// </summary>
+    /// <summary>A signed integer, in decimal without padding. <c>10</c> sorts before <c>9</c>. It has up to 64 bits,
+    /// except in a <c>numeric</c> column of PostgreSQL, whose keys are spelled as the server prints them.</summary>
 #pragma warning disable CA1720 // The name of the SQL type.
     Integer,
 #pragma warning restore CA1720

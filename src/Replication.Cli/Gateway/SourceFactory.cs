@@ -97,7 +97,8 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
     {
         SourceType.Cache =>
             Cache(map.Only([.. Common.Except(["region"]), "of", "prefix", "maxBytes", "bypassOwnerPolicy"])),
-        SourceType.PostgreSql => PostgreSql(map.Only([.. Sql, "connectionString", "schema", "standby"])),
+        SourceType.PostgreSql =>
+            PostgreSql(map.Only([.. Sql, "connectionString", "schema", "standby", "primaryConnectionString"])),
         SourceType.Redis => Redis(map.Only(
         [
             .. Common, "connectionString", "keyPrefix", "index", "maxScanKeys", "replica", "primaryConnectionString",
@@ -154,6 +155,7 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
         {
             ConnectionString = values.Required(map, "connectionString"),
             Schema = values.Optional(map, "schema"),
+            PrimaryConnectionString = values.Optional(map, "primaryConnectionString"),
         };
         values.Set(map, "standby", text => options.Standby = SettingText.Flag(text));
         return new(WithTable(map, options));

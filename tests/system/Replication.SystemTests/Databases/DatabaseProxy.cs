@@ -11,6 +11,7 @@ internal sealed class DatabaseProxy : IAsyncDisposable
     private readonly Task _accepting;
     private volatile int _generation;
     private volatile bool _isSilent;
+    private volatile int _closedByClients;
 
     public DatabaseProxy(int target)
     {
@@ -36,6 +37,9 @@ internal sealed class DatabaseProxy : IAsyncDisposable
             Forget();
         }
     }
+
+    /// <summary>Gets how many of the dead connections their clients have closed.</summary>
+    public int ClosedByClients => _closedByClients;
 
     /// <summary>Drops all further bytes of the existing connections.</summary>
     public void Forget() => Interlocked.Increment(ref _generation);
@@ -73,7 +77,8 @@ internal sealed class DatabaseProxy : IAsyncDisposable
         await Task.WhenAny(requests, responses);
         if (IsDead())
         {
-            await requests;
+            await requests.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Interlocked.Increment(ref _closedByClients);
         }
 
         bool IsDead() => _isSilent || generation != _generation;

@@ -55,5 +55,11 @@ public abstract class DatabaseServer : IAsyncDisposable
         _directory.Dispose();
     }
 
+    protected Task StopAsync(int signal)
+    {
+        Signal(signal);
+        return Task.WhenAll(_process!.WaitForExitAsync(), _output);
+    }
+
     protected abstract Task<bool> IsReadyAsync();
 }

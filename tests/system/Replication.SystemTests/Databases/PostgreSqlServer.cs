@@ -17,12 +17,39 @@ public sealed class PostgreSqlServer : DatabaseServer, IAsyncLifetime
     public Task InitializeAsync() => CreateAsync(
         "initdb", "--auth=trust", "--encoding=UTF8", "--locale=C", "--locale-provider=icu", "--icu-locale=en-US");
 
-    public Task FollowAsync(PostgreSqlServer primary) => CreateAsync(
-        "pg_basebackup", "--host=127.0.0.1", $"--port={primary.Port}", "--checkpoint=fast", "--write-recovery-conf");
+    public Task FollowAsync(int primaryPort) => CreateAsync(
+        "pg_basebackup", "--host=127.0.0.1", $"--port={primaryPort}", "--checkpoint=fast", "--write-recovery-conf");
 
-    public async Task<object?> ExecuteAsync(string sql, string key = "", object? value = null)
+    /// <summary>Returns a connection string with default timeouts, for a host on each port.</summary>
+    public static string At(string user, params int[] ports) =>
+        $"Host={string.Join(',', ports.Select(port => $"127.0.0.1:{port}"))};Database=postgres;Username={user};"
+        + "GSS Encryption Mode=Disable;";
+
+    /// <summary>Starts a server whose table t has the key "a" with the value "old", for the user "reader".</summary>
+    public async Task StartWithTableAsync()
     {
-        await using NpgsqlConnection connection = new(ConnectionString);
+        await InitializeAsync();
+        await ExecuteAsync("""
+            CREATE TABLE t (k text COLLATE "C" PRIMARY KEY, v text); INSERT INTO t VALUES ('a', 'old');
+            CREATE ROLE reader LOGIN; GRANT SELECT ON t TO reader
+            """);
+    }
+
+    public async Task RequirePasswordAsync(string user, string password)
+    {
+        string rules = Path.Combine(Home, "pg_hba.conf");
+        await File.WriteAllTextAsync(
+            rules, $"host all {user} 127.0.0.1/32 scram-sha-256\n{await File.ReadAllTextAsync(rules)}");
+        await ExecuteAsync($"ALTER ROLE {user} PASSWORD '{password}'; SELECT pg_reload_conf()");
+    }
+
+    /// <summary>Shuts the server down in order, so that its standbys receive everything.</summary>
+    public Task StopAsync() => StopAsync(signal: 2);
+
+    public async Task<object?> ExecuteAsync(
+        string sql, string key = "", object? value = null, string database = "postgres")
+    {
+        await using NpgsqlConnection connection = new($"{ConnectionString};Database={database}");
         await connection.OpenAsync();
         await using NpgsqlCommand command = new(sql, connection);
         command.Parameters.AddWithValue("k", key);

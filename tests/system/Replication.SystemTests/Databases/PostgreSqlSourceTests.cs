@@ -119,7 +119,7 @@ public sealed class PostgreSqlSourceTests(PostgreSqlServer server)
         await SourceChecks.AssertCopyAsync(declared);
 
         await using PostgreSqlServer standby = new();
-        await standby.FollowAsync(server);
+        await standby.FollowAsync(server.Port);
         await using PostgreSqlSource detected = Source(options => options.ConnectionString = standby.ConnectionString);
         await SourceChecks.AssertCopyAsync(detected);
 
