@@ -21,6 +21,7 @@ public sealed class ProjectLayerTests
         ["Replication.AspNetCore"] = ["Replication.Faster", "Replication.Grpc"],
         ["Replication.Backup.S3"] = ["Replication"],
         ["Replication.Etcd"] = ["Replication.Grpc"],
+        ["Replication.Templates"] = [],
         ["Replication.Cli"] =
         [
             "Replication.Backup.S3", "Replication.Etcd", "Replication.Faster", "Replication.Grpc",

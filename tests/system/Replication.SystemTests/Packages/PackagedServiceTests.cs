@@ -103,7 +103,7 @@ public sealed class PackagedServiceTests : IDisposable
 
         XElement[] siblings = [.. root.Descendants(root.Name.Namespace + "dependency")
             .Where(dependency => dependency.Attribute("id")!.Value.Split('.')[0] == "Replication")];
-        Assert.Equal(name is "Replication.Raft" or "Replication.Cli", siblings.Length == 0);
+        Assert.Equal(name is "Replication.Raft" or "Replication.Cli" or "Replication.Templates", siblings.Length == 0);
         Assert.All(siblings, sibling => Assert.Equal($"[{_version}]", sibling.Attribute("version")!.Value));
     }
 
