@@ -11,7 +11,7 @@ namespace Replication.SystemTests.Databases;
 
 /// <summary>Fails PostgreSQL in the ways that a service meets, and reads through a reader with default settings.
 /// </summary>
-public sealed class PostgreSqlRecoveryTests(ITestOutputHelper output) : IAsyncLifetime
+public sealed class PostgreSqlRecoveryTests(ITestOutputHelper output) : IAsyncLifetime, IAsyncDisposable
 {
     // With these timeouts, the driver alone would wait for a silent server for longer than any test does.
     private const string Patient = "Timeout=1000;Command Timeout=1000;";
@@ -21,7 +21,9 @@ public sealed class PostgreSqlRecoveryTests(ITestOutputHelper output) : IAsyncLi
 
     public Task InitializeAsync() => _primary.StartWithTableAsync();
 
-    public async Task DisposeAsync()
+    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
+
+    public async ValueTask DisposeAsync()
     {
         await _standby.DisposeAsync();
         await _primary.DisposeAsync();
@@ -71,15 +73,20 @@ public sealed class PostgreSqlRecoveryTests(ITestOutputHelper output) : IAsyncLi
         await RecoverAsync(reader, "first host");
     }
 
-    [Fact]
+    [Theory]
+    [InlineData(false, "")]
+    [InlineData(true, "")]
+    [InlineData(true, "Timeout=1")]
     [Trait("Size", "Full")]
-    public async Task The_hosts_of_an_applications_data_source_fail_over()
+    public async Task The_hosts_of_an_applications_data_source_fail_over(bool isSilent, string settings)
     {
         await _standby.FollowAsync(_primary.Port);
+        await using DatabaseProxy first = new(_primary.Port);
         await using NpgsqlMultiHostDataSource hosts =
-            new NpgsqlDataSourceBuilder(At(_primary.Port, _standby.Port)).BuildMultiHost();
+            new NpgsqlDataSourceBuilder(At(first.Port, _standby.Port) + settings).BuildMultiHost();
         await using FederatedReader reader =
             await ReadAsync(new(hosts.WithTargetSession(TargetSessionAttributes.Primary), Options("")));
+        first.IsSilent = isSilent;
         await _primary.StopAsync();
         await FailAsync(reader, 2);
         await _standby.ExecuteAsync("SELECT pg_promote()");
@@ -215,8 +222,8 @@ public sealed class PostgreSqlRecoveryTests(ITestOutputHelper output) : IAsyncLi
         await using DatabaseProxy proxy = new(_primary.Port);
         await using NpgsqlDataSource own = NpgsqlDataSource.Create(At(proxy.Port) + Patient);
         PostgreSqlSource source = isBorrowed ? new(own, Options("")) : new(Options(At(proxy.Port) + Patient));
-        await FillPoolAsync(source);
         await using FederatedReader reader = await ReadAsync(source);
+        await FillPoolAsync(source);
         proxy.Forget();
         await FailAsync(reader, 1);
 

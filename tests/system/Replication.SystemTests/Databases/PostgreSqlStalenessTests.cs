@@ -1,11 +1,10 @@
 using System.Diagnostics;
-using Replication.Errors;
 using Replication.Federation.PostgreSql;
 using Replication.Kv;
 
 namespace Replication.SystemTests.Databases;
 
-public sealed class PostgreSqlStalenessTests : IAsyncLifetime
+public sealed class PostgreSqlStalenessTests : IAsyncLifetime, IAsyncDisposable
 {
     private static readonly ReadConsistency Loose = ReadConsistency.Parse("bounded:10m");
     private static readonly ReadConsistency Tight = ReadConsistency.Parse("bounded:1s");
@@ -18,7 +17,9 @@ public sealed class PostgreSqlStalenessTests : IAsyncLifetime
         await _primary.ExecuteAsync("GRANT pg_read_all_stats TO reader");
     }
 
-    public async Task DisposeAsync()
+    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
+
+    public async ValueTask DisposeAsync()
     {
         await _standby.DisposeAsync();
         await _primary.DisposeAsync();
