@@ -47,6 +47,7 @@ internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet e
             AllowEncryptedSource = request.AllowsEncryptedSource,
             RecordsLayout = request.RecordsLayout,
             StateOnly = request.IsStateOnly,
+            OmitHistory = request.OmitsHistory,
             PreviousLog = request.PreviousLog is not { } log ? null : new()
             {
                 HistoryId = log.HistoryId,

@@ -45,8 +45,8 @@ internal sealed record HelpTopic(string Title, string[] Common, string[] Rare)
         new("Monitoring", ["http", "log-level"], []),
         new("Backups", ["backup-to", "backup-interval", "backup-keep"],
         [
-            "backup-full-interval", "backup-offset", "backup-groups", "backup-compress", "backup-s3-endpoint",
-            "backup-s3-region", "backup-s3-single-writer",
+            "backup-full-interval", "backup-offset", "backup-groups", "backup-compress", "backup-omit-history",
+            "backup-s3-endpoint", "backup-s3-region", "backup-s3-single-writer",
         ]),
         new("Standby cluster", ["standby-clusters", "standby-primary", "standby-arbiter"],
         [

@@ -23,6 +23,8 @@ internal static class BackupSettings
         new("BackupGroups", "NAMES", "groups to back up, comma-separated (default: all)",
             (s, t) => s.Host.Backup.Groups = string.Join(',', Names(t))),
         new("BackupCompress", "BOOL", "compress scheduled backups (true)", (s, t) => s.Host.Backup.Compress = Flag(t)),
+        new("BackupOmitHistory", "BOOL", "leave the stores' history out of full backups (false)",
+            (s, t) => s.Host.Backup.OmitHistory = Flag(t)),
         new("BackupS3Endpoint", "URL", "an S3-compatible service (default: AWS_ENDPOINT_URL, or Amazon S3)",
             (s, t) => s.BackupS3Endpoint = t),
         new("BackupS3Region", "NAME", "the bucket's region (default: AWS_REGION)", (s, t) => s.BackupS3Region = t),

@@ -56,6 +56,7 @@ public static class BackupArchive
             MayDrop = _ => options.DropMissingGroups,
             DropLineage = options.DropLineage,
             SeparatesKeys = !options.DropOtherKeys,
+            DropHistory = options.DropHistory,
         };
         return inventory.Location.LastNumber == 0
             ? throw new BackupException(BackupError.Invalid, $"There is no backup in '{storage}'. Check the location.")

@@ -23,6 +23,9 @@ public sealed record BackupInfo(int Number, DateTimeOffset CreatedAt, IReadOnlyL
     /// <summary>Gets whether it was taken with compression.</summary>
     public bool IsCompressed { get; init; }
 
+    /// <summary>Gets whether it, or a backup that it builds on, left out the history of a store.</summary>
+    public bool OmitsHistory { get; init; }
+
     /// <summary>Gets its lineage: 0 for the location's first cluster and its successors by failover or recovery, and
     /// for a restored cluster the number of its first backup.</summary>
     public int Lineage { get; init; }
@@ -60,6 +63,13 @@ public enum BackupVerification
 public sealed record GroupBackupInfo(
     string Name, GroupKind Kind, StorePosition Position, bool IsIncremental, bool IsHistoryHeld, long Bytes)
 {
+    /// <summary>Gets the earliest time to which this backup restores a store with all its partitions. It is null for
+    /// groups without revisions, and for backups of release 0.2.</summary>
+    public HybridTimestamp? EarliestTimestamp { get; init; }
+
+    /// <summary>Gets whether the full copy of the store, or of one of its partitions, left out the history.</summary>
+    public bool OmitsHistory { get; init; }
+
     /// <summary>Gets the number of replicas of a placed store or log; null for other groups.</summary>
     public int? Replicas { get; init; }
 

@@ -18,6 +18,11 @@ public sealed class BackupOptions
     /// days. The default is 8 days. A store holds it for at most a day until it is upgraded to release 0.3.</summary>
     public TimeSpan HoldDuration { get; set; } = TimeSpan.FromDays(8);
 
+    /// <summary>Gets or sets whether stores that are copied in full leave out their retained history. They then cannot
+    /// be restored to a point before their last change, and only release 0.5 or later reads the backup. The default is
+    /// false.</summary>
+    public bool OmitHistory { get; set; }
+
     /// <summary>Gets the cluster whose schedule takes the backup.</summary>
     internal Guid? ScheduledBy { get; init; }
 

@@ -31,6 +31,10 @@ public sealed class BackupScheduleOptions
     /// <summary>Gets or sets whether backups are compressed. The default is true.</summary>
     public bool Compress { get; set; } = true;
 
+    /// <summary>Gets or sets whether full backups leave out the stores' history; see
+    /// <see cref="BackupOptions.OmitHistory"/>. The default is false.</summary>
+    public bool OmitHistory { get; set; }
+
     internal bool IsEnabled => !string.IsNullOrWhiteSpace(To);
 
     internal bool IsDirectory => IsEnabled && _open is null

@@ -14,6 +14,10 @@ public sealed class PruneOptions
     /// false: the rules apply to each such key separately, because one may have been used by mistake.</summary>
     public bool DropOtherKeys { get; set; }
 
+    /// <summary>Gets or sets whether backups without history may displace those that have it. The default is false:
+    /// the rules also apply to the latter alone, and the last of them stays.</summary>
+    public bool DropHistory { get; set; }
+
     /// <summary>Gets or sets a lineage whose backups are deleted whatever the rules, such as that of a trial restore.
     /// It must be neither the owner nor the source of a default restore. The default is none.</summary>
     public int? DropLineage { get; set; }

@@ -132,8 +132,8 @@ public sealed class BackupFailureTests : BackupTestBase
         await Assert.ThrowsAsync<DataDirectoryException>(() => RestoreToAsync(disk, new() { Backup = 1 }));
         Assert.Equal("b", await (await StartAsync(disk)).KeyValueStore("kv").GetStringAsync("k"));
 
-        await File.WriteAllTextAsync(manifest, """{"format":4}""");
-        await FailsAsync(BackupError.Invalid, "has format 4", BackupArchive.VerifyAsync(Location));
+        await File.WriteAllTextAsync(manifest, """{"format":5}""");
+        await FailsAsync(BackupError.Invalid, "has format 5", BackupArchive.VerifyAsync(Location));
     }
 
     [Fact]

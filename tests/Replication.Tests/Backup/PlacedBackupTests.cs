@@ -55,6 +55,27 @@ public sealed class PlacedBackupTests
     }
 
     [Fact]
+    public async Task Without_history_a_store_reaches_back_to_the_last_change_of_any_partition()
+    {
+        await using TestCluster cluster = await PlacedCluster.StartAsync(2);
+        await cluster.CreatePlacedAsync("items", 1, 4);
+        BackupOptions items = new() { Groups = ["items"], OmitHistory = true, Incremental = true };
+        await FillAsync(cluster.Node(1), "old");
+        await FillAsync(cluster.Node(1), "full");
+        await Task.Delay(50);
+        GroupBackupInfo full = (await BackUpAsync(cluster.Node(1), items)).Groups[0];
+        await FillAsync(cluster.Node(1), "new");
+        BackupInfo increment = await BackUpAsync(cluster.Node(2), items);
+
+        Assert.Equal((true, 0), (increment.OmitsHistory, increment.Warnings.Count));
+        Assert.Equal(full.EarliestTimestamp, increment.Groups[0].EarliestTimestamp);
+        long earliest = full.EarliestTimestamp!.Value.Value;
+        await using TestCluster restored = await RestoreAsync(new() { Timestamp = new(earliest) });
+        await AssertFilledAsync(restored.Node(1), "full");
+        await FailsAsync("omits earlier history", RestoreAsync(new() { Timestamp = new(earliest - 1) }));
+    }
+
+    [Fact]
     public async Task A_store_is_selected_and_rolled_back_as_a_whole()
     {
         await using TestCluster cluster = await PlacedCluster.StartAsync(1);

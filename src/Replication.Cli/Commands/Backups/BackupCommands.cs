@@ -11,6 +11,7 @@ using Replication.Grpc;
 using Replication.Grpc.Api;
 using Replication.Grpc.Surveys;
 using Replication.Kv;
+using Replication.Kv.Shell;
 using Replication.Parsing;
 using Replication.Primitives;
 using Replication.Storage.Files;
@@ -30,6 +31,9 @@ internal static class BackupCommands
         CommandLine.Flag("--incremental", "copy only the changes of stores and logs since the newest backup");
 
     private static readonly Option<bool> Compress = CommandLine.Flag("--compress", "compress the backup");
+
+    private static readonly Option<bool> OmitHistory =
+        CommandLine.Flag("--omit-history", "leave out the stores' history, which a restore to an earlier time needs");
 
     private static readonly Option<bool> AllowPlainText =
         CommandLine.Flag("--allow-plain-text", "back up an encrypted cluster without --encryption-key");
@@ -81,7 +85,7 @@ internal static class BackupCommands
             "this node's id and address; with --dry-run or --plan, those of all members";
         restore.With(DryRun, Plan).WithSettings("Policy").Options[^1].Description =
             "apply this policy's residency rules to the members' regions";
-        AddKey(create.With(Compress, AllowPlainText), "encrypt the backup with this key file");
+        AddKey(create.With(Compress, OmitHistory, AllowPlainText), "encrypt the backup with this key file");
         AddKey(verify.WithConfig(), "also authenticate and decrypt the backups with this key file");
         AddKey(restore.With(PlainDirectory), "open the backup and encrypt the data directory with this key file");
         foreach (Command command in new[] { create, restore })
@@ -113,7 +117,7 @@ internal static class BackupCommands
         BackupOptions options = new() { Groups = GroupsOf(parsed), Incremental = parsed.GetValue(Incremental) };
         options.HoldDuration = parsed.GetValue(Hold) ?? options.HoldDuration;
         (options.Compress, options.AllowPlainText) = (parsed.GetValue(Compress), parsed.GetValue(AllowPlainText));
-        options.TakeOver = parsed.GetValue(TakeOver);
+        (options.TakeOver, options.OmitHistory) = (parsed.GetValue(TakeOver), parsed.GetValue(OmitHistory));
         options.KeyWrapper = context.Settings.Host.Keys;
         await context.GetGroupsAsync();
         Warn(PrivateFiles.FindExposure(parsed.GetValue(To)) is { } exposure ? [exposure] : []);
@@ -332,6 +336,12 @@ internal static class BackupCommands
             row["verified"] = backup.Verification == BackupVerification.Authenticated ? "authenticated" : "checksums";
         }
 
+        row["earliest"] = group.EarliestTimestamp?.ToUtcText();
+        if (group.OmitsHistory)
+        {
+            row["history"] = "omitted";
+        }
+
         return WithLayout(row, group.Replicas, group.Partitions.Count);
     }
 
@@ -361,9 +371,7 @@ internal static class BackupCommands
         ["kind"] = kind switch { GroupKind.KeyValueStore => "store", GroupKind.ReplicatedLog => "log", _ => "machine" },
         ["revision"] = position.HistoryId == 0 ? null : position.Revision,
         ["epoch"] = position.HistoryId == 0 ? null : position.Epoch,
-        ["time"] = position.Timestamp == default ? null : DateTimeOffset
-            .FromUnixTimeMilliseconds(position.Timestamp.UnixMilliseconds)
-            .ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture),
+        ["time"] = position.Timestamp == default ? null : position.Timestamp.ToUtcText(),
     };
 
     public static void PrintRows(ParseResult parsed, JsonObject[] rows)

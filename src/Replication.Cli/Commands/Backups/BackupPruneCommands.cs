@@ -26,6 +26,9 @@ internal static class BackupPruneCommands
     private static readonly Option<bool> DropKeys = CommandLine.Flag(
         "--drop-other-keys", "let backups displace earlier ones that their key file could not open");
 
+    private static readonly Option<bool> DropHistory =
+        CommandLine.Flag("--drop-history", "let backups without history displace those that have it");
+
     private static readonly Option<int?> DropLineage = CommandLine.Option<int?>(
         "--drop-lineage", "NUMBER", "also delete the backups of this lineage", text => Quantities.Count(text));
 
@@ -35,7 +38,7 @@ internal static class BackupPruneCommands
 
     public static Command Prune() => new Command("prune", "Delete old backups.")
     {
-        BackupCommands.Location, Keep, DryRun, DropMissing, DropKeys, DropLineage,
+        BackupCommands.Location, Keep, DryRun, DropMissing, DropKeys, DropHistory, DropLineage,
     }.Runs(PruneAsync);
 
     private static async Task<ExitCode> ListAsync(ParseResult parsed)
@@ -71,6 +74,7 @@ internal static class BackupPruneCommands
             DryRun = parsed.GetValue(DryRun),
             DropMissingGroups = parsed.GetValue(DropMissing),
             DropOtherKeys = parsed.GetValue(DropKeys),
+            DropHistory = parsed.GetValue(DropHistory),
             DropLineage = parsed.GetValue(DropLineage),
         };
         IReadOnlyList<PruneDecision> plan = await BackupCommands.RunAsync(
@@ -117,6 +121,11 @@ internal static class BackupPruneCommands
         row.Insert(3, "base", backup.Info?.Parent);
         row["groups"] = ArrayOf(backup.Info?.Groups.Select(group => group.Name) ?? []);
         row["keys"] = ArrayOf(backup.KeyIds);
+        if (backup.Info is { OmitsHistory: true })
+        {
+            row["history"] = "omitted";
+        }
+
         if (backup.Info?.MissingGroups is [_, ..] missing)
         {
             row["missing"] = ArrayOf(missing);

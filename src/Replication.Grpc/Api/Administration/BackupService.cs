@@ -45,6 +45,7 @@ internal sealed class BackupService(
                     AllowsEncryptedSource = request.AllowEncryptedSource,
                     RecordsLayout = request.RecordsLayout,
                     IsStateOnly = request.StateOnly,
+                    OmitsHistory = request.OmitHistory,
                     PreviousLog = request.PreviousLog is { } log
                         ? new(log.HistoryId, log.First, log.Last, log.LastTimestamp)
                         : null,

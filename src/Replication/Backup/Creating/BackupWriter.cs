@@ -5,6 +5,7 @@ using Replication.Backup.Format;
 using Replication.Errors;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
+using Replication.Kv.Shell;
 using Replication.Primitives;
 
 namespace Replication.Backup.Creating;
@@ -24,6 +25,7 @@ internal sealed class BackupWriter(
     private readonly List<DataFile> _files = [];
     private readonly BackupRanking _ranking = new(location, []);
     private readonly SortedDictionary<string, Exception> _missing = new(StringComparer.Ordinal);
+    private List<Manifest> _chain = [];
     private int _lastPart;
     private bool _isWriting;
 
@@ -109,6 +111,12 @@ internal sealed class BackupWriter(
         }
     }
 
+    private static IEnumerable<string> HistoryWarnings(Manifest manifest) => manifest.Groups
+        .Where(copy => copy is { IsIncremental: false, State: { HistoryId: not 0, Origin: null or { Omitted: null } } })
+        .Select(copy => copy.State.Store).Distinct()
+        .Select(store => $"Store '{store}' was copied with its history, because a node that served it cannot leave "
+            + "that out. Upgrade all nodes to release 0.5 or later.");
+
     private async Task<BackupInfo> RunAsync(BackupOptions options, int? chain, CancellationToken token)
     {
         // Only an increment needs an intact chain, because a full backup is the remedy for a damaged one.
@@ -155,6 +163,7 @@ internal sealed class BackupWriter(
         await ReleaseAsync(better is null ? previous : null).ConfigureAwait(false);
         await ReleaseAsync(newest?.Number != previous?.Number ? newest : null).ConfigureAwait(false);
         warnings.AddRange(better is null ? HoldWarnings(manifest, options.HoldDuration) : [better]);
+        warnings.AddRange(options.OmitHistory ? HistoryWarnings(manifest) : []);
         if (newest?.Encryption is { KeyId: var before } && manifest.OtherKeys?.Contains(before) == true)
         {
             warnings.Add(codec.Cipher is null
@@ -171,7 +180,7 @@ internal sealed class BackupWriter(
                 + "location. If this cluster replaces the owner, run 'replication backup create --take-over'.");
         }
 
-        return manifest.ToInfo() with { Warnings = warnings, Failure = DescribeMissing() };
+        return manifest.ToInfo(_chain) with { Warnings = warnings, Failure = DescribeMissing() };
     }
 
     private async Task<bool> IsNumberTakenAsync(CancellationToken token) =>
@@ -201,7 +210,14 @@ internal sealed class BackupWriter(
             ScheduledBy = options.ScheduledBy,
             Encryption = codec.Cipher?.Header,
             IsCompressed = options.Compress,
+            OmitsHistory =
+                (parent is not null && basis!.OmitsHistory) || states.Any(state => state.Origin?.Omitted is not null),
         };
+        if (manifest.OmitsHistory)
+        {
+            HybridTimestamp? earliest = manifest.ToInfo(_chain).Groups.Max(group => group.EarliestTimestamp);
+            manifest = manifest with { EarliestTime = earliest?.ToUtcText() };
+        }
 
         // Under release 0.3, a trial restore left backups of a later epoch in the lineage of the real cluster.
         return options.TakeOver && await _ranking.FindBetterAsync(manifest).ConfigureAwait(false) is not null
@@ -254,7 +270,8 @@ internal sealed class BackupWriter(
 
         try
         {
-            foreach (Manifest link in await location.ReadChainAsync(previous.Number).ConfigureAwait(false))
+            _chain = await location.ReadChainAsync(previous.Number).ConfigureAwait(false);
+            foreach (Manifest link in _chain)
             {
                 await location.UnlockAsync(link.Number).ConfigureAwait(false);
             }
@@ -431,6 +448,7 @@ internal sealed class BackupWriter(
         {
             IncludesFloors = first == 0,
             PreviousLog = after?.Log,
+            OmitsHistory = options.OmitHistory,
             AllowsEncryptedSource = codec.Cipher is not null || options.AllowPlainText,
         };
         GroupState state = await (selection.MayBeAbsent(name)
@@ -447,6 +465,11 @@ internal sealed class BackupWriter(
                 $"Backup {basis!.Number} has {before.DescribeKeys()} of store '{name}', but this cluster has "
                 + $"{now.DescribeKeys()}, so an incremental backup would leave a gap. Check the endpoints, or take a "
                 + "full backup. An edge needs a location of its own.");
+        }
+
+        if (request.HistoryId != 0 && after!.Origin?.Omitted is { } omitted && state.Origin is { } origin)
+        {
+            state = state with { Origin = origin with { Omitted = omitted } };
         }
 
         await FlushAsync().ConfigureAwait(false);

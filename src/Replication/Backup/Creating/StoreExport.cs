@@ -7,13 +7,41 @@ using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.States;
 
 namespace Replication.Backup.Creating;
 
-/// <summary>Writes a store's changes since its previous backup, from a snapshot that compaction cannot touch.</summary>
+/// <summary>Writes a store's changes since its previous backup, or its state without any changes, from a snapshot that
+/// compaction cannot touch.</summary>
 internal static class StoreExport
 {
     private static readonly ChangeQuery Page = new(KeyRange.All) { MaxBytes = 64 << 10 };
+
+    /// <summary>Writes the state that the store would have after discarding all its history.</summary>
+    /// <returns>The origin of that copy.</returns>
+    public static CopyOrigin WriteWithoutHistory(Stream destination, EngineSnapshot state, CopyOrigin origin)
+    {
+        var head = (StoreHead)state.Metadata!;
+
+        // The keys have not changed since the last record, so the copy is right for any time from then on.
+        HistoryMark last = new HistoryReader(state, head, new HistoryCache(maxIndexBytes: 0)).FindLast(_ => true);
+        StoreHead bare = head with
+        {
+            Start = last with { Revision = head.Revision },
+            OldestRevision = head.Revision,
+            Tail = new byte[head.TailBytes],
+        };
+        byte[] afterHistory = [(byte)SystemTable.History + 1];
+        KeyValueStateForm.Write(
+            destination, KeyValueStateKind.Store, state,
+            space => state.Rows(space, space == KeySpace.System ? afterHistory : [], default), bare);
+        return origin with
+        {
+            OldestRevision = bare.OldestRevision,
+            OldestTimestamp = bare.Start.Timestamp.Value,
+            Omitted = new(origin.OldestRevision, origin.OldestTimestamp),
+        };
+    }
 
     public static void WriteChanges(Stream destination, EngineSnapshot? state, ExportRequest request)
     {

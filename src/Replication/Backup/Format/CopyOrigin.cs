@@ -43,6 +43,11 @@ internal sealed record CopyOrigin(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public HistorySegment[]? Segments { get; init; }
 
+    /// <summary>Gets where the source's history started, if the store's full copy left it out; otherwise null. The
+    /// increments of that copy repeat it.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public HistoryStart? Omitted { get; init; }
+
     /// <summary>Gets the branch time of a restored history. It follows every real timestamp, and marks the history of
     /// a new cluster. As part of the history, the mark survives recoveries and reaches all standbys.</summary>
     public static HybridTimestamp BranchTime(bool isNewCluster, bool isEdge) => (isNewCluster, isEdge) switch
@@ -106,3 +111,6 @@ internal sealed record CopyOrigin(
         }
     }
 }
+
+/// <summary>The oldest revision in a store's history, and the log time at which that history starts.</summary>
+internal sealed record HistoryStart(long Revision, long Timestamp);

@@ -12,7 +12,7 @@ namespace Replication.Backup.Format;
 /// <param name="Groups">The groups, ordered by name.</param>
 internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, ParentBackup? Parent, GroupCopy[] Groups)
 {
-    public const int NewestFormat = 3;
+    public const int NewestFormat = 4;
 
     private static readonly TimeSpan MaxSkew = TimeSpan.FromHours(1);
 
@@ -52,10 +52,21 @@ internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, P
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsCompressed { get; init; }
 
-    /// <summary>Gets the lowest format that fits. Release 0.2 reads format 1, and 0.3 also format 2. Both ignore
-    /// unknown properties, so they would take a partial backup for a whole one, and any lineage for theirs.</summary>
+    /// <summary>Gets whether it, or a backup that it builds on, left out the history of a store.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool OmitsHistory { get; init; }
+
+    /// <summary>Gets, for people who read a manifest that omits history, the earliest time to which all its stores can
+    /// be restored. A restore checks the origin of each full copy.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? EarliestTime { get; init; }
+
+    /// <summary>Gets the lowest format that fits. Release 0.2 reads format 1, 0.3 also format 2, and 0.4 format 3. They
+    /// ignore unknown properties, so they would take a partial backup for a whole one, any lineage for theirs, and a
+    /// backup without history for a replacement of one that has it.</summary>
     [JsonIgnore]
-    public int Format => Missing is not null || IsSeparate ? 3
+    public int Format => OmitsHistory ? 4
+        : Missing is not null || IsSeparate ? 3
         : Encryption is not null || IsCompressed
             || Array.Exists(Groups, group => group.State is { IsUpgraded: true } or { Layout: not null }) ? 2
         : 1;
@@ -78,21 +89,31 @@ internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, P
 
     public GroupCopy? Find(string name) => Array.Find(Groups, group => group.State.Name == name);
 
-    public BackupInfo ToInfo() => new(
-        Number, CreatedAt, GroupLayout.Combine(Groups.Select(group => (group.State, InfoOf(group))), Combine))
+    /// <param name="chain">The backups that it builds on, as far as they are known.</param>
+    public BackupInfo ToInfo(IEnumerable<Manifest> chain)
     {
-        Parent = Parent?.Number,
-        KeyId = Encryption?.KeyId,
-        IsCompressed = IsCompressed,
-        Lineage = Lineage ?? 0,
-        MissingGroups = Missing ?? [],
-    };
+        Dictionary<string, GroupState> full = chain.Append(this).OrderByDescending(link => link.Number)
+            .SelectMany(link => link.Groups).Where(copy => !copy.IsIncremental).Select(copy => copy.State)
+            .DistinctBy(state => state.Name).ToDictionary(state => state.Name);
+        var groups = Groups.Select(group => (group.State, InfoOf(group, full.GetValueOrDefault(group.State.Name))));
+        return new(Number, CreatedAt, GroupLayout.Combine(groups, Combine))
+        {
+            Parent = Parent?.Number,
+            KeyId = Encryption?.KeyId,
+            IsCompressed = IsCompressed,
+            OmitsHistory = OmitsHistory,
+            Lineage = Lineage ?? 0,
+            MissingGroups = Missing ?? [],
+        };
+    }
 
-    private static GroupBackupInfo InfoOf(GroupCopy group) => new(
+    private static GroupBackupInfo InfoOf(GroupCopy group, GroupState? full) => new(
         group.State.Name, group.State.Kind, group.State.Position, group.IsIncremental, group.State.IsHeld,
         group.Files.Sum(file => (long)file.Bytes))
     {
         Replicas = group.State.Layout?.Replicas,
+        OmitsHistory = group.State.Origin?.Omitted is not null,
+        EarliestTimestamp = full is { HistoryId: not 0, Origin: { } origin } ? new(origin.OldestTimestamp) : null,
     };
 
     private static GroupBackupInfo Combine(string store, GroupBackupInfo[] partitions) => partitions[0] with
@@ -101,6 +122,8 @@ internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, P
         Position = new(0, 0, 0, new(partitions.Min(partition => partition.Position.Timestamp.Value))),
         IsIncremental = Array.Exists(partitions, partition => partition.IsIncremental),
         IsHistoryHeld = Array.TrueForAll(partitions, partition => partition.IsHistoryHeld),
+        EarliestTimestamp = partitions.Max(partition => partition.EarliestTimestamp),
+        OmitsHistory = Array.Exists(partitions, partition => partition.OmitsHistory),
         Bytes = partitions.Sum(partition => partition.Bytes),
         Partitions = partitions,
     };

@@ -39,7 +39,8 @@ internal sealed record BackupEntry(int Number, BackupState State, Manifest? Mani
     public static IEnumerable<BackupEntry> Rank(IEnumerable<BackupEntry> entries) =>
         entries.OrderBy(entry => entry.IsSuperseded).ThenByDescending(entry => entry.Number);
 
-    public ListedBackup ToListed() => new(Number, State, Manifest?.ToInfo())
+    public ListedBackup ToListed() => new(
+        Number, State, Manifest?.ToInfo(Chain.Select(link => link.Manifest).OfType<Manifest>()))
     {
         State = IsGood && Manifest!.Missing is not null ? BackupState.Partial : State,
         IsOwner = IsOwner,

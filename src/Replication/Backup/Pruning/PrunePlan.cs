@@ -5,6 +5,8 @@ namespace Replication.Backup.Pruning;
 /// <summary>Decides which backups of a location stay. Pure.</summary>
 internal sealed class PrunePlan
 {
+    private const string WithHistory = " with history";
+
     // Shorter pauses, such as weekends, always count in full.
     private static readonly TimeSpan MinJump = TimeSpan.FromDays(4);
 
@@ -94,21 +96,25 @@ internal sealed class PrunePlan
             return;
         }
 
-        BackupRetention keep = _policy.Keep;
         MeasureAges(last, OriginOf(last));
         KeepLastCopies(ranked, last);
-        Keep(ranked.Where(entry => _ages[entry.Number] < keep.Within), "recent");
+        Keep(ranked.Where(entry => _ages[entry.Number] < _policy.Keep.Within), "recent");
+        KeepCounted(good, "");
+        KeepCounted(Array.FindAll(good, entry => !_policy.DropHistory && !entry.Manifest!.OmitsHistory), WithHistory);
+        Keep(ranked.Where(entry => !entry.IsGood && entry.Number > last.Number), "newer than the last good backup");
+    }
 
+    private void KeepCounted(BackupEntry[] good, string suffix)
+    {
         // A partial backup takes the place of no whole one.
+        BackupRetention keep = _policy.Keep;
         foreach (BackupEntry[] counted in new[] { good, Array.FindAll(good, entry => entry.Manifest!.Missing is null) })
         {
-            Keep(counted.Take(keep.Last), $"last {keep.Last}");
-            KeepPeriods(counted, keep.Daily, "daily", day => day.DayNumber);
-            KeepPeriods(counted, keep.Weekly, "weekly", day => day.DayNumber / 7);
-            KeepPeriods(counted, keep.Monthly, "monthly", day => (day.Year * 12) + day.Month);
+            Keep(counted.Take(keep.Last), $"last {keep.Last}{suffix}");
+            KeepPeriods(counted, keep.Daily, $"daily{suffix}", day => day.DayNumber);
+            KeepPeriods(counted, keep.Weekly, $"weekly{suffix}", day => day.DayNumber / 7);
+            KeepPeriods(counted, keep.Monthly, $"monthly{suffix}", day => (day.Year * 12) + day.Month);
         }
-
-        Keep(ranked.Where(entry => !entry.IsGood && entry.Number > last.Number), "newer than the last good backup");
     }
 
     private void Keep(IEnumerable<BackupEntry> entries, string reason)
@@ -172,6 +178,11 @@ internal sealed class PrunePlan
                 (BackupEntry.EpochOf(copy.State), copy.State.Origin?.Revision ?? copy.State.Revision)).Entry;
             Keep([good[0].Entry, furthest], $"last good backup of '{group.Store}'");
             _lastCopies.AddRange([good[0].Entry, furthest]);
+            if (!_policy.DropHistory && good.Find(copy => copy.State.Origin?.Omitted is null).Entry is { } whole)
+            {
+                Keep([whole], $"last good backup of '{group.Store}'{WithHistory}");
+                _lastCopies.Add(whole);
+            }
         }
     }
 

@@ -20,6 +20,9 @@ internal sealed record PrunePolicy(BackupRetention Keep, DateTimeOffset Now)
     /// <see cref="Manifest.OtherKeys"/>. A schedule has no need for it, because it checks its key.</summary>
     public bool SeparatesKeys { get; init; }
 
+    /// <summary>Gets whether a backup without history may take the place of one that has it.</summary>
+    public bool DropHistory { get; init; }
+
     /// <summary>Gets a lineage to which no rule applies.</summary>
     public int? DropLineage { get; init; }
 }

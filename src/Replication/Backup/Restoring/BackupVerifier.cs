@@ -84,6 +84,7 @@ internal sealed class BackupVerifier(BackupLocation location, int? selected)
             warnings.Add(better);
         }
 
-        return backup.ToInfo() with { Warnings = warnings, Verification = depth };
+        List<Manifest> chain = await location.ReadChainAsync(backup.Number).ConfigureAwait(false);
+        return backup.ToInfo(chain) with { Warnings = warnings, Verification = depth };
     }
 }

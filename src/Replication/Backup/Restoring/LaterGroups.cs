@@ -23,8 +23,14 @@ internal static class LaterGroups
             }
 
             GroupCopy? full = chain.Select(link => link.Find(group.Name)).LastOrDefault(c => c?.IsIncremental == false);
-            return full?.State.Origin is { } start && start.OldestTimestamp > time.Value
-                && (isNew || start.OldestRevision <= 1);
+            if (full?.State.Origin is not { } origin)
+            {
+                return false;
+            }
+
+            // History that the backup left out still shows that the store existed.
+            HistoryStart start = origin.Omitted ?? new(origin.OldestRevision, origin.OldestTimestamp);
+            return start.Timestamp > time.Value && (isNew || start.Revision <= 1);
         }
     }
 }

@@ -117,8 +117,9 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
             || (time?.UnixMilliseconds > Last.Position.Timestamp.UnixMilliseconds && !IsLastCopy))
         {
             string wanted = time is { } given ? Format(given.Value) : $"revision {options.Revision}";
+            string backup = first.Origin?.Omitted is null ? "This backup" : "This backup omits earlier history, and";
             throw OutOfRange(
-                $"Store '{first.Name}' cannot be restored to {wanted}. This backup covers revisions {first.Revision} "
+                $"Store '{first.Name}' cannot be restored to {wanted}. {backup} covers revisions {first.Revision} "
                 + $"to {Last.Revision} ({Format(first.Timestamp)} to {Format(Last.Timestamp)}). Choose a point in "
                 + "that range, or select another backup by its number. For a later point, first take a backup.");
         }

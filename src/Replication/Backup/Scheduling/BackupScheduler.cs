@@ -288,6 +288,7 @@ internal sealed class BackupScheduler(
                 && history.IsOwn(newest.Manifest!) && _timetable.MayContinue(newest, time.GetUtcNow()),
             HoldDuration = _timetable.Hold,
             Compress = options.Compress,
+            OmitHistory = options.OmitHistory,
             KeyWrapper = node.Keys,
             ScheduledBy = history.ClusterId,
             Attempt = new(view.Lineage, history.Unavailable, view.Missing),

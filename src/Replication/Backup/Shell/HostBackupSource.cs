@@ -242,6 +242,11 @@ internal sealed class HostBackupSource(
             {
                 LogExport.WriteAfter(output, (EngineSnapshot)snapshot, after);
             }
+            else if (request.OmitsHistory && head is StoreHead)
+            {
+                CopyOrigin origin = StoreExport.WriteWithoutHistory(output, (EngineSnapshot)snapshot, state.Origin!);
+                state = state with { Origin = origin };
+            }
             else
             {
                 KeyValueStateForm.Write(output, kind, snapshot);

@@ -70,7 +70,7 @@ public sealed class UnreadableBackupTests : ScheduleTestBase
 
     [Theory]
     [InlineData("{")]
-    [InlineData("""{"format":4}""")]
+    [InlineData("""{"format":5}""")]
     public async Task A_prune_keeps_a_base_behind_the_backups_of_another_lineage(string manifest)
     {
         (Options.Interval, Options.FullInterval, Options.Keep) = (TimeSpan.FromDays(2), TimeSpan.FromDays(20), "all");

@@ -16,6 +16,9 @@ public abstract class BackupToolTest : IDisposable
 
     protected Dictionary<string, string> Variables { get; } = new() { ["AWS_EC2_METADATA_DISABLED"] = "true" };
 
+    /// <summary>Gets or sets the assembly of the tool to run; null for this build's.</summary>
+    protected string? Program { get; set; }
+
     public void Dispose()
     {
         foreach (Process process in _processes)
@@ -74,7 +77,7 @@ public abstract class BackupToolTest : IDisposable
         return text[exitCode == 0 ? 0 : 1];
     }
 
-    private static ProcessStartInfo Prepare(string arguments) => KvNodeProgram.Prepare(
+    private ProcessStartInfo Prepare(string arguments) => KvNodeProgram.Prepare(
         arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries),
-        assembly: ToolProgram.Location);
+        assembly: Program ?? ToolProgram.Location);
 }

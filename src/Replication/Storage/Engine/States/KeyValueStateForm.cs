@@ -40,12 +40,13 @@ internal static class KeyValueStateForm
     /// <param name="kind">Whose it is.</param>
     /// <param name="state">The state; read front to back.</param>
     /// <param name="rows">Selects the rows of a state with metadata; null for all.</param>
+    /// <param name="replacement">The metadata that fits those rows; null for the state's own.</param>
     public static void Write(
         Stream destination, KeyValueStateKind kind, IKeyValueSnapshot state,
-        Func<KeySpace, IEnumerable<Row>>? rows = null)
+        Func<KeySpace, IEnumerable<Row>>? rows = null, IEngineMetadata? replacement = null)
     {
         Span<byte> head = stackalloc byte[HeaderBytes];
-        byte[]? metadata = (state as EngineSnapshot)?.Metadata?.Encode();
+        byte[]? metadata = (replacement ?? (state as EngineSnapshot)?.Metadata)?.Encode();
         int version = (state as EngineSnapshot)?.Metadata?.Format ?? Version;
         Mark.CopyTo(head);
         BinaryPrimitives.WriteInt32LittleEndian(head[8..], version);
