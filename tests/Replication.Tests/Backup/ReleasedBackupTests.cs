@@ -14,7 +14,7 @@ public sealed class ReleasedBackupTests : BackupTestBase
     public static TheoryData<string> Chains =>
     [
         .. new DirectoryInfo(Fixtures).GetFiles("*.zip").Select(file => file.Name)
-            .Where(name => !name.EndsWith("-lineages.zip", StringComparison.Ordinal)),
+            .Where(name => name.Split('-')[^1] is not ("lineages.zip" or "indexes.zip")),
     ];
 
     [Theory]
