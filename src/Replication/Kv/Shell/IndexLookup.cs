@@ -1,11 +1,11 @@
 using Replication.Errors;
 using Replication.Indexing;
 using Replication.Kv.History;
-using Replication.Kv.Shell;
+using Replication.Kv.Indexes;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 
-namespace Replication.Kv.Indexes;
+namespace Replication.Kv.Shell;
 
 /// <summary>Lists the items of a query from one state of a store, in the order of the index.</summary>
 internal sealed class IndexLookup(string store, EngineSnapshot state, IndexQuery query, CancellationToken token)
