@@ -13,7 +13,7 @@ internal sealed class CollectionReader(CollectionView view)
     public async Task<ItemRead> ReadAsync(string id, CancellationToken token)
     {
         byte[] key = view.Keys.KeyOf(id);
-        PartitionedStore store = await view.OpenForReadAsync(token).ConfigureAwait(false);
+        PartitionedStore store = await view.OpenDirectlyAsync(token).ConfigureAwait(false);
         return await ExplainAsync(ItemRead.ReadAsync(view.Apply(store.PartitionFor(key)), key, default, token))
             .ConfigureAwait(false);
     }
@@ -29,7 +29,7 @@ internal sealed class CollectionReader(CollectionView view)
             throw new ArgumentException($"There are more than {MaxPageSize} ids. Read them in parts.", nameof(ids));
         }
 
-        PartitionedStore store = await view.OpenForReadAsync(token).ConfigureAwait(false);
+        PartitionedStore store = await view.OpenDirectlyAsync(token).ConfigureAwait(false);
         IGrouping<int, byte[]>[] groups = [.. keys.GroupBy(key => store.PartitionOf(key))];
         if (groups.Length > 1)
         {
@@ -102,7 +102,7 @@ internal sealed class CollectionReader(CollectionView view)
         ArgumentOutOfRangeException.ThrowIfGreaterThan(pageSize, MaxPageSize);
         ContinuationTokens tokens = new(view.Keys, "page");
         KeyRange range = view.Keys.After(string.IsNullOrEmpty(token) ? [] : tokens.DecodeBytes(token));
-        PartitionedStore store = await view.OpenForReadAsync(cancellationToken).ConfigureAwait(false);
+        PartitionedStore store = await view.OpenDirectlyAsync(cancellationToken).ConfigureAwait(false);
         int[] partitions = store.PartitionsOf(range, view.Consistency);
 
         // Twice its share usually spares a partition a second read.
@@ -129,7 +129,7 @@ internal sealed class CollectionReader(CollectionView view)
     private async IAsyncEnumerable<PartitionedChangeBatch> FollowAsync(
         PartitionedPosition? after, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        PartitionedStore store = await view.OpenForReadAsync(cancellationToken).ConfigureAwait(false);
+        PartitionedStore store = await view.OpenDirectlyAsync(cancellationToken).ConfigureAwait(false);
         store = new(store.Name, [.. store.Partitions.Select(view.Apply)]);
         PartitionWatch watch = new(store, new(view.Keys.After([]))) { WaitsOutOutages = true };
         await foreach (PartitionedChangeBatch batch in watch.RunAsync(after, cancellationToken).ConfigureAwait(false))

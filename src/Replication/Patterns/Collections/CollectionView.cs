@@ -22,8 +22,8 @@ internal sealed record CollectionView(CollectionKeys Keys, JsonCollectionOptions
     /// <summary>Gets the clock from which expiries count.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
-    /// <summary>Opens the store for a read. Pass each partition to <see cref="Apply"/>.</summary>
-    public ValueTask<PartitionedStore> OpenForReadAsync(CancellationToken token)
+    /// <summary>Opens the store for a call outside a transaction. Pass each partition to <see cref="Apply"/>.</summary>
+    public ValueTask<PartitionedStore> OpenDirectlyAsync(CancellationToken token)
     {
         TransactionLoop.RequireOutside(Keys.StoreName);
         return Keys.OpenAsync(token);

@@ -16,7 +16,7 @@ internal readonly record struct ItemOutcome(JsonWriteStatus Status, CommitOutcom
 internal sealed class ItemWriter(CollectionView view, IKeyValueStore store, byte[] key)
 {
     public static async ValueTask<ItemWriter> OpenAsync(CollectionView view, byte[] key, CancellationToken token) =>
-        new(view, view.Apply((await view.Keys.OpenAsync(token).ConfigureAwait(false)).PartitionFor(key)), key);
+        new(view, view.Apply((await view.OpenDirectlyAsync(token).ConfigureAwait(false)).PartitionFor(key)), key);
 
     public async Task<ItemOutcome> AddAsync(ItemWrite write, CancellationToken token)
     {

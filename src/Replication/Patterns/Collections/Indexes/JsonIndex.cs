@@ -93,7 +93,7 @@ public sealed class JsonIndex<T>
     private async Task<(IReadOnlyList<KeyValueItem>, bool HasMore, ReadFacts)> ReadAsync(
         IndexQuery query, CancellationToken token)
     {
-        PartitionedStore store = await _view.OpenForReadAsync(token).ConfigureAwait(false);
+        PartitionedStore store = await _view.OpenDirectlyAsync(token).ConfigureAwait(false);
         int[] partitions = store.PartitionsOf(_view.Keys.After([]), _view.Consistency);
         IndexWaits waits = _view.Indexes!.Waits;
         (IReadOnlyList<KeyValueItem> items, bool hasMore, KeyValuePage[] sources) = await waits

@@ -19,14 +19,15 @@ internal sealed class TransactionLoop(
 
     public static TimeSpan DefaultTimeout { get; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>Refuses a read that a transaction's function makes past its transaction.</summary>
+    /// <summary>Refuses a read or write that a transaction's function makes past its transaction.</summary>
     public static void RequireOutside(string storeName)
     {
         if (Running.Value is { IsClosed: false } transaction && transaction.Snapshot.IsOf(storeName))
         {
             throw new InvalidOperationException(
-                $"A transaction's function cannot read store '{storeName}' directly, because the commit could not "
-                + "validate that. Read items with tx.GetAsync. Run pages, lookups and other transactions before it.");
+                $"A transaction's function cannot use store '{storeName}' directly, because the commit could neither "
+                + "validate nor undo that. Use tx.GetAsync, tx.Add, tx.Replace, tx.Upsert and tx.Delete. Run pages, "
+                + "lookups and other transactions before it.");
         }
     }
 
