@@ -43,7 +43,7 @@ internal static class IndexCommands
         ClientContext.Define(
             new Command("drop", "Remove an index, and keep its items. A service that declares it adds it again.")
             {
-                Name, Prefix, Id,
+                Name, Prefix, Id, Confirmation.Yes,
             }.WithPartition(),
             DropAsync),
     };
@@ -94,6 +94,14 @@ internal static class IndexCommands
         {
             throw new NodeException(ExitCode.BadSetting, $"{found.Length} indexes have that name: "
                 + $"{string.Join(", ", found.Select(each => each.Definition))}. Choose one with --prefix or --id.");
+        }
+
+        if (definition.IsUnique)
+        {
+            Confirmation.Require(
+                context.Arguments,
+                $"Index {definition} is unique. Without it the store accepts duplicates, and a running service that "
+                + "still declares it refuses the collection's writes until an instance restarts.");
         }
 
         await PartitionCalls.EachAsync(

@@ -36,7 +36,8 @@ public sealed class IndexCommandTests : ToolTestBase
         await FailAsync(9, "Line 3, key 's/2'", "import", PathOf("staff.csv"), "--key=id", "--key-prefix=s/");
         await FailAsync(2, "--prefix or --id", "index", "drop", "mail");
         await FailAsync(11, "no index 'mail' on 'u'", "index", "drop", "mail", "--prefix=u");
-        await SucceedAsync("index", "drop", "mail", $"--id={users.Id}");
+        await FailAsync(2, "accepts duplicates", "index", "drop", "mail", $"--id={users.Id}");
+        await SucceedAsync("index", "drop", "mail", $"--id={users.Id}", "--yes");
         Assert.Equal(staff, (await store.ListIndexesAsync()).Indexes.Single().Definition);
 
         await client.CreateStoreAsync("s", GroupKind.KeyValueStore, new StoreLayout { Partitions = 3 });
