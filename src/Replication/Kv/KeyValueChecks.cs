@@ -130,7 +130,7 @@ internal static class KeyValueChecks
             throw new ArgumentException(
                 $"Index {index} cannot be unique, because its keys are spread over the {partition.Count} partitions "
                 + $"of store '{partition.Store}'. Keep them in one partition with a tag in the prefix, such as "
-                + "'{users}/', or make the unique value the item's id.");
+                + "'{users}/', and move existing items to that prefix. Or make the unique value the item's id.");
         }
     }
 
