@@ -1,3 +1,5 @@
+using Replication.Load.Parts;
+
 namespace Replication.Load.Page;
 
 /// <summary>A row of the page: one figure beside another from the same passes.</summary>
@@ -75,8 +77,16 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
     [
         new("256-byte appends/s, against JetStream", "append/replication", "append/jetstream", 1.5),
         new("Records replayed/s, against JetStream", "replay/replication", "replay/jetstream", 1.5),
-        new("MB/s in batches of 16 KiB records, against three plain files", "large/replication", "large/files", 0.6),
         new("Records imported/s, against batched puts", "import/tool", "import/batches", 0.8),
+    ];
+
+    public static Comparison[] LargeRecords { get; } =
+    [
+        .. LargeRecordsPart.SizesKiB.Select(size => new Comparison(
+            $"MB/s of {size} KiB records, against three plain files", $"large-{size}/replication", $"large-{size}/files",
+            size == 16 ? 0.8 : 0)),
+        .. LargeRecordsPart.SizesKiB.Select(
+            size => WithBaseline($"MB/s of {size} KiB records, against the last release", $"large-{size}", 0)),
     ];
 
     public static Comparison[] Embedded { get; } =

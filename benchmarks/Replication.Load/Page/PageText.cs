@@ -14,7 +14,7 @@ internal static partial class PageText
     public static string Targets(PageResults results) => Table("Figure | Ratio | Target | Result",
         from row in Comparison.Etcd.Concat([.. Comparison.Variants, .. Comparison.Streams, .. Comparison.Embedded])
             .Concat([.. Comparison.Encryption, .. Comparison.EtcdApi, .. Comparison.Lists])
-            .Concat([.. Comparison.Distant, .. Comparison.Release])
+            .Concat([.. Comparison.Distant, .. Comparison.Release, .. Comparison.LargeRecords])
         let ratio = PageResults.Median(row.Ratios(results))
         where row.Target > 0 && !double.IsNaN(ratio)
         select $"{row.Label} | {ratio:N2} | {row.Target} | {(ratio >= row.Target ? "met" : "MISSED")}");
@@ -32,6 +32,8 @@ internal static partial class PageText
         "variants" => Compare("Puts/s, 256 clients | With | Without", Comparison.Variants, results),
         "encryption" => Compare("256 clients | With | Without", Comparison.Encryption, results),
         "streams" => Compare("Workload | Replication | Other", Comparison.Streams, results) + ImportMemory(results),
+        "large-records" => Compare("Workload | Replication | Other", Comparison.LargeRecords, results)
+            + $"\n\n{WrittenBytes(results)}",
         "embedded" => Compare("Workload | Replication | dotNext", Comparison.Embedded, results),
         "size" => Sizes(results) + Chart(results, "size", "Cost against data size", Charts.SizeFile),
         "scale-out" => results.Parts.ContainsKey(block) ? ScaleOut(results) : Missing,
@@ -94,6 +96,11 @@ internal static partial class PageText
         string Pause(string figure) => $"{results[$"scale/{figure}"]:N0} ms in the median and "
             + $"{results.Samples($"scale/{figure}").Max():N0} ms at most";
     }
+
+    private static string WrittenBytes(PageResults results) => Table(
+        "Bytes that a node writes per byte appended | Replication | The last release",
+        LargeRecordsPart.SizesKiB.Select(size => $"{size} KiB records | {results[$"large-{size}-written/replication"]:N2} "
+            + $"| {results[$"large-{size}-written/baseline"]:N2}"));
 
     private static string ImportMemory(PageResults results) => !results.Parts.ContainsKey("import") ? ""
         : $"\n\nThe importing process peaked at {results.Samples("import/memory").Max():N0} MiB for "

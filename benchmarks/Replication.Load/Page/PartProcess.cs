@@ -30,7 +30,7 @@ internal static class PartProcess
         ["shell"] = StartParts.ShellAsync,
         ["failover"] = StartParts.FailoverAsync,
         ["streams"] = StreamParts.JetStreamAsync,
-        ["large-records"] = StreamParts.LargeRecordsAsync,
+        ["large-records"] = LargeRecordsPart.RunAsync,
         ["import"] = ImportPart.RunAsync,
         ["embedded"] = EmbeddedPart.RunAsync,
         ["variants"] = StoreParts.VariantsAsync,

@@ -7,7 +7,7 @@ internal static class Records
 {
     // A prime, so that records do not repeat, and far more than a compressor's window.
     private const int Offsets = 16_777_213;
-    private static readonly byte[] Pool = LoadKeys.RandomValue(Offsets + (16 << 10));
+    private static readonly byte[] Pool = LoadKeys.RandomValue(Offsets + (256 << 10));
 
     public static ReadOnlyMemory<byte> At(long position, int bytes) =>
         Pool.AsMemory((int)(position * bytes % Offsets), bytes);
