@@ -205,6 +205,7 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         Probe.EmptyValueRead or Probe.NearMissRefused or Probe.StaleVersionRefused => config.HasSizedValues,
         Probe.MessageDropped => faults.Contains(FaultKind.Bandwidth),
         Probe.EntrySpilled => config.Spills,
+        Probe.PayloadFileAdopted => config.HasPayloadFiles,
         >= Probe.ResentWriteExecuted and <= Probe.StampRefused => config.HasStampingClients,
         Probe.LeaderMachineStuck => config.HasSlowMachine,
         Probe.MachineCommandCommitted => config.Subject == SubjectKind.Machine,

@@ -83,6 +83,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("sizes", FeatureProfiles.Sizes), 3),
         (new("logs", FeatureProfiles.Logs), 2),
         (new("spills", SpillProfile.Draw), 2),
+        (new("payloads", PayloadProfile.Draw), 1),
         (new("resends", ResendProfile.Draw), 1),
         (new("machines", FeatureProfiles.Machines), 2),
         (new("limits", FeatureProfiles.Limits), 2),

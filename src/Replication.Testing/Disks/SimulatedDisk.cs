@@ -231,6 +231,22 @@ public sealed partial class SimulatedDisk : IFileSystem
         };
     }
 
+    // Each name counts against the capacity, as if it were a copy.
+    bool IFileSystem.TryLink(string source, string target)
+    {
+        DirectoryNode to = DirectoryOf("link", target);
+        NameEntry entry = DirectoryOf("link", source).Current.GetValueOrDefault(FilePath.Name(source));
+        if (entry.Content is not { } file || file.Bytes.Length > GetFreeBytes()
+            || to.Current.ContainsKey(FilePath.Name(target)))
+        {
+            return false;
+        }
+
+        _usedBytes += file.Bytes.Length;
+        _names.Change(new NameChange(++Position, to, FilePath.Name(target), entry));
+        return true;
+    }
+
     private static StorageFailedException Failure(string operation, string path, string reason) =>
         new($"Could not {operation} '{path}' on the simulated disk: {reason}.");
 

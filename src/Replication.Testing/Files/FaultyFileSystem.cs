@@ -73,6 +73,8 @@ public sealed class FaultyFileSystem : IFileSystem
         _inner.Rename(source, target);
     }
 
+    bool IFileSystem.TryLink(string source, string target) => _inner.TryLink(source, target);
+
     /// <inheritdoc/>
     public void Delete(string path)
     {

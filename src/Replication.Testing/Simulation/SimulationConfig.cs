@@ -150,6 +150,9 @@ internal sealed record SimulationConfig
     /// <summary>Gets whether nodes have so little memory that ordinary entries spill to files.</summary>
     public bool Spills { get; init; }
 
+    /// <summary>Gets whether logs are in the newest format, and put even small records into payload files.</summary>
+    public bool HasPayloadFiles { get; init; }
+
     /// <summary>Gets whether clients without a session stamp their writes and resend them.</summary>
     public bool HasStampingClients { get; init; }
 

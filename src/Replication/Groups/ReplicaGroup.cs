@@ -69,6 +69,7 @@ internal sealed class ReplicaGroup : IDisposable
             origin.Recovered.CheckFits(Name, CheckpointId);
         }
 
+        origin.Recovered.VerifyPayloads(CheckpointId.Index, read);
         _log.RaiseTimestamp(_applier.AppliedTimestamp);
 
         _coreDeadline = origin.StartsAt ?? turn.Now;
@@ -87,7 +88,7 @@ internal sealed class ReplicaGroup : IDisposable
         _compactor = new LogCompactor(_context, _log, IsWitness);
 
         PendingProposals pending = new();
-        LogWriter = new GroupLogWriter(_context, _log);
+        LogWriter = new GroupLogWriter(_context, _log, origin.Engine?.Payloads);
         Applying = new ApplyScheduler(_context, _log, _applier, pending);
         Checkpoints = new CheckpointScheduler(_context, _applier, _compactor, origin.Engine);
         _compactions = _machine.Compaction is { } compaction ? new(_context, _applier, compaction) : null;

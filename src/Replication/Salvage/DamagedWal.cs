@@ -1,8 +1,10 @@
 using Replication.Errors;
 using Replication.Primitives;
+using Replication.Raft.Primitives;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
+using Replication.Storage.Payloads;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
 
@@ -18,6 +20,7 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
     private readonly IRecordVisitor _decrypting;
     private readonly SortedSet<long> _segments = [];
     private readonly List<Gap> _gaps = [];
+    private readonly List<(SurvivingLog Log, LogId Entry, string Path)> _lostValues = [];
     private (long Segment, IFile? File) _open = (-1, null);
     private byte[] _record = [];
     private HybridTimestamp _newest;
@@ -44,6 +47,10 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
             ? $"'{FilePath.Combine(DirectoryLayout.Log, LogStateFile.Name)}' is damaged or missing."
             : $"'{PathOf(_geometry.SegmentOf(gap.Address))}' is damaged or missing at offset "
                 + $"{_geometry.OffsetInSegment(gap.Address)}, which was written after {TimeOf(gap.After)}."));
+
+        // The files of compacted entries are deleted in the normal course.
+        warnings.AddRange(_lostValues.Where(lost => lost.Entry.Index > lost.Log.Base.Index && lost.Log.Lacks(lost.Entry))
+            .Select(lost => $"'{lost.Path}' is damaged or missing.").Distinct());
         if (_gaps.Count == 0 && state is { IsClean: false }
             && DamagedFiles.Try(() => RecordLogCheck.Run(files, DirectoryLayout.Log, _ => this)) is var check
             && check is not { Report.CutFile: null })
@@ -77,7 +84,12 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
         }
 
         _decrypting.Visit(location.Address, data);
-        return WalRecord.Read(_record).Entry with { Payload = _record.AsMemory(WalRecord.EntryHeadBytes) };
+        WalOperation operation = WalRecord.Read(_record);
+        return operation.Entry with
+        {
+            Payload = SplitOf(operation)?.Join(_files, DirectoryLayout.Log)
+                ?? _record.AsMemory(WalRecord.EntryHeadBytes),
+        };
     }
 
     void IRecordVisitor.Visit(long address, ReadOnlySpan<byte> payload) => _record = payload.ToArray();
@@ -154,7 +166,15 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
 
         _newest = operation.Kind == WalOperationKind.Entry ? operation.Entry.Timestamp : _newest;
         log.Take(operation, new(address, data.Length), _record);
+        if (SplitOf(operation) is { } split && DamagedFiles.Try(() => split.Join(_files, DirectoryLayout.Log)) is null)
+        {
+            log.Lose(operation.Entry.Id);
+            _lostValues.Add((log, operation.Entry.Id, split.File.PathIn(DirectoryLayout.Log)));
+        }
     }
+
+    private SplitPayload? SplitOf(in WalOperation operation) =>
+        operation.IsSplit ? SplitPayload.Decode(operation.Group, _record.AsSpan(WalRecord.EntryHeadBytes)) : null;
 
     private IEnumerable<(long Address, RecordFrame Frame, ReadOnlyMemory<byte> Data)> Frames(long from)
     {

@@ -213,8 +213,8 @@ internal sealed class GroupSalvage(SalvageContext context, GroupRecord record)
         string path = FilePath.Combine(_folder, ManifestForm.FileName);
         TableFolder folder = new LsmEngineFactory().FolderOf(context.Source, _folder, Options());
         Manifest? manifest = DamagedFiles.TryCopySmall(context.Source, copy, path, context.Warnings)
-            && AtomicFile.Read(copy, path, out int version, ManifestForm.Version, DropMark.Version) is var content
-            && version == ManifestForm.Version
+            && AtomicFile.Read(copy, path, out int version, ManifestForm.Versions) is var content
+            && version != DropMark.Version
                 ? DamagedFiles.Try(() => ManifestForm.Read(content, folder))
                 : null;
         LogId checkpoint = manifest?.Id ?? LogId.Zero;

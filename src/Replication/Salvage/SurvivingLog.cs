@@ -63,6 +63,11 @@ internal sealed class SurvivingLog
         }
     }
 
+    /// <summary>Leaves out an entry whose record is intact, but whose payload is not.</summary>
+    public void Lose(LogId entry) => _entries.Remove(entry.Index.Value);
+
+    public bool Lacks(LogId entry) => entry.Index.Value <= Last && !_entries.ContainsKey(entry.Index.Value);
+
     /// <summary>Lists the entries that follow a checkpoint. There are none if it was installed in their place.
     /// </summary>
     /// <param name="checkpoint">Its entry.</param>

@@ -37,7 +37,7 @@ public sealed class SteppedCodeTests
     private static readonly string[] LockingTypes =
     [
         "Replication.Storage.Caching.", "Replication.Storage.Tables.TableFolder", "Replication.Storage.Encrypting.",
-        "Replication.Storage.Memtables.KeyList", "Replication.Sessions.ResultCache",
+        "Replication.Storage.Memtables.KeyList", "Replication.Sessions.ResultCache", "Replication.Storage.Payloads.",
         "Replication.Storage.Manifests.ManifestStore", "Replication.Storage.Compaction.Compactor",
         "Replication.Storage.Engine.Snapshots.StatePublisher", "Replication.Storage.Scrubbing.Scrubber",
         "Replication.Kv.Watching.",

@@ -14,6 +14,7 @@ internal static class AllSubjects
         new SnapshotSubject(),
         new EngineSubject(),
         new EngineSubject(spills: true),
+        new PayloadSubject(),
         new IdentitySubject(),
         new CatalogSubject(),
         new PlacedSubject(),

@@ -19,6 +19,9 @@ public enum Carelessness
 
     /// <summary>The engine's tables are not synced.</summary>
     NoSyncOfTables,
+
+    /// <summary>Payload files are not synced.</summary>
+    NoSyncOfPayloads,
 }
 
 /// <summary>A file system that leaves out what a careless storage layer would.</summary>
@@ -48,12 +51,15 @@ internal sealed class SkippingFileSystem(IFileSystem inner, Carelessness careles
 
     public long GetFreeBytes() => inner.GetFreeBytes();
 
+    bool IFileSystem.TryLink(string source, string target) => inner.TryLink(source, target);
+
     private bool Skips(string path) => carelessness switch
     {
         Carelessness.NoSync => true,
         Carelessness.NoSyncOfSegments => path.Contains("/log.", StringComparison.Ordinal),
         Carelessness.NoSyncBeforeRename => path.EndsWith(".tmp", StringComparison.Ordinal),
         Carelessness.NoSyncOfTables => path.EndsWith(".table", StringComparison.Ordinal),
+        Carelessness.NoSyncOfPayloads => path.EndsWith(".payload", StringComparison.Ordinal),
         _ => false,
     };
 

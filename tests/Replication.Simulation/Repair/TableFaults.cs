@@ -61,8 +61,12 @@ internal sealed class TableFaults(SimulatedCluster cluster)
         }
 
         SimulatedNode node = cluster.Nodes[1 + _random.Below(victims)];
-        if (node.Process?.Replicas[0].Group.Repair?.Engine.Store.Current.AllTables
-            .Where(table => !table.Info.IsInline).ToArray() is not [_, ..] tables)
+        Manifest? manifest = node.Process?.Replicas[0].Group.Repair?.Engine.Store.Current;
+
+        // The newest adopted file may also hold entries after the checkpoint. A start refuses damage to those.
+        Table? shared = cluster.Config.HasPayloadFiles ? manifest?.ValueFiles.LastOrDefault() : null;
+        if (manifest?.AllTables.Where(table => !table.Info.IsInline && table != shared).ToArray()
+            is not [_, ..] tables)
         {
             return;
         }
@@ -78,7 +82,7 @@ internal sealed class TableFaults(SimulatedCluster cluster)
 
         if (_random.Chance(0.2))
         {
-            SimulatedCallback.After(node.Process, _random.Exponential(100 * Millisecond), () =>
+            SimulatedCallback.After(node.Process!, _random.Exponential(100 * Millisecond), () =>
             {
                 node.LosePower();
                 node.StartAt(cluster.Now);

@@ -40,8 +40,10 @@ internal sealed class LogSubject : SimulationSubject
         TimeSpan sessionTimeout = TimeSpan.FromMilliseconds(config.SessionTimeoutMilliseconds);
         if (Links?.Invoke(replica.Process) is not { } environment)
         {
-            LogDuties? gate = config.HasTightDisks ? new(machine, new(replica.Process.Node.Number), () => 1, 1) : null;
-            gate?.Level.Recorded = ClusterLevel.Record;
+            LogDuties? gate = config.HasTightDisks || config.HasPayloadFiles
+                ? new(machine, new(replica.Process.Node.Number), () => 1, 1)
+                : null;
+            gate?.Level.Recorded = config.HasPayloadFiles ? ClusterLevel.Standby : ClusterLevel.Record;
             return new Replica(
                 replica, machine, new(client, machine, LogCommandCodec.RecordBytesMax, sessionTimeout), gate);
         }

@@ -491,4 +491,7 @@ internal enum Probe
 
     /// <summary>Writes resumed in time after a site was lost during a switchover.</summary>
     SiteLostWithinSwitchover,
+
+    /// <summary>A log's segment refers to a payload file that it adopted.</summary>
+    PayloadFileAdopted,
 }

@@ -87,4 +87,7 @@ internal enum RandomPurpose
 
     /// <summary>The sizes and deadlines of frames of puts.</summary>
     Frames = 85,
+
+    /// <summary>The settings of runs with payload files.</summary>
+    Payloads = 131,
 }

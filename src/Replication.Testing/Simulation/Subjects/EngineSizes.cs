@@ -29,7 +29,12 @@ internal static class EngineSizes
 
         // Each commit writes the bounds of every table, so a table for each long row would make a run slow.
         int least = (32 * config.KeyPaddingBytes) + (4 * config.PaddingBytes);
-        return sizes with { TableBytes = Math.Max(sizes.TableBytes, least) };
+        sizes = sizes with { TableBytes = Math.Max(sizes.TableBytes, least), PayloadFlushBytes = int.MaxValue };
+        return !config.HasPayloadFiles ? sizes : sizes with
+        {
+            LargeValueBytes = Math.Min(sizes.LargeValueBytes, 200),
+            PayloadFlushBytes = (int)random.LogBetween(32, 1024),
+        };
     }
 
     /// <summary>Draws when an engine spills. Some starts keep the default, and never do.</summary>

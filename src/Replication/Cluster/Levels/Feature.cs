@@ -63,4 +63,7 @@ internal enum Feature
     StandbyClusters,
 
     Indexes,
+
+    /// <summary>A log's large records lie beside the write-ahead log, in files that its segments adopt.</summary>
+    PayloadFiles,
 }

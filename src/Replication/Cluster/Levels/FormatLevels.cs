@@ -33,7 +33,7 @@ internal static class FormatLevels
         new(Protocol: 8, "0.5", ClusterLevel.Standby, GroupFormat.Segmented,
         [
             Feature.RecoveryCancel, Feature.HistorySegments, Feature.LinkRecords, Feature.DisposableKeys,
-            Feature.StandbyClusters, Feature.Indexes,
+            Feature.StandbyClusters, Feature.Indexes, Feature.PayloadFiles,
         ]),
     ];
 

@@ -9,6 +9,7 @@ using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Spilling;
+using Replication.Storage.Payloads;
 
 namespace Replication.Groups.Applying;
 
@@ -24,6 +25,7 @@ internal sealed class GroupApplier
     private readonly bool _isWitness;
     private readonly ResultBuffer _results = new();
     private readonly ApplyBatch _batch = new();
+    private GroupPayloads? _payloads;
     private Action? _runBatch;
     private bool _isNextReadingDisk;
     private long _resultBytes;
@@ -127,6 +129,7 @@ internal sealed class GroupApplier
             : new(origin.Name, machine, new MachineWorker(machine, origin.MachineQueue, home, origin.IsUserCode));
         applier.Repairable = origin.Repairable;
         applier.Prefetcher = origin.Prefetcher;
+        applier._payloads = origin.Engine?.Payloads;
         applier.Limiter = origin.Engine?.Limiter;
         applier.Limiter?.HasExecutor = applier.Worker.CanOffload;
         if (applier.CheckpointId == LogId.Zero)
@@ -403,7 +406,9 @@ internal sealed class GroupApplier
         try
         {
             _results.Begin();
+            _payloads?.BeginEntry(entry);
             _machine.Apply(new ApplyContext(entry.Id, entry.Timestamp), entry.Payload, _results);
+            _payloads?.EndEntry();
             Limiter?.EndEntry();
             ReadOnlyMemory<byte> result = _results.End(keepsResult);
             _resultBytes += result.Length;

@@ -3,13 +3,14 @@ using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Storage.Payloads;
 using Replication.Storage.Wal;
 
 namespace Replication.Groups.Persistence;
 
 /// <summary>Appends a group's entries to its log, adds them to the turn's write-ahead log batch, and tracks what is
 /// durable.</summary>
-internal sealed class GroupLogWriter(GroupContext group, GroupLog log)
+internal sealed class GroupLogWriter(GroupContext group, GroupLog log, GroupPayloads? payloads = null)
 {
     private readonly LogClock _clock = new();
     private long _flushedSequence;
@@ -89,7 +90,7 @@ internal sealed class GroupLogWriter(GroupContext group, GroupLog log)
             for (LogIndex index = output.AppendFirst; index <= output.AppendLast; index = index.Next())
             {
                 ref readonly LogEntry entry = ref log.Recent(index);
-                batch.Append(group.Id, entry);
+                batch.Append(group.Id, entry, payloads);
                 WritingBytes += WalRecord.EntryHeadBytes + entry.Payload.Length;
                 count++;
             }
@@ -108,7 +109,7 @@ internal sealed class GroupLogWriter(GroupContext group, GroupLog log)
             return;
         }
 
-        WritingBytes -= location.Length;
+        WritingBytes -= WalRecord.EntryHeadBytes + operation.Body.Length;
         log.SetLocation(id.Index, id.Term, location);
     }
 

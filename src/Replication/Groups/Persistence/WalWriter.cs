@@ -53,6 +53,7 @@ internal sealed class WalWriter(WriteAheadLog log, IInbox home, IReadOnlyList<II
     /// have to come back first.</summary>
     public void Flush()
     {
+        log.WritePayloads();
         if (!log.NeedsFlush)
         {
             return;

@@ -51,6 +51,12 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
         };
         LsmEngine.Load(Engine, () => _state = AppliedBounds());
         LinkEngine = engine as IRevisionEngine;
+        if (engine is LsmEngine own)
+        {
+            own.Payloads = new(
+                own.Store.Folder, entry => PublishedHead.Has(Feature.PayloadFiles) ? AppendedRecords.In(entry) : []);
+        }
+
         Guard = LinkEngine is null ? null : new(LinkEngine, NeedsPrimary);
         if (LinkEngine is { CheckpointMetadata.IsEmpty: false })
         {

@@ -138,6 +138,7 @@ internal sealed class GroupKindEvidence
         {
             WalOperation operation = WalRecord.Read(payload);
             if (operation is { Kind: WalOperationKind.Entry or WalOperationKind.Copy, Entry.Kind: EntryKind.Command }
+                && !operation.IsSplit
                 && CommandEnvelope.TryReadKnown(
                     payload[WalRecord.EntryHeadBytes..].ToArray(), out CommandEnvelope envelope,
                     out ReadOnlyMemory<byte> command)

@@ -19,12 +19,15 @@ internal sealed class CompactionPlanner(Manifest manifest, TableSizes sizes, dou
 
     private long MinDeadBytes => IsBusy ? 2L * sizes.TopRuns * sizes.TableBytes : sizes.SmallBytes;
 
-    private Dictionary<long, long> Uses => field ??= manifest.ValueUses();
+    private Dictionary<long, long> Uses => field ??= manifest.ValueUses(bySegments: false);
+
+    private Table[] ValueFiles =>
+        field ??= Array.FindAll(manifest.ValueFiles, file => Uses.ContainsKey(file.Info.Number));
 
     /// <summary>Gets the value files that are worth emptying, the one with the most garbage first.</summary>
     public Table[] SparseValueFiles => field ??=
     [
-        .. manifest.ValueFiles.Where(file => DeadShareOf(file) >= deadRatio).OrderByDescending(DeadShareOf),
+        .. ValueFiles.Where(file => DeadShareOf(file) >= deadRatio).OrderByDescending(DeadShareOf),
     ];
 
     public static ArraySegment<Table> Overlapping(Table[] run, Table table)
@@ -120,8 +123,8 @@ internal sealed class CompactionPlanner(Manifest manifest, TableSizes sizes, dou
 
     private CompactionJob? ReclaimValues(int[] trees)
     {
-        long total = manifest.ValueFiles.Sum(file => (long)file.Info.Length);
-        double dead = manifest.ValueFiles.Sum(file => DeadShareOf(file) * file.Info.Length);
+        long total = ValueFiles.Sum(file => (long)file.Info.Length);
+        double dead = ValueFiles.Sum(file => DeadShareOf(file) * file.Info.Length);
         if (dead < Math.Max(sizes.SmallBytes, deadRatio * total) || SparseValueFiles is not [var sparsest, ..])
         {
             return null;

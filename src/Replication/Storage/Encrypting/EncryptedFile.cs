@@ -3,6 +3,7 @@ using Replication.Encryption;
 using Replication.Errors;
 using Replication.Storage.Caching;
 using Replication.Storage.Files;
+using Replication.Storage.Payloads;
 
 namespace Replication.Storage.Encrypting;
 
@@ -175,6 +176,9 @@ internal sealed class EncryptedFile(IFile stored, string path, KeyRing keys) : I
     }
 
     // Files are renamed, also from snapshots/ID to groups/ID, so only the ID of the path is bound.
-    private Cipher CipherOf(byte[] header) =>
-        keys.CipherFor([.. "file"u8, .. header, .. Encoding.UTF8.GetBytes(path.Split('/')[1])]);
+    private Cipher CipherOf(byte[] header)
+    {
+        string group = PayloadName.IsOne(path) ? PayloadName.GroupIn(path) : path.Split('/')[1];
+        return keys.CipherFor([.. "file"u8, .. header, .. Encoding.UTF8.GetBytes(group)]);
+    }
 }

@@ -1,11 +1,12 @@
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
+using Replication.Storage.Payloads;
 
 namespace Replication.Storage.Encrypting;
 
-/// <summary>Encrypts the files in the groups' folders. Callers see plain bytes and lengths, so hashes and shipped files
-/// are the same on every node. <see cref="EncryptedRecordLog"/> covers the WAL; no other file holds users' data.
-/// </summary>
+/// <summary>Encrypts the files in the groups' folders, and payload files. Callers see plain bytes and lengths, so hashes
+/// and shipped files are the same on every node. <see cref="EncryptedRecordLog"/> covers the WAL; no other file holds
+/// users' data.</summary>
 internal sealed class EncryptedFileSystem(IFileSystem stored, KeyRing keys) : IFileSystem
 {
     private readonly List<PlainFile> _plainHandles = [];
@@ -62,6 +63,9 @@ internal sealed class EncryptedFileSystem(IFileSystem stored, KeyRing keys) : IF
 
     public long GetFreeBytes() => stored.GetFreeBytes();
 
+    // Only files of this process are linked, and those are never plain.
+    bool IFileSystem.TryLink(string source, string target) => stored.TryLink(source, target);
+
     /// <summary>Puts a durable, encrypted copy in place of a plain file. Call it under <see cref="Names"/>.</summary>
     public void Replace(string path, string copy) => PlainFile.Reopen(
         _plainHandles.FindAll(handle => handle.Path == path),
@@ -69,7 +73,7 @@ internal sealed class EncryptedFileSystem(IFileSystem stored, KeyRing keys) : IF
         () => OpenEither(path, FileOpenMode.Existing));
 
     private static bool Covers(string path) =>
-        IsWithin(path, DirectoryLayout.Groups) || IsWithin(path, DirectoryLayout.Snapshots);
+        IsWithin(path, DirectoryLayout.Groups) || IsWithin(path, DirectoryLayout.Snapshots) || PayloadName.IsOne(path);
 
     private static bool IsWithin(string? path, string folder) =>
         path is not null && path.StartsWith(folder + "/", StringComparison.Ordinal);

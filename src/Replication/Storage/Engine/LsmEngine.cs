@@ -7,6 +7,7 @@ using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Manifests;
+using Replication.Storage.Payloads;
 using Replication.Storage.Scrubbing;
 using Replication.Storage.Tables;
 
@@ -50,6 +51,9 @@ internal sealed class LsmEngine : IRevisionEngine
     public Scrubber Scrubber { get; }
 
     public ApplyLimiter Limiter { get; }
+
+    /// <summary>Gets or sets what lets checkpoints adopt large records; null unless it holds a log.</summary>
+    public GroupPayloads? Payloads { get; set; }
 
     public long ProbedBytes { get; private set; }
 
@@ -203,6 +207,7 @@ internal sealed class LsmEngine : IRevisionEngine
     {
         Limiter.BeforeWrite(value.Length);
         _rows.Append(space, position, value, numbers);
+        Payloads?.Appended(position, value);
     }
 
     public StreamBounds BoundsOf(KeySpace space) => State[State.TreeOf(space)].Bounds;
@@ -269,7 +274,7 @@ internal sealed class LsmEngine : IRevisionEngine
         (EngineState frozen, RowCounts[] counts) = _rows.Freeze();
         (Func<Table[]> writeAttachment, Action attachmentWritten) = Attachment.Capture(attachment.ToArray());
         int largestValueBytes = LargestValueBytes;
-        MemtableFlush flush = new(Store.Folder, frozen, counts);
+        MemtableFlush flush = new(Store.Folder, frozen, counts) { Payloads = Payloads?.TakeApplied() };
         return new StagedWork(
             $"The checkpoint of entry {id}",
             () => RunCheckpoint(() => flush.Run(Store, id, writeAttachment, largestValueBytes)),

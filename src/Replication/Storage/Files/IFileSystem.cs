@@ -62,6 +62,10 @@ public interface IFileSystem
     /// <summary>Gets the free bytes of the disk.</summary>
     /// <returns>Bytes that this process may still write.</returns>
     long GetFreeBytes();
+
+    /// <summary>Gives a file that no longer changes a second name, which must be free: a hard link.</summary>
+    /// <returns>False if that is impossible for any reason. The caller then copies the bytes.</returns>
+    internal bool TryLink(string source, string target) => false;
 }
 
 /// <summary>An open file.</summary>

@@ -179,6 +179,23 @@ public sealed class InMemoryFileSystem : IFileSystem
         }
     }
 
+    // Each name counts against the capacity, as if it were a copy.
+    bool IFileSystem.TryLink(string source, string target)
+    {
+        lock (_gate)
+        {
+            if (DirectoryOf("link", source).GetValueOrDefault(FilePath.Name(source)) is not { Content: { } file } entry
+                || UsedBytes() + file.Length > CapacityBytes
+                || !DirectoryOf("link", target).TryAdd(FilePath.Name(target), entry))
+            {
+                return false;
+            }
+
+            _usedBytes += file.Length;
+            return true;
+        }
+    }
+
     private static SortedDictionary<string, Entry> NewDirectory() => new(StringComparer.Ordinal);
 
     private static StorageFailedException Failure(string operation, string path, string reason) =>

@@ -152,6 +152,8 @@ public sealed class PhysicalFileSystem : IFileSystem
     /// <inheritdoc/>
     public long GetFreeBytes() => Guard("get the free space of", _root, () => new DriveInfo(_root).AvailableFreeSpace);
 
+    bool IFileSystem.TryLink(string source, string target) => SystemCalls.TryLink(Full(source), Full(target));
+
     internal static StorageFailedException Failure(string operation, string path, int error) => new(
         $"Could not {operation} '{path}': {Marshal.GetPInvokeErrorMessage(error)} (error {error}). "
             + $"{Advice(error == NoSpace)}");

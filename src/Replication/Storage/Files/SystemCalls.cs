@@ -83,6 +83,10 @@ internal static partial class SystemCalls
     public static int LockExclusively(SafeFileHandle file) =>
         Retry(file, static handle => Flock(handle, ExclusiveNonBlocking));
 
+    /// <summary>Creates a hard link. The framework has no call for that.</summary>
+    public static bool TryLink(string source, string target) =>
+        OperatingSystem.IsWindows() ? CreateHardLinkW(target, source, 0) : Link(source, target) == 0;
+
     private static int Retry(SafeFileHandle file, Func<SafeFileHandle, int> call)
     {
         while (call(file) != 0)
@@ -106,6 +110,13 @@ internal static partial class SystemCalls
     // Returns the error number instead of setting it.
     [LibraryImport("libc", EntryPoint = "posix_fadvise")]
     private static partial int Advise(SafeFileHandle file, long offset, long length, int advice);
+
+    [LibraryImport("libc", EntryPoint = "link", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int Link(string source, string target);
+
+    [LibraryImport("kernel32.dll", StringMarshalling = StringMarshalling.Utf16)]
+    [return: MarshalAs(UnmanagedType.Bool)]
+    private static partial bool CreateHardLinkW(string target, string source, nint security);
 
     [LibraryImport("libc", EntryPoint = "flock", SetLastError = true)]
     private static partial int Flock(SafeFileHandle file, int operation);

@@ -7,6 +7,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Manifests;
 using Replication.Storage.Migration;
+using Replication.Storage.Payloads;
 using Replication.Storage.Records;
 using Replication.Storage.Snapshots;
 using Replication.Storage.Tables;
@@ -40,12 +41,19 @@ internal sealed class DirectoryReader(IFileSystem files)
     public IReadOnlyDictionary<GroupId, RecoveredGroup> ReadLog(IReadOnlySet<GroupId> removed)
     {
         WalReplay? replay = null;
+        PayloadFolder payloads = new(files, new() { Directory = DirectoryLayout.Log });
         Collect(() =>
         {
             NoteTornTail(RecordLogCheck.Run(files, DirectoryLayout.Log, options =>
                 EncryptedRecordLog.Decrypting(files, options, replay = new WalReplay(options, removed))));
             replay?.Finish();
+            payloads.Recover(replay?.Split ?? []);
         });
+        foreach (PayloadFile file in payloads.Files)
+        {
+            Collect(file.Verify);
+        }
+
         return replay?.Recovered ?? [];
     }
 

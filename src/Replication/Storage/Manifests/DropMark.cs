@@ -30,7 +30,7 @@ internal sealed record DropMark(long Generation, LogIndex Index)
 
         try
         {
-            byte[] bytes = AtomicFile.Read(folder.Files, PathIn(folder), out int found, ManifestForm.Version, Version);
+            byte[] bytes = AtomicFile.Read(folder.Files, PathIn(folder), out int found, ManifestForm.Versions);
             return found != Version || bytes.Length != Bytes ? null : new(
                 BinaryPrimitives.ReadInt64LittleEndian(bytes),
                 new LogIndex(BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(sizeof(long)))));

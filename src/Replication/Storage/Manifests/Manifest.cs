@@ -46,7 +46,7 @@ internal sealed record Manifest
 
     public TableTree[] Trees { get; init; } = [.. Enumerable.Repeat(TableTree.Empty, TreeCount)];
 
-    /// <summary>Gets the files that hold the large values of tables.</summary>
+    /// <summary>Gets the files that hold the large values of tables, and the adopted ones of segments.</summary>
     public Table[] ValueFiles { get; init; } = [];
 
     /// <summary>Gets all tables as arrays. The loops of a commit use these, which are much faster to walk.</summary>
@@ -60,12 +60,14 @@ internal sealed record Manifest
         this with { Trees = [.. Trees[..index], tree, .. Trees[(index + 1)..]] };
 
     /// <summary>Adds up how many bytes of each value file are still referred to.</summary>
-    public Dictionary<long, long> ValueUses()
+    /// <param name="bySegments">Whether segments count too. Only a trim frees their value files.</param>
+    public Dictionary<long, long> ValueUses(bool bySegments = true)
     {
         Dictionary<long, long> uses = new(ValueFiles.Length);
-        foreach (SortedRun run in Trees.SelectMany(tree => tree.Runs))
+        foreach (Table[] tables in Trees.SelectMany(
+            tree => tree.Runs.Select(run => run.Tables).Append(bySegments ? tree.Segments : [])))
         {
-            foreach (Table table in run.Tables)
+            foreach (Table table in tables)
             {
                 foreach ((long file, long bytes) in table.UsesValueFiles ? table.Info.ValueUses : [])
                 {

@@ -77,9 +77,8 @@ internal static class ManifestCheck
             Require(info.Rows is > 0 and <= int.MaxValue && info.Tombstones <= info.Rows, "invalid row counts", info);
             Require(info.Root.Length <= info.Length - info.Root.Offset, "its index outside the file", info);
             Require(
-                content == TableContent.Rows
-                    ? HasValidFilter(info) && HasValidUses(info)
-                    : info is { Filter.Pages: 0, ValueUses: [] },
+                (content == TableContent.Rows ? HasValidFilter(info) : info.Filter.Pages == 0)
+                    && (content == TableContent.Attachment ? info.ValueUses is [] : HasValidUses(info)),
                 "an invalid filter or list of value files",
                 info);
             (table.Content, previous) = (content, info.LastKey);

@@ -16,6 +16,17 @@ internal static class ManifestForm
     public const int Version = 1;
     public const string FileName = "manifest";
 
+    /// <summary>The version of a manifest whose segments use value files. The encoding is the same.</summary>
+    public const int AdoptingVersion = 3;
+
+    /// <summary>Gets what a file of this name may be.</summary>
+    public static ReadOnlySpan<int> Versions => [Version, DropMark.Version, AdoptingVersion];
+
+    public static int VersionOf(Manifest manifest) =>
+        Array.Exists(manifest.Trees, tree => Array.Exists(tree.Segments, segment => segment.UsesValueFiles))
+            ? AdoptingVersion
+            : Version;
+
     public static ReadOnlyMemory<byte> Write(Manifest manifest, int expectedBytes = 0)
     {
         ArrayBufferWriter<byte> buffer = new(expectedBytes + 1);

@@ -61,8 +61,7 @@ internal sealed class ManifestStore
         IReadOnlyList<string> names = folder.Files.List(folder.Directory);
         if (names.Contains(ManifestForm.FileName))
         {
-            byte[] content = AtomicFile.Read(
-                folder.Files, PathIn(folder), out int version, ManifestForm.Version, DropMark.Version);
+            byte[] content = AtomicFile.Read(folder.Files, PathIn(folder), out int version, ManifestForm.Versions);
             return version == DropMark.Version ? throw DropMark.ErrorOf(folder) : ManifestForm.Read(content, folder);
         }
 
@@ -265,7 +264,7 @@ internal sealed class ManifestStore
                 Folder.Files.SyncDirectory(Folder.Directory);
             }
 
-            AtomicFile.Write(Folder.Files, PathIn(Folder), ManifestForm.Version, content.Span);
+            AtomicFile.Write(Folder.Files, PathIn(Folder), ManifestForm.VersionOf(next), content.Span);
             Interlocked.Add(ref _writtenBytes, newBytes + content.Length);
         }
         catch (Exception error)

@@ -192,7 +192,7 @@ internal sealed class Scrubber(ManifestStore store)
             using FileErrors.Scope scope = FileErrors.FailFast();
             using IFile file = Folder.Files.Open(path, FileOpenMode.Existing);
             file.DropCache();
-            _ = AtomicFile.Read(Folder.Files, path, ManifestForm.Version);
+            _ = AtomicFile.Read(Folder.Files, path, ManifestForm.Version, ManifestForm.AdoptingVersion);
             return true;
         }
         catch (ReplicationException error)

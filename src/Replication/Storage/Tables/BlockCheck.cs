@@ -108,9 +108,8 @@ internal static class BlockCheck
 
         // The uses are sorted and not empty, so this finds the place just before the file's.
         int at = ~table.ValueUses.AsSpan().BinarySearch((value.File, 0L));
-        return content == TableContent.Records
-            ? value.File == table.Number
-            : at < table.ValueUses.Length && table.ValueUses[at].File == value.File;
+        return (content == TableContent.Records && value.File == table.Number)
+            || (at < table.ValueUses.Length && table.ValueUses[at].File == value.File);
     }
 
     // Returns a position past the end if they are malformed.

@@ -12,27 +12,22 @@ internal sealed class BlockWriter : IDisposable
     // A flush of the write-ahead log waits for the sync that the disk is doing, so each must be short.
     private const int SyncBytes = 1 << 20;
 
-    // After a block that does not compress, so many are not tried. Each further failure doubles the pause.
-    private const int MinCompressionPause = 15;
-    private const int MaxCompressionPause = 120;
-
     private readonly TableFolder _folder;
     private readonly long _generation;
     private readonly Action<int>? _beforeWrite;
     private readonly CachedFile _cached;
+    private readonly BlockEncoder _encoder;
     private readonly XxHash3 _hash = new();
     private byte[] _buffer = BlockBuffers.Rent(BufferBytes);
     private IFile? _file;
     private int _buffered = TableFormat.HeaderBytes;
     private int _written;
-    private int _pause;
-    private int _nextPause = MinCompressionPause;
     private bool _isFinished;
 
     public BlockWriter(TableFolder folder, long generation, Action<int>? beforeWrite)
     {
         (_folder, _generation, _beforeWrite) = (folder, generation, beforeWrite);
-        (Number, _cached) = (folder.NextNumber(), folder.Register());
+        (Number, _cached, _encoder) = (folder.NextNumber(), folder.Register(), new(folder.Sizes.Compresses));
         TableFormat.HeaderOf(Number).CopyTo(_buffer, 0);
     }
 
@@ -55,33 +50,26 @@ internal sealed class BlockWriter : IDisposable
         }
 
         // Only rows and values are offered for compression.
-        bool isData = compress;
-        compress = compress && _folder.Sizes.Compresses && _pause-- <= 0;
-        BlockHandle handle = new(
-            Length, TableFormat.Encode(content, _buffer.AsSpan(_buffered), Number, Length, compress));
-        if (compress)
-        {
-            (_pause, _nextPause) = handle.Length == plainBytes
-                ? (_nextPause, Math.Min(2 * _nextPause, MaxCompressionPause))
-                : (0, MinCompressionPause);
-        }
-
+        Span<byte> frame = _buffer.AsSpan(_buffered);
+        BlockHandle handle = compress
+            ? _encoder.Encode(content, frame, Number, Length)
+            : new(Length, TableFormat.Encode(content, frame, Number, Length, compress: false));
         _buffered += handle.Length;
         if (cache)
         {
-            _folder.Cache.Add(_cached, handle.Offset, content, isForWrite: isData);
+            _folder.Cache.Add(_cached, handle.Offset, content, isForWrite: compress);
         }
 
         return handle;
     }
 
     /// <summary>Makes the content durable. The commit of the manifest does that for the file's name.</summary>
-    /// <param name="describe">Adds what is known of the rows; null for a value file, which is never inline.</param>
-    public Table Finish(Func<TableInfo, TableInfo>? describe = null)
+    /// <param name="describe">Adds what is known of the rows; null for a value file.</param>
+    /// <param name="mayInline">Whether a small file is stored in the manifest instead.</param>
+    public Table Finish(Func<TableInfo, TableInfo>? describe = null, bool mayInline = false)
     {
         byte[] inline = [];
-        if (describe is not null && _file is null
-            && Length <= Math.Min(_folder.Sizes.InlineBytes, _folder.Cache.MaxInlineBytes))
+        if (mayInline && _file is null && Length <= Math.Min(_folder.Sizes.InlineBytes, _folder.Cache.MaxInlineBytes))
         {
             inline = _buffer[.._buffered];
             _hash.Append(inline);

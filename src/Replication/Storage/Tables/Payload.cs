@@ -27,6 +27,14 @@ internal static class Payload
         ReadOnlySpan<byte> rest = payload[1..];
         return IsTombstone(payload) ? 0 : (int)Varint.Read(ref rest);
     }
+
+    /// <summary>Gets the index of the entry that wrote a live row.</summary>
+    public static long VersionOf(ReadOnlySpan<byte> payload)
+    {
+        ReadOnlySpan<byte> rest = payload[1..];
+        _ = Varint.Read(ref rest);
+        return Varint.Read(ref rest);
+    }
 }
 
 /// <summary>Where a large value is: a file's number, and a block in that file.</summary>

@@ -64,6 +64,16 @@ internal sealed class RunWriter(TableFolder folder, long generation) : IDisposab
         AddApart(key, payload[..^ValueAddress.Bytes], value.Bytes);
     }
 
+    /// <summary>Adds a row whose large value is in a file already.</summary>
+    public void AddAt(ReadOnlySpan<byte> key, ReadOnlySpan<byte> fields, ValueAddress value)
+    {
+        Span<byte> payload = stackalloc byte[fields.Length + ValueAddress.Bytes];
+        fields.CopyTo(payload);
+        payload[0] = Payload.WithAddress;
+        value.Write(payload[fields.Length..]);
+        Add(key, payload);
+    }
+
     public (Table[] Tables, Table[] ValueFiles) Finish()
     {
         EndTable();
@@ -99,12 +109,7 @@ internal sealed class RunWriter(TableFolder folder, long generation) : IDisposab
     private void AddApart(ReadOnlySpan<byte> key, ReadOnlySpan<byte> fields, ReadOnlySpan<byte> value)
     {
         BlockWriter file = IsStream ? Current.Blocks : _values ??= new(folder, generation, BeforeWrite);
-        Span<byte> payload = stackalloc byte[fields.Length + ValueAddress.Bytes];
-        fields.CopyTo(payload);
-        payload[0] = Payload.WithAddress;
-        new ValueAddress(file.Number, file.Add(value, compress: true, CachesData && !IsStream))
-            .Write(payload[fields.Length..]);
-        Add(key, payload);
+        AddAt(key, fields, new(file.Number, file.Add(value, compress: true, CachesData && !IsStream)));
         if (_values?.Length >= folder.Sizes.TableBytes)
         {
             EndValueFile();

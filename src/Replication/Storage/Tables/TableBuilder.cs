@@ -69,7 +69,8 @@ internal sealed class TableBuilder(BlockWriter blocks, int blockBytes, List<ulon
             blocks.Add(bits.AsSpan(page * filter.PageBytes, filter.PageBytes), compress: false, cache: true);
         }
 
-        Table table = blocks.Finish(info => info with
+        // A segment of adopted values is small but is never merged, so a long log's would swell the manifest.
+        Table table = blocks.Finish(mayInline: hashes is not null || _valueUses.Count == 0, describe: info => info with
         {
             Root = root,
             Filter = filter,

@@ -77,6 +77,10 @@ internal static class TableFormat
         return decoded == plainBytes ? BlockLease.OfRented(plain, plainBytes) : default;
     }
 
+    /// <summary>Gets the checksum with which a block ends.</summary>
+    public static ulong ChecksumIn(ReadOnlySpan<byte> block) =>
+        BinaryPrimitives.ReadUInt64LittleEndian(block[^sizeof(ulong)..]);
+
     // XXH3's own seed would cost a new secret for each block.
     public static ulong ChecksumOf(ReadOnlySpan<byte> bytes, long number, int offset) =>
         XxHash3.HashToUInt64(bytes) ^ (ulong)((number << 32) + offset);

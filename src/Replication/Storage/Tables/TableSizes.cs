@@ -10,6 +10,7 @@ internal sealed record TableSizes
         TableBytes = 1024,
         InlineBytes = 256,
         LargeValueBytes = 200,
+        PayloadFlushBytes = 200,
         BaseLevelTables = 1,
         LevelRatio = 2,
         TopRuns = 2,
@@ -25,6 +26,10 @@ internal sealed record TableSizes
 
     /// <summary>Gets the size from which a value is stored apart from its row.</summary>
     public int LargeValueBytes { get; init; } = 4 << 10;
+
+    /// <summary>Gets the size from which a log's large values in one flush of the write-ahead log are worth a sync
+    /// of their own, in a payload file.</summary>
+    public int PayloadFlushBytes { get; init; } = 256 << 10;
 
     /// <summary>Gets the largest target size, in tables, of the level into which flushed runs are merged.</summary>
     public int BaseLevelTables { get; init; } = 16;

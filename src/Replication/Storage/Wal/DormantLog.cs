@@ -17,7 +17,7 @@ internal sealed class DormantLog
     private readonly WriteAheadLog _log;
     private readonly Action<WalBatch> _write;
     private readonly RecoveredGroup _head;
-    private readonly List<RecordLocation> _entries;
+    private readonly List<(RecordLocation Location, int PayloadBytes)> _entries;
     private long _neededBytes;
 
     /// <param name="id">The group.</param>
@@ -27,7 +27,7 @@ internal sealed class DormantLog
     {
         (_id, _log, _write) = (id, log, write);
         _head = log.Recovered.GetValueOrDefault(id) ?? new RecoveredGroup();
-        _entries = _head.Entries.ConvertAll(entry => entry.Location);
+        _entries = _head.Entries.ConvertAll(entry => (entry.Location, entry.PayloadBytes));
         Membership = _head.MembershipOr(Membership.None);
         IsEmpty = _head.LastId == LogId.Zero;
         _head.ReleaseEntries();
@@ -49,11 +49,11 @@ internal sealed class DormantLog
         List<int> copied = [];
         for (int at = 0, bytes = 0; at < _entries.Count && bytes < MaxCopyBytes; at++)
         {
-            if (_entries[at].Address < below)
+            if (_entries[at].Location.Address < below)
             {
                 try
                 {
-                    batch.Copy(_id, _log.Read(_entries[at]), _entries[at].Address);
+                    batch.Copy(_id, _log.Read(_entries[at].Location), _entries[at].Location.Address);
                 }
                 catch (Exception error) when (FileErrors.IsDamage(error))
                 {
@@ -62,19 +62,19 @@ internal sealed class DormantLog
                 }
 
                 copied.Add(at);
-                bytes += _entries[at].Length;
+                bytes += WalRecord.EntryHeadBytes + _entries[at].PayloadBytes;
             }
         }
 
         if (copied.Count == 0)
         {
-            batch.Release(_id, _entries.Count == 0 ? below : _entries.Min(entry => entry.Address));
+            batch.Release(_id, _entries.Count == 0 ? below : _entries.Min(entry => entry.Location.Address));
         }
 
         _write(batch);
         foreach ((int at, RecordLocation location) in copied.Zip(batch.Locations))
         {
-            _entries[at] = location;
+            _entries[at] = (location, _entries[at].PayloadBytes);
         }
 
         return copied.Count == 0;
@@ -84,7 +84,8 @@ internal sealed class DormantLog
     public void ContinueFrom(LogId snapshot, Membership membership)
     {
         long position = snapshot.Index - _head.Base.Index;
-        if (position <= 0 || (position <= _entries.Count && _log.Read(_entries[(int)position - 1]).Id == snapshot))
+        if (position <= 0
+            || (position <= _entries.Count && _log.Read(_entries[(int)position - 1].Location).Id == snapshot))
         {
             return;
         }
@@ -110,21 +111,21 @@ internal sealed class DormantLog
         _head.HardState = new(_head.HardState.CurrentTerm.Next(), self.Id);
 
         // The state machine never sees this entry, and the group stamps later ones after its checkpoint's time.
-        HybridTimestamp time = _entries.Count > 0 ? _log.Read(_entries[^1]).Timestamp : default;
+        HybridTimestamp time = _entries.Count > 0 ? _log.Read(_entries[^1].Location).Timestamp : default;
         WalBatch batch = new();
         batch.SetHardState(_id, _head.HardState);
         batch.Append(_id, new LogEntry(
             new(_head.HardState.CurrentTerm, last.Next()), EntryKind.Membership, time.Next(0),
             MembershipCodec.Write(Membership)));
         _write(batch);
-        _entries.Add(batch.Locations[^1]);
+        _entries.Add((batch.Locations[^1], (int)batch.PayloadBytes));
         Account();
     }
 
     /// <summary>Hands the log to the group, which runs again. This is the last call.</summary>
     public RecoveredGroup Resume()
     {
-        foreach (RecordLocation location in _entries)
+        foreach ((RecordLocation location, _) in _entries)
         {
             LogEntry entry = _log.Read(location);
             _head.Entries.Add(new(entry.Id, entry.Kind, entry.Timestamp, entry.Payload.Length, location)
@@ -148,7 +149,8 @@ internal sealed class DormantLog
 
     private void Account()
     {
-        long needed = _entries.Sum(entry => (long)entry.Length + RecordFrame.HeaderBytes);
+        long needed = _entries.Sum(
+            entry => (long)entry.PayloadBytes + WalRecord.EntryHeadBytes + RecordFrame.HeaderBytes);
         _log.NeedMore(needed - _neededBytes);
         _neededBytes = needed;
     }

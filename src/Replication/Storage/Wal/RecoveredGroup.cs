@@ -42,6 +42,17 @@ internal sealed class RecoveredGroup
         Entries.TrimExcess();
     }
 
+    /// <summary>Reads the payload files of the entries that must be applied again. A running node repairs the others.
+    /// </summary>
+    /// <exception cref="StorageCorruptedException">One is damaged.</exception>
+    public void VerifyPayloads(LogIndex checkpoint, Func<RecordLocation, LogEntry> read)
+    {
+        foreach (RecoveredEntry entry in Entries.Where(entry => entry.IsSplit && entry.Id.Index > checkpoint))
+        {
+            _ = read(entry.Location);
+        }
+    }
+
     /// <summary>Refuses a checkpoint and a log that don't meet.</summary>
     /// <param name="group">The group's name.</param>
     /// <param name="checkpoint">The entry that the checkpoint holds.</param>
@@ -66,4 +77,7 @@ internal readonly record struct RecoveredEntry(
 {
     /// <summary>Gets the payload of an entry of kind <see cref="EntryKind.Membership"/>; null for any other.</summary>
     public byte[]? Membership { get; init; }
+
+    /// <inheritdoc cref="WalOperation.IsSplit"/>
+    public bool IsSplit { get; init; }
 }

@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Storage.Payloads;
 
 namespace Replication.Storage.Wal;
 
@@ -34,6 +35,9 @@ internal sealed class WalBatch
     /// </summary>
     public Action<WalBatch, Exception?>? Completed { get; set; }
 
+    /// <summary>Gets the entries whose values may go into payload files, each with its operation's position.</summary>
+    public List<(int At, LargeEntry Entry)> Large { get; } = [];
+
     public bool IsEmpty => _operations.Count == 0;
 
     /// <summary>Gets the bytes of the payloads of its new entries.</summary>
@@ -46,8 +50,13 @@ internal sealed class WalBatch
     public void Truncate(GroupId group, LogIndex from) =>
         _operations.Add(new WalOperation { Group = group, Kind = WalOperationKind.Truncate, Index = from });
 
-    public void Append(GroupId group, in LogEntry entry)
+    public void Append(GroupId group, in LogEntry entry, GroupPayloads? payloads = null)
     {
+        if (payloads?.MayTake(entry) == true)
+        {
+            Large.Add((_operations.Count, new(group, entry, payloads)));
+        }
+
         _operations.AddSlot().SetEntry(group, entry);
         PayloadBytes += entry.Payload.Length;
     }
@@ -115,6 +124,7 @@ internal sealed class WalBatch
     {
         _operations.Clear();
         Locations.Clear();
+        Large.Clear();
         PayloadBytes = 0;
     }
 }
@@ -152,6 +162,9 @@ internal struct WalOperation
     private EntryKind _entryKind;
 
     public WalOperationKind Kind { get; set; }
+
+    /// <summary>Gets whether the entry's record has a <see cref="SplitPayload"/> in place of its payload.</summary>
+    public bool IsSplit { get; init; }
 
     public GroupId Group { get; set; }
 

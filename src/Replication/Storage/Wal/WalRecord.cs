@@ -10,7 +10,7 @@ namespace Replication.Storage.Wal;
 /// Hard state: term (8), vote (4). Truncate: index (8). Entry: term (8), index (8), timestamp (8), entry kind (1),
 /// payload.
 /// Compact: term (8), index (8) of the last entry given up, membership as of it (may be empty). Install: the same of
-/// the entry behind which the log begins anew. Copy: as an entry.
+/// the entry behind which the log begins anew. Copy: as an entry. Kind 9: an entry with a split payload.
 /// </remarks>
 internal static class WalRecord
 {
@@ -21,12 +21,13 @@ internal static class WalRecord
 
     private const int GroupEnd = 9;
     private const int BaseBytes = 16;
+    private const byte SplitEntry = 9;
 
     /// <summary>Writes the head; <see cref="WalOperation.Body"/> follows it.</summary>
     /// <returns>The length of the head.</returns>
     public static int WriteHead(in WalOperation operation, Span<byte> destination)
     {
-        destination[0] = (byte)operation.Kind;
+        destination[0] = operation.IsSplit ? SplitEntry : (byte)operation.Kind;
         BinaryPrimitives.WriteInt64LittleEndian(destination[1..], operation.Group.Value);
         Span<byte> rest = destination[GroupEnd..];
         switch (operation.Kind)
@@ -60,7 +61,7 @@ internal static class WalRecord
             throw Unknown(source);
         }
 
-        var kind = (WalOperationKind)source[0];
+        WalOperationKind kind = source[0] == SplitEntry ? WalOperationKind.Entry : (WalOperationKind)source[0];
         var group = new GroupId(BinaryPrimitives.ReadInt64LittleEndian(source[1..]));
         ReadOnlySpan<byte> rest = source[GroupEnd..];
         return kind switch
@@ -89,6 +90,7 @@ internal static class WalRecord
             WalOperationKind.Entry or WalOperationKind.Copy when source.Length >= EntryHeadBytes => new WalOperation
             {
                 Kind = kind,
+                IsSplit = source[0] == SplitEntry,
                 Group = group,
                 Entry = new LogEntry(
                     ReadLogId(rest), (EntryKind)rest[24],

@@ -1,5 +1,7 @@
+using Replication.Errors;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
+using Replication.Storage.Payloads;
 using Replication.Storage.Records;
 
 namespace Replication.Storage.Wal;
@@ -8,7 +10,7 @@ namespace Replication.Storage.Wal;
 /// <remarks>The writer fills up the damaged segment if it is the last one. The ordinary cleaning then copies what the
 /// groups need, and deletes the segment. Terms, votes and bases come from memory. Thread-safe, except for the two
 /// methods of the writer.</remarks>
-internal sealed class WalRepair(IRecordLog log, IFileSystem files, RecordLogOptions options)
+internal sealed class WalRepair(IRecordLog log, IFileSystem files, RecordLogOptions options, PayloadFolder payloads)
 {
     private const long None = -1;
 
@@ -19,10 +21,11 @@ internal sealed class WalRepair(IRecordLog log, IFileSystem files, RecordLogOpti
     private long _cleanBelow;
     private int _count;
     private volatile bool _isStateDamaged;
+    private volatile string? _damagedPayload;
 
     /// <summary>Gets the file that the next start could refuse; null if there is none.</summary>
     public string? DamagedFile => LastDamage is not None and long address
-        ? SegmentFiles.FileName(options.Directory, _geometry.SegmentOf(address))
+        ? _damagedPayload ?? SegmentFiles.FileName(options.Directory, _geometry.SegmentOf(address))
         : _isStateDamaged ? FilePath.Combine(options.Directory, LogStateFile.Name) : null;
 
     /// <summary>Gets how often damage was found.</summary>
@@ -42,6 +45,12 @@ internal sealed class WalRepair(IRecordLog log, IFileSystem files, RecordLogOpti
     /// <summary>Verifies all that is durable now. Each element is a step, and tells the bytes that it read.</summary>
     public IEnumerable<long> Scrub()
     {
+        foreach (PayloadFile file in payloads.Files)
+        {
+            Verify(file);
+            yield return file.Length;
+        }
+
         if (_records is null)
         {
             yield break;
@@ -54,15 +63,16 @@ internal sealed class WalRepair(IRecordLog log, IFileSystem files, RecordLogOpti
         }
 
         SegmentCheck check = new(log, files, options);
-        while (check.Step(Report) is > 0 and int bytes)
+        while (check.Step(address => Report(address)) is > 0 and int bytes)
         {
             yield return bytes;
         }
     }
 
-    /// <summary>Notes that the record at an address is damaged.</summary>
-    public void Report(long address)
+    /// <summary>Notes that the record at an address is damaged, or its values in a payload file are.</summary>
+    public void Report(long address, PayloadName? file = null)
     {
+        _damagedPayload = address > LastDamage ? file?.PathIn(options.Directory) : _damagedPayload;
         for (long known = LastDamage; address > known; known = LastDamage)
         {
             if (Interlocked.CompareExchange(ref _lastDamage, address, known) == None)
@@ -113,6 +123,23 @@ internal sealed class WalRepair(IRecordLog log, IFileSystem files, RecordLogOpti
         {
             Interlocked.CompareExchange(ref _lastDamage, None, address);
             Volatile.Write(ref _cleanBelow, 0);
+        }
+    }
+
+    private void Verify(PayloadFile file)
+    {
+        try
+        {
+            using FileErrors.Scope scope = FileErrors.FailFast();
+            file.Verify();
+        }
+        catch (ReplicationException error) when (FileErrors.IsDamage(error))
+        {
+            Report(file.LastAddress, file.Name);
+        }
+        catch (StorageFailedException)
+        {
+            // It is inaccessible for now. The next pass reads it.
         }
     }
 }

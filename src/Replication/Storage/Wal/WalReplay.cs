@@ -1,6 +1,7 @@
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Storage.Payloads;
 using Replication.Storage.Records;
 
 namespace Replication.Storage.Wal;
@@ -19,10 +20,19 @@ namespace Replication.Storage.Wal;
 internal sealed class WalReplay(RecordLogOptions options, IReadOnlySet<GroupId>? removed = null) : IRecordVisitor
 {
     private readonly HashSet<GroupId> _installed = [];
+    private readonly SortedDictionary<long, List<(LogIndex Index, long Address, SplitPayload Payload)>> _split = [];
 
     public SortedDictionary<long, WalGroup> Groups { get; } = [];
 
     public Dictionary<GroupId, RecoveredGroup> Recovered { get; } = [];
+
+    /// <summary>Gets the records with values in payload files that are still needed, after <see cref="Finish"/>.
+    /// </summary>
+    public IEnumerable<(long Address, SplitPayload Payload)> Split =>
+        from records in _split
+        from record in records.Value
+        where record.Address >= Groups[records.Key].FirstNeeded
+        select (record.Address, record.Payload);
 
     public void Visit(long address, ReadOnlySpan<byte> payload)
     {
@@ -50,6 +60,7 @@ internal sealed class WalReplay(RecordLogOptions options, IReadOnlySet<GroupId>?
                 break;
             case WalOperationKind.Compact:
                 Compact(group, operation);
+                _split.GetValueOrDefault(operation.Group.Value)?.RemoveAll(each => each.Index <= group.Base.Index);
                 break;
             case WalOperationKind.Install:
                 _installed.Add(operation.Group);
@@ -58,6 +69,9 @@ internal sealed class WalReplay(RecordLogOptions options, IReadOnlySet<GroupId>?
                 break;
             case WalOperationKind.Copy:
                 Put(operation.Group, group, Found(operation.Entry, address, payload[WalRecord.EntryHeadBytes..]));
+                break;
+            case WalOperationKind.Entry when operation.IsSplit:
+                AppendSplit(group, operation, address, payload[WalRecord.EntryHeadBytes..]);
                 break;
             default:
                 Append(operation.Group, group, Found(operation.Entry, address, payload[WalRecord.EntryHeadBytes..]));
@@ -143,6 +157,15 @@ internal sealed class WalReplay(RecordLogOptions options, IReadOnlySet<GroupId>?
         }
 
         Put(id, group, entry);
+    }
+
+    private void AppendSplit(RecoveredGroup group, in WalOperation operation, long address, ReadOnlySpan<byte> body)
+    {
+        SplitPayload split = SplitPayload.Decode(operation.Group, body);
+        RecoveredEntry entry = Found(operation.Entry, address, body);
+        Append(operation.Group, group, entry with { PayloadBytes = split.Length, IsSplit = true });
+        _split.TryAdd(operation.Group.Value, []);
+        _split[operation.Group.Value].Add((entry.Id.Index, address, split with { Rest = default }));
     }
 
     private void Put(GroupId id, RecoveredGroup group, in RecoveredEntry entry)

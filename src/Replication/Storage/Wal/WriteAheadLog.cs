@@ -3,6 +3,7 @@ using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
+using Replication.Storage.Payloads;
 using Replication.Storage.Records;
 
 namespace Replication.Storage.Wal;
@@ -30,6 +31,10 @@ internal sealed class WriteAheadLog : IDisposable
     private readonly RecordGeometry _geometry;
     private readonly SortedDictionary<long, WalGroup> _groups;
     private readonly Queue<WalBatch> _pending = new();
+    private readonly PayloadFolder _payloads;
+
+    // The last pending batches, from the first with a large entry on. Their records follow the sync of its values.
+    private readonly List<WalBatch> _deferred = [];
     private WalGroup? _lastGroup;
     private long _lastGroupId;
     private long _neededBytes;
@@ -41,7 +46,10 @@ internal sealed class WriteAheadLog : IDisposable
     private WriteAheadLog(
         IRecordLog log, IFileSystem files, RecordLogOptions options, RecordLogReport report, WalReplay replay)
     {
-        Repair = new WalRepair(log, files, options);
+        _payloads = new PayloadFolder(files, options);
+        _payloads.Recover(replay.Split);
+        _payloads.DeleteOrphans();
+        Repair = new WalRepair(log, files, options, _payloads);
         _log = log;
         _geometry = new RecordGeometry(options);
         _groups = replay.Groups;
@@ -132,15 +140,15 @@ internal sealed class WriteAheadLog : IDisposable
     public void Append(WalBatch batch)
     {
         _pending.Enqueue(batch);
-        if (Fault is null)
+        if (Fault is null && _deferred.Count + batch.Large.Count > 0)
+        {
+            _deferred.Add(batch);
+        }
+        else if (Fault is null)
         {
             try
             {
-                batch.Locations.EnsureCapacity(batch.Span.Length);
-                foreach (ref readonly WalOperation operation in batch.Span)
-                {
-                    batch.Locations.Add(AppendOperation(operation));
-                }
+                AppendRecords(batch);
             }
             catch (Exception exception)
             {
@@ -154,20 +162,49 @@ internal sealed class WriteAheadLog : IDisposable
         }
     }
 
+    /// <summary>Makes the large values of the appended batches durable, and then appends the records that waited for
+    /// that. A flush does it too.</summary>
+    public void WritePayloads()
+    {
+        if (_deferred.Count == 0)
+        {
+            return;
+        }
+
+        try
+        {
+            _payloads.Write(_deferred.SelectMany(batch => batch.Large).Select(large => large.Entry));
+            _deferred.ForEach(AppendRecords);
+            _deferred.Clear();
+        }
+        catch (Exception exception)
+        {
+            Fail(exception);
+        }
+    }
+
     /// <summary>
     /// Makes all appended batches durable and completes them, in order. On a disk error completes them with the error
     /// and faults.
     /// </summary>
     public void Flush()
     {
+        WritePayloads();
         if (Fault is null)
         {
             try
             {
                 _compacted |= Repair.BeforeFlush();
+                bool releases = _compacted;
                 long begin = _compacted ? CarryForward() : 0;
                 _compacted = false;
                 _log.Flush();
+                if (releases)
+                {
+                    // Before the segments, because the last plain segment stands for all plain text.
+                    _payloads.Release(group => _groups.GetValueOrDefault(group.Value)?.FirstNeeded ?? long.MaxValue);
+                }
+
                 if (begin > 0)
                 {
                     _log.TruncatePrefix(begin);
@@ -189,6 +226,13 @@ internal sealed class WriteAheadLog : IDisposable
     /// told.</returns>
     public IBackgroundWork? BeginFlush()
     {
+        WritePayloads();
+        if (Fault is not null)
+        {
+            CompletePending();
+            return null;
+        }
+
         try
         {
             BegunFlush flush = new(this, _log.BeginFlush(), _pending.Count - _flushing);
@@ -233,28 +277,54 @@ internal sealed class WriteAheadLog : IDisposable
     /// <exception cref="StorageCorruptedException">What is there is not what was written.</exception>
     public LogEntry Read(RecordLocation location)
     {
-        byte[] payload = new byte[location.Length];
+        byte[] record = new byte[location.Length];
+        SplitPayload? split = null;
         try
         {
-            _log.Read(location.Address, payload);
+            _log.Read(location.Address, record);
+            WalOperation operation = WalRecord.Read(record);
+            if (operation.Kind is not (WalOperationKind.Entry or WalOperationKind.Copy))
+            {
+                throw new ArgumentException(
+                    $"The record at address {location.Address} is a {operation.Kind}, not an entry.", nameof(location));
+            }
+
+            ReadOnlyMemory<byte> body = record.AsMemory(WalRecord.EntryHeadBytes);
+            split = operation.IsSplit ? SplitPayload.Decode(operation.Group, body.Span) : null;
+            return operation.Entry with { Payload = split is null ? body : _payloads.Join(split) };
         }
         catch (Exception error) when (FileErrors.IsDamage(error) && Fault is null)
         {
-            Repair.Report(location.Address);
+            Repair.Report(location.Address, split?.File);
             throw;
         }
-
-        WalOperation operation = WalRecord.Read(payload);
-        return operation.Kind is WalOperationKind.Entry or WalOperationKind.Copy
-            ? operation.Entry with { Payload = payload.AsMemory(WalRecord.EntryHeadBytes) }
-            : throw new ArgumentException(
-                $"The record at address {location.Address} is a {operation.Kind}, not an entry.", nameof(location));
     }
 
     public void Dispose()
     {
         Fail(new ObjectDisposedException(nameof(WriteAheadLog)));
         _log.Dispose();
+    }
+
+    private void AppendRecords(WalBatch batch)
+    {
+        batch.Locations.EnsureCapacity(batch.Span.Length);
+        int next = 0;
+        foreach (ref readonly WalOperation operation in batch.Span)
+        {
+            bool isLarge = next < batch.Large.Count && batch.Large[next].At == batch.Locations.Count;
+            LargeEntry? large = isLarge ? batch.Large[next++].Entry : null;
+            if (large?.File is not { } file)
+            {
+                batch.Locations.Add(AppendOperation(operation));
+                continue;
+            }
+
+            byte[] split = SplitPayload.Encode(file.Name, large.Values, operation.Body.Span);
+            batch.Locations.Add(
+                AppendOperation(operation with { IsSplit = true, Entry = operation.Entry with { Payload = split } }));
+            file.LastAddress = batch.Locations[^1].Address;
+        }
     }
 
     private RecordLocation AppendOperation(in WalOperation operation)
@@ -339,6 +409,7 @@ internal sealed class WriteAheadLog : IDisposable
     private void CompletePending()
     {
         _flushing = 0;
+        _deferred.Clear();
         Complete(_pending.Count);
     }
 
@@ -379,8 +450,11 @@ internal sealed class WriteAheadLog : IDisposable
     private long CleanBelowBeyond(int segments)
     {
         long span = RetainedBytes;
-        return span > Math.Max(segments * _geometry.SegmentBytes, SpanPerNeed * Volatile.Read(ref _neededBytes))
-            ? _geometry.SegmentStart(_geometry.SegmentOf(_log.BeginAddress + (span / 2)))
+        long limit = Math.Max(segments * _geometry.SegmentBytes, SpanPerNeed * Volatile.Read(ref _neededBytes));
+
+        // The last entries of idle logs keep whole payload files, whose records may all be in the newest segment.
+        return _payloads.Bytes > limit ? _log.DurableAddress
+            : span > limit ? _geometry.SegmentStart(_geometry.SegmentOf(_log.BeginAddress + (span / 2)))
             : 0;
     }
 }

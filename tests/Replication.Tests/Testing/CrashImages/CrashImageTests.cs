@@ -1,6 +1,7 @@
 using Replication.CrashImages.Exploring;
 using Replication.CrashImages.Subjects;
 using Replication.Storage.Records;
+using Replication.Tests.Encrypting;
 
 namespace Replication.Tests.Testing.CrashImages;
 
@@ -18,6 +19,7 @@ public class CrashImageTests
     [InlineData("snapshots", 2)]
     [InlineData("engine", 2)]
     [InlineData("spills", 1)]
+    [InlineData("payloads", 1)]
     [InlineData("identity", 2)]
     [InlineData("catalog", 2)]
     [InlineData("placed", 1)]
@@ -56,6 +58,24 @@ public class CrashImageTests
     [InlineData(Carelessness.NoSyncBeforeRename)]
     public void An_engine_that_skips_a_sync_is_found_out(Carelessness carelessness) =>
         AssertFound(new EngineSubject(files => new SkippingFileSystem(files, carelessness)), "PC");
+
+    [Theory]
+    [InlineData("PPFCPFcPFTcm", false)]
+    [InlineData("PPFCtFPFCc", false)]
+    [InlineData("PFPFC", true)]
+    public void Every_image_of_a_payload_file_s_life_keeps_its_records(string program, bool isEncrypted)
+    {
+        TestKeys keys = new();
+        Explorer explorer = new(new PayloadSubject(isEncrypted ? keys.Open : null), Limits);
+        explorer.Explore(string.Empty, program);
+
+        Assert.Empty(explorer.Findings.Select(finding => $"{finding.Violation} {finding.Replay}"));
+        Assert.True(explorer.Counts.DistinctImages > 15, $"only {explorer.Counts.DistinctImages} differ");
+    }
+
+    [Fact]
+    public void Acknowledging_before_the_payload_is_durable_is_found_out() => AssertFound(
+        new PayloadSubject(files => new SkippingFileSystem(files, Carelessness.NoSyncOfPayloads)), "PF");
 
     private static void AssertFound(ISubject careless, string program)
     {

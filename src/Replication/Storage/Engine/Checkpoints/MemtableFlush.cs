@@ -3,6 +3,7 @@ using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Manifests;
 using Replication.Storage.Memtables;
+using Replication.Storage.Payloads;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Engine.Checkpoints;
@@ -14,9 +15,13 @@ namespace Replication.Storage.Engine.Checkpoints;
 internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowCounts[] counts)
 {
     private readonly SpilledTables _spilled = frozen.Spilled ?? SpilledTables.None;
+    private Table[] _valueFiles = [];
 
     /// <inheritdoc cref="RunWriter.BeforeWrite"/>
     public Action<int>? BeforeWrite { get; init; }
+
+    /// <summary>Gets the records that a checkpoint need not write again.</summary>
+    public PayloadAdoption? Payloads { get; init; }
 
     /// <summary>Adds the memtables to what the state has spilled, and commits nothing.</summary>
     public SpilledTables Spill() => Write(tree => WriteRecords(_spilled.Trees[tree].Segments, tree));
@@ -25,6 +30,7 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
     public void Run(ManifestStore store, LogId id, Func<Table[]> writeAttachment, int largestValueBytes)
     {
         using PinnedManifest pinned = store.Pin();
+        _valueFiles = pinned.Manifest.ValueFiles;
         SpilledTables written = Write(tree => WriteStream(pinned.Manifest.Trees[tree].Segments, tree));
         Table[] attached = writeAttachment();
 
@@ -38,7 +44,7 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
             Attachment = attached,
             IsSwapped = frozen.IsSwapped,
             LargestValueBytes = largestValueBytes,
-            ValueFiles = [.. current.ValueFiles, .. written.ValueFiles],
+            ValueFiles = [.. current.ValueFiles, .. written.ValueFiles, .. Payloads?.Adopted ?? []],
             Trees =
             [
                 .. current.Trees.Select((tree, index) => tree with
@@ -130,7 +136,8 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
             CachesData = tree == (int)KeySpace.System,
         };
         if (segments is [.., var last]
-            && (last.Info.Length < folder.Sizes.SmallBytes || !older.Contains(last.Info.LastKey)))
+            && (last.Info.Length + last.Info.ValueUses.Sum(use => use.Bytes) < folder.Sizes.SmallBytes
+                || !older.Contains(last.Info.LastKey)))
         {
             Copy(last, older, writer);
             segments = segments[..^1];
@@ -138,10 +145,22 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
 
         for (; hasRecord; hasRecord = records.MoveNext() && bounds.Contains(records.Key))
         {
-            writer.Add(records!.Key, records.Content);
+            AddRecord(records!.Key, records.Content, writer);
         }
 
         return [.. segments, .. writer.Finish().Tables];
+    }
+
+    private void AddRecord(ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload, RunWriter writer)
+    {
+        if (Payloads?.Locate(StreamBounds.PositionOf(key), new(Payload.VersionOf(payload)), _valueFiles) is { } value)
+        {
+            writer.AddAt(key, Payload.WithoutValue(payload), value);
+        }
+        else
+        {
+            writer.Add(key, payload);
+        }
     }
 
     private static Table[] Within(Table[] segments, StreamBounds older) =>
@@ -150,15 +169,19 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
             && StreamBounds.PositionOf(segment.Info.FirstKey) < older.Next);
 
     // Continues a small or truncated segment in a new file.
-    private static void Copy(Table segment, StreamBounds kept, RunWriter writer)
+    private void Copy(Table segment, StreamBounds kept, RunWriter writer)
     {
         using TableCursor records = new([segment], reverse: false, ReadMode.Uncached);
+        Table source = segment;
         bool hasRecord = records.Seek(StreamBounds.KeyOf(kept.First));
         for (; hasRecord && kept.Contains(records.Key); hasRecord = records.MoveNext())
         {
             if (Payload.HasAddress(records.Content))
             {
-                writer.AddMoved(records.Key, records.Content, segment);
+                long file = ValueAddress.AtEndOf(records.Content).File;
+                source = source.Info.Number == file ? source
+                    : _valueFiles.Prepend(segment).First(each => each.Info.Number == file);
+                writer.AddMoved(records.Key, records.Content, source);
             }
             else
             {

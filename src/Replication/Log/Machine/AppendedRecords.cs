@@ -1,0 +1,32 @@
+using Replication.StateMachines;
+
+namespace Replication.Log.Machine;
+
+/// <summary>Finds the records that an entry would append, without any state.</summary>
+internal static class AppendedRecords
+{
+    /// <summary>Lists where they are in the entry's payload, each as it is stored.</summary>
+    public static List<Range> In(ReadOnlyMemory<byte> payload)
+    {
+        List<Range> records = [];
+        if (!CommandEnvelope.TryReadKnown(payload, out _, out ReadOnlyMemory<byte> command))
+        {
+            return records;
+        }
+
+        if (command.Span is [LogCommandCodec.Version, (byte)LogCommandKind.Append, .. var single])
+        {
+            records.Add(^single.Length..);
+        }
+        else if (LogBatch.TryRead(command.Span, out LogBatch batch))
+        {
+            while (batch.TryTake(out ReadOnlySpan<byte> record, out _))
+            {
+                _ = payload.Span.Overlaps(record, out int at);
+                records.Add(at..(at + record.Length));
+            }
+        }
+
+        return records;
+    }
+}
