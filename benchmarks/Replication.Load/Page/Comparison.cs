@@ -83,8 +83,8 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
     public static Comparison[] LargeRecords { get; } =
     [
         .. LargeRecordsPart.SizesKiB.Select(size => new Comparison(
-            $"MB/s of {size} KiB records, against three plain files", $"large-{size}/replication", $"large-{size}/files",
-            size == 16 ? 0.8 : 0)),
+            $"MB/s of {size} KiB records, against three plain files", $"large-{size}/replication",
+            $"large-{size}/files", size == 16 ? 0.8 : 0)),
         .. LargeRecordsPart.SizesKiB.Select(
             size => WithBaseline($"MB/s of {size} KiB records, against the last release", $"large-{size}", 0)),
     ];

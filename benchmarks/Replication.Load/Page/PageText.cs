@@ -99,7 +99,8 @@ internal static partial class PageText
 
     private static string WrittenBytes(PageResults results) => Table(
         "Bytes that a node writes per byte appended | Replication | The last release",
-        LargeRecordsPart.SizesKiB.Select(size => $"{size} KiB records | {results[$"large-{size}-written/replication"]:N2} "
+        LargeRecordsPart.SizesKiB.Select(size => $"{size} KiB records "
+            + $"| {results[$"large-{size}-written/replication"]:N2} "
             + $"| {results[$"large-{size}-written/baseline"]:N2}"));
 
     private static string ImportMemory(PageResults results) => !results.Parts.ContainsKey("import") ? ""

@@ -170,6 +170,7 @@ internal sealed class StreamWorkload(LinkedPair pair, bool forcesFailover) : IWo
         HistoryValue producer, int count, bool isGeoAcked, Func<LogMessage[], ValueTask<LogAppendResult>> append)
     {
         long first = Interlocked.Add(ref _lastId, count) - count + 1;
+        first += count > 1 && first % 4 == 0 ? StreamValues.FirstLarge : 0;
         HistoryValue argument = StreamValues.Append(first, count, mustSurvive: isGeoAcked || !forcesFailover);
         await _calls!.RecordAsync("append", producer, argument, SendAsync, result => result.Outcome switch
         {

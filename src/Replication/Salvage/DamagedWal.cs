@@ -49,7 +49,8 @@ internal sealed class DamagedWal : IRecordVisitor, IDisposable
                 + $"{_geometry.OffsetInSegment(gap.Address)}, which was written after {TimeOf(gap.After)}."));
 
         // The files of compacted entries are deleted in the normal course.
-        warnings.AddRange(_lostValues.Where(lost => lost.Entry.Index > lost.Log.Base.Index && lost.Log.Lacks(lost.Entry))
+        warnings.AddRange(_lostValues
+            .Where(lost => lost.Entry.Index > lost.Log.Base.Index && lost.Log.Lacks(lost.Entry))
             .Select(lost => $"'{lost.Path}' is damaged or missing.").Distinct());
         if (_gaps.Count == 0 && state is { IsClean: false }
             && DamagedFiles.Try(() => RecordLogCheck.Run(files, DirectoryLayout.Log, _ => this)) is var check

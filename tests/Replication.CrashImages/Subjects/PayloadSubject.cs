@@ -134,7 +134,7 @@ internal sealed class PayloadSubject(Func<IFileSystem, IFileSystem>? wrap = null
         {
             foreach ((LogId id, RecordLocation location) in _entries)
             {
-                Require(_log.Read(location).Payload.Span.SequenceEqual(EntryOf(id).Payload.Span), $"entry {id} differs");
+                Require(_log.Read(location).Payload.Span.SequenceEqual(EntryOf(id).Payload.Span), "an entry differs");
             }
 
             Require(_engine.Store.Folder.Damage is null, "a table is missing");

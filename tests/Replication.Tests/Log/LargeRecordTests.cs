@@ -199,7 +199,8 @@ public sealed class LargeRecordTests : IAsyncDisposable
         (isMissing ? (Action)(() => disk.Delete(path)) : () => Flip(disk, path))();
 
         Assert.Contains(
-            DataDirectoryInspection.Read(disk).Findings, each => (each.Kind, each.File) == (FileFindingKind.Damage, path));
+            DataDirectoryInspection.Read(disk).Findings,
+            each => (each.Kind, each.File) == (FileFindingKind.Damage, path));
         var error = await Assert.ThrowsAsync<StorageCorruptedException>(() => _cluster.StartNodeAsync(1, disk));
         Assert.Equal(path, error.File);
     }
@@ -246,8 +247,8 @@ public sealed class LargeRecordTests : IAsyncDisposable
         DirectoryInfo root = Directory.CreateTempSubdirectory("replication-payloads-");
         try
         {
-            await (fixture is null ? WriteFixtureAsync(root.FullName)
-                : ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, "Log", fixture), root.FullName));
+            await (fixture is null ? WriteFixtureAsync(root.FullName) : ZipFile.ExtractToDirectoryAsync(
+                Path.Combine(AppContext.BaseDirectory, "Log", fixture), root.FullName));
             await using TestCluster cluster = new() { Configure = _configure };
             ReplicaHost host = await cluster.StartNodeAsync(1, new PhysicalFileSystem(root.FullName));
 

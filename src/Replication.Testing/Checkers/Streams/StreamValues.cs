@@ -11,13 +11,17 @@ internal static class StreamValues
     /// <summary>The id of records that no "append" accounts for, such as an operator's probes.</summary>
     public const long Unrecorded = 0;
 
+    /// <summary>The first id of large records. A batch of three goes into a payload file, and one of eight still fits.
+    /// </summary>
+    public const long FirstLarge = 1L << 40;
+
     private const long Damaged = -1;
     private const string Header = "id";
 
     /// <summary>Makes a record whose size and headers follow from its id.</summary>
     public static LogMessage Message(long id)
     {
-        byte[] value = new byte[sizeof(long) + (id % 5 == 4 ? 400 : id % 23)];
+        byte[] value = new byte[sizeof(long) + (id >= FirstLarge ? 100_000 : id % 5 == 4 ? 400 : id % 23)];
         value.AsSpan().Fill((byte)id);
         BinaryPrimitives.WriteInt64LittleEndian(value, id);
         return id % 2 == 0 ? new(value)

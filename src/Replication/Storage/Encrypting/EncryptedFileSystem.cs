@@ -4,9 +4,9 @@ using Replication.Storage.Payloads;
 
 namespace Replication.Storage.Encrypting;
 
-/// <summary>Encrypts the files in the groups' folders, and payload files. Callers see plain bytes and lengths, so hashes
-/// and shipped files are the same on every node. <see cref="EncryptedRecordLog"/> covers the WAL; no other file holds
-/// users' data.</summary>
+/// <summary>Encrypts the files in the groups' folders, and payload files. Callers see plain bytes and lengths, so
+/// hashes and shipped files are the same on every node. <see cref="EncryptedRecordLog"/> covers the WAL; no other file
+/// holds users' data.</summary>
 internal sealed class EncryptedFileSystem(IFileSystem stored, KeyRing keys) : IFileSystem
 {
     private readonly List<PlainFile> _plainHandles = [];

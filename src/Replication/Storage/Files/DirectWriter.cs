@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
 using System.Runtime.Intrinsics.X86;
 using Microsoft.Win32.SafeHandles;
@@ -21,8 +22,8 @@ internal sealed partial class DirectWriter(SafeFileHandle handle) : IDisposable
     private const int EmptyPath = 0x1000;
     private const uint DirectAlignments = 0x2000;
 
-    [ThreadStatic]
-    private static Memory<byte> _staging;
+    // Any thread may step the log's writer, so a buffer for each would add up.
+    private static readonly ConcurrentQueue<Memory<byte>> Idle = new();
 
     /// <summary>Opens an open file again, under whatever name it has by now.</summary>
     /// <returns>Null unless the system says that direct writes of pages work for this file, as Linux does from 6.1 on
@@ -45,13 +46,16 @@ internal sealed partial class DirectWriter(SafeFileHandle handle) : IDisposable
     /// <exception cref="IOException">The disk refused.</exception>
     public void Write(long offset, ReadOnlySpan<byte> source)
     {
-        Span<byte> staging = (_staging.IsEmpty ? _staging = NewStaging() : _staging).Span;
+        Memory<byte> buffer = Idle.TryDequeue(out Memory<byte> idle) ? idle : NewStaging();
+        Span<byte> staging = buffer.Span;
         for (int at = 0; at < source.Length; at += staging.Length)
         {
             int count = Math.Min(staging.Length, source.Length - at);
             CopyPastCaches(source.Slice(at, count), staging[..count]);
             RandomAccess.Write(handle, staging[..count], offset + at);
         }
+
+        Idle.Enqueue(buffer);
     }
 
     public void Dispose() => handle.Dispose();
