@@ -187,7 +187,7 @@ public sealed class CollectionTransactionTests(SharedCluster.Nodes cluster) : IA
         await RefusesAsync<InvalidOperationException>(_ => _right.GetPageAsync(), "tx.GetAsync");
         await RefusesAsync<InvalidOperationException>(_ => _right.GetAsync("a"), "tx.GetAsync");
         await RefusesAsync<InvalidOperationException>(_ => _right.UpsertAsync("a", 1), "tx.Upsert");
-        await RefusesAsync<InvalidOperationException>(_ => _right.DeleteAsync("a"), "tx.Delete");
+        await RefusesAsync<InvalidOperationException>(_ => _right.DeleteAsync("a", "*"), "tx.Delete");
         await RefusesAsync<InvalidOperationException>(_ => _right.TransactAsync(IncrementAsync), "tx.GetAsync");
         await RefusesAsync<ArgumentException>(tx => tx.GetAsync(elsewhere, "a"), "span stores");
         await RefusesAsync<InvalidOperationException>(

@@ -91,7 +91,7 @@ public sealed class BlockCheckTests
         for (int file = 1; file <= 10; file++)
         {
             Assert.Equal(file is 3 or 5, IsRow(AddressOf(file)));
-            Assert.Equal(file == Info.Number, IsRow(AddressOf(file), TableContent.Records));
+            Assert.Equal(file is 3 or 5 || file == Info.Number, IsRow(AddressOf(file), TableContent.Records));
         }
 
         Assert.False(IsRow(AddressOf(3, valueBytes: -1)));

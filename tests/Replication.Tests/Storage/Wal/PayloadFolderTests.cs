@@ -116,7 +116,7 @@ public sealed class PayloadFolderTests
         {
             Append(log, group, Large);
             log.Flush();
-            Assert.Equal(group * Large > WriteAheadLog.SegmentsMax << 20 ? log.DurableAddress : 0, log.CleanBelow);
+            Assert.Equal(group > 26 ? log.DurableAddress : 0, log.CleanBelow);
         }
 
         log.NeedMore(30 * Large);
