@@ -28,6 +28,23 @@ public sealed class CallPipelineTests
         await _hungUp.Task.WaitAsync(Patience);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void An_ended_call_leaves_nothing_with_its_token(bool endsBeforeItIsWatched)
+    {
+        using CancellationTokenSource longLived = new();
+        AwaitedCall call = new();
+        call.Keep(new PipelinedAnswer(), revisionOffset: 0);
+
+        // A callback that stayed registered would use the missing pipeline.
+        Action watch = () => call.Watch(pipeline: null!, longLived.Token);
+        (endsBeforeItIsWatched ? call.Execute + watch : watch + call.Execute)();
+
+        Assert.True(call.Task.IsCompletedSuccessfully);
+        Assert.Null(Record.Exception(longLived.Cancel));
+    }
+
     [Fact]
     public async Task The_client_falls_back_to_Pipeline_and_sends_each_write_once_with_its_original_bytes()
     {

@@ -12,7 +12,7 @@ internal abstract class PendingCall : IThreadPoolWorkItem
     private PipelinedAnswer? _answer;
     private Exception? _error;
     private int _revisionOffset;
-    private volatile bool _hasEnded;
+    private bool _isWatchedOrEnded;
 
     public ulong Id { get; set; }
 
@@ -35,10 +35,7 @@ internal abstract class PendingCall : IThreadPoolWorkItem
             _pipeline = pipeline;
             _cancellation = cancellationToken.UnsafeRegister(
                 static (state, token) => ((PendingCall)state!).Cancel(token), this);
-            if (_hasEnded)
-            {
-                _cancellation.Unregister();
-            }
+            UnregisterIfSecond();
         }
     }
 
@@ -47,8 +44,7 @@ internal abstract class PendingCall : IThreadPoolWorkItem
 
     public void Execute()
     {
-        _hasEnded = true;
-        _cancellation.Unregister();
+        UnregisterIfSecond();
         if ((_answer?.Failure is { } failure ? ErrorDetails.ToException(failure) : _error) is { } error)
         {
             OnFailure(error);
@@ -74,6 +70,16 @@ internal abstract class PendingCall : IThreadPoolWorkItem
     protected abstract void OnAnswer(PipelinedAnswer answer, int revisionOffset);
 
     protected abstract void OnFailure(Exception error);
+
+    // The answer may arrive during Watch. Without a full fence, each side could miss the other's write, and a
+    // long-lived token would keep the call.
+    private void UnregisterIfSecond()
+    {
+        if (Interlocked.Exchange(ref _isWatchedOrEnded, true))
+        {
+            _cancellation.Unregister();
+        }
+    }
 
     private void Cancel(CancellationToken token)
     {
