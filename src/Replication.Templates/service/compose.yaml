@@ -1,5 +1,5 @@
 # Three instances on one machine, for development. After the first "docker compose up", found the cluster once:
-#   docker compose exec node1 replication bootstrap
+#   docker compose exec node1 replication bootstrap --endpoints node1:7001
 x-node: &node
   build:
     context: .

@@ -22,6 +22,7 @@ public sealed class ProjectLayerTests
         ["Replication.Backup.S3"] = ["Replication"],
         ["Replication.Etcd"] = ["Replication.Grpc"],
         ["Replication.Templates"] = [],
+        ["Replication.Aspire.Hosting"] = ["Replication.Cli", "Replication.Client"],
         ["Replication.Cli"] =
         [
             "Replication.Backup.S3", "Replication.Etcd", "Replication.Faster", "Replication.Grpc",

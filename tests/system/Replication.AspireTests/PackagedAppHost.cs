@@ -1,0 +1,51 @@
+using Replication.SystemTests.Packages;
+
+namespace Replication.AspireTests;
+
+/// <summary>The README's app host and service, built outside the repository from packages alone.</summary>
+public sealed class PackagedAppHost : IAsyncLifetime, IDisposable
+{
+    private readonly PackageFeed _feed = new("feed");
+
+    public string Folder => _feed.At("my shop/Shop.AppHost");
+
+    public string Assembly => $"{Folder}/bin/Debug/net10.0/Shop.AppHost.dll";
+
+    public async Task InitializeAsync()
+    {
+        await _feed.PackAsync(["Replication.Raft", "Replication", "Replication.Client", "Replication.Aspire.Hosting"]);
+        string sample = File.ReadLines($"{Tool.RepositoryRoot}/samples/WebService.AppHost/WebService.AppHost.csproj")
+            .First();
+        Write("Shop.AppHost", "AppHost.cs.txt", sample, "Replication.Aspire.Hosting", "../Api/Api.csproj");
+        Write("Api", "Api.cs.txt", """<Project Sdk="Microsoft.NET.Sdk.Web">""", "Replication.Client");
+        File.WriteAllText(
+            Path.Combine(Directory.CreateDirectory(_feed.At("my shop/Api/Properties")).FullName, "launchSettings.json"),
+            """{ "profiles": { "http": { "commandName": "Project", "applicationUrl": "http://localhost:5000" } } }""");
+        await _feed.DotnetAsync(Folder, "build");
+        _feed.AssertCacheIsUntouched();
+    }
+
+    public Task DisposeAsync() => Task.CompletedTask;
+
+    public void Dispose() => _feed.Dispose();
+
+    private void Write(string name, string source, string head, string package, string? project = null)
+    {
+        string folder = Directory.CreateDirectory(_feed.At($"my shop/{name}")).FullName;
+        File.Copy($"{Tool.RepositoryRoot}/tests/system/Replication.AspireTests/{source}", $"{folder}/Program.cs");
+        File.WriteAllText($"{folder}/{name}.csproj", $"""
+            {head}
+              <PropertyGroup>
+                <OutputType>Exe</OutputType>
+                <TargetFramework>net10.0</TargetFramework>
+                <ImplicitUsings>enable</ImplicitUsings>
+                <RestoreAdditionalProjectSources>{_feed.At("feed")}</RestoreAdditionalProjectSources>
+              </PropertyGroup>
+              <ItemGroup>
+                <PackageReference Include="{package}" Version="{_feed.Version}" />
+                {(project is null ? "" : $"""<ProjectReference Include="{project}" />""")}
+              </ItemGroup>
+            </Project>
+            """);
+    }
+}
