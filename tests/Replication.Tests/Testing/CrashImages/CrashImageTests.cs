@@ -67,10 +67,13 @@ public class CrashImageTests
     {
         TestKeys keys = new();
         Explorer explorer = new(new PayloadSubject(isEncrypted ? keys.Open : null), Limits);
-        explorer.Explore(string.Empty, program);
+        for (int operations = 1; operations <= program.Length; operations++)
+        {
+            explorer.Explore(string.Empty, program[..operations]);
+        }
 
         Assert.Empty(explorer.Findings.Select(finding => $"{finding.Violation} {finding.Replay}"));
-        Assert.True(explorer.Counts.DistinctImages > 15, $"only {explorer.Counts.DistinctImages} differ");
+        Assert.True(explorer.Counts.DistinctImages > 50, $"only {explorer.Counts.DistinctImages} differ");
     }
 
     [Fact]
