@@ -87,6 +87,36 @@ public sealed class StoreSourceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_mount_that_was_only_read_ahead_does_not_pin_the_next_page()
+    {
+        TaskCompletionSource slow = new();
+        FakeSource last = new();
+        await using FederatedReader reader = new(options =>
+        {
+            options.TimeProvider = _time;
+            options.AddSource("slow", new FakeSource("k") { Before = _ => slow.Task });
+            options.AddSource("eu", StoreSource.Primary(_eu));
+            options.AddSource("last", last);
+            options.Mount("1/", "slow");
+            options.Mount("2/", "eu");
+            options.Mount("3/", "last");
+        });
+        RangeQuery query = new(KeyRange.All) { Limit = 1 };
+        FederatedReadOptions partial = new(Partial: PartialResults.AllowAny);
+        Task<FederatedPage> first = reader.ScanPageAsync(query, partial).AsTask();
+        _time.Advance(TimeSpan.FromSeconds(1));
+        await Wait.UntilAsync(() => last.Calls > 0);
+        await _eu.PutAsync("a", "new");
+        slow.SetResult();
+
+        string? resume = (await first).ResumeToken;
+        await _eu.PutAsync("a", "newest");
+        FederatedPage second = await reader.ScanPageAsync(query, partial, resume);
+        Assert.Equal("newest", Text(second.Items.Single().Value));
+        Assert.Equal(ReadLevel.Linearizable, second.Coverage[^1].Level);
+    }
+
+    [Fact]
     public async Task A_session_spans_clusters_whose_stores_have_the_same_name()
     {
         await using FederatedReader reader = Open();

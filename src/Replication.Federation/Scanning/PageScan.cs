@@ -153,7 +153,10 @@ internal sealed class PageScan(Router router, RangeQuery query, FederatedReadOpt
         HashSet<ulong> ahead = query.Range.Beyond(passed, query.Reverse) is { } rest
             ? [.. mounts.Split(rest).SelectMany(segment => segment.Mounts).Select(mount => mount.Id)]
             : [];
-        return new(_items, _count, new(coverage),
-            ResumeToken.Encode(query, _items[^1].Key, _pins.Where(pin => ahead.Contains(pin.Key)).ToDictionary()));
+
+        // A state that was only read ahead appears in no coverage, so it must not bind the next page.
+        Dictionary<ulong, Pin> pins = _pins.Where(pin => ahead.Contains(pin.Key)
+            && (pin.Value.Origin is not { } origin || origin.Range.Intersect(passed) is not null)).ToDictionary();
+        return new(_items, _count, new(coverage), ResumeToken.Encode(query, _items[^1].Key, pins));
     }
 }
