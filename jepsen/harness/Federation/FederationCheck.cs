@@ -52,7 +52,7 @@ internal sealed class FederationCheck
         }
     }
 
-    private static bool Contains(string from, string to, string key) =>
+    internal static bool Contains(string from, string to, string key) =>
         string.CompareOrdinal(from, key) <= 0 && string.CompareOrdinal(key, to) < 0;
 
     private static (string Reader, string Source, MountSpec Mount) RouteOf(Operation wire) =>
@@ -73,7 +73,7 @@ internal sealed class FederationCheck
         _ => null,
     };
 
-    private static bool Implies(ReadLevel? served, ReadLevel requested) => served == requested || requested switch
+    internal static bool Implies(ReadLevel? served, ReadLevel requested) => served == requested || requested switch
     {
         ReadLevel.Snapshot => false,
         ReadLevel.Eventual => served is not null,

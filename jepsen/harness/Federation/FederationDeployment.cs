@@ -1,4 +1,5 @@
 using Harness.Drivers;
+using Harness.Federation.PostgreSql;
 using Harness.Nemeses;
 using Harness.Proxies;
 using Harness.Regions;
@@ -11,11 +12,13 @@ using Replication.Kv;
 namespace Harness.Federation;
 
 /// <summary>Two regions, each with a cluster and a reader. Each cluster owns one store and copies the other.</summary>
+/// <remarks>A run with a fault of PostgreSQL also has two such servers and a gateway.</remarks>
 internal sealed class FederationDeployment : IDeployment
 {
     private readonly Wan _wan = new(MountSpec.Regions);
     private readonly Region[] _regions;
     private readonly RegionReader[] _readers;
+    private readonly DatabaseWorkload? _database;
 
     public FederationDeployment(TestOptions options, string directory)
     {
@@ -25,14 +28,16 @@ internal sealed class FederationDeployment : IDeployment
         _regions =
             [.. MountSpec.Regions.Select((name, i) => new Region(name, i * options.Nodes, options, directory, stores))];
         _readers = [.. _regions.Select(home => new RegionReader(home, _regions, _wan, options.Client == "sound"))];
-        Workload = new FederationWorkload(_readers, LinkAsync, options.Nemeses);
+        _database = options.Nemeses.Intersect(DatabaseNemesis.Names).Any() ? new(directory) : null;
+        Workload = new FederationWorkload(_readers, LinkAsync, options.Nemeses, _database);
     }
 
     public IReadOnlyList<IClusterDriver> Clusters => [.. _regions.Select(region => region.Driver)];
 
     public IWorkload Workload { get; }
 
-    public Task StartAsync() => Task.WhenAll(_regions.Select(region => region.StartAsync()));
+    public Task StartAsync() => Task.WhenAll(
+        _regions.Select(region => region.StartAsync()).Append(_database?.StartAsync() ?? Task.CompletedTask));
 
     public INemesis MakeNemesis(string name) => name switch
     {
@@ -40,11 +45,13 @@ internal sealed class FederationDeployment : IDeployment
         "one-way-cut" => new RegionCutNemesis(_wan, _regions, isOneWay: true, () => Task.CompletedTask),
         "leader-kill" => new LeaderKillNemesis(_regions, () => Task.CompletedTask),
         "slow-source" => new SlowSourceNemesis([.. _readers.Select(reader => reader.Taps[reader.Home.Name])]),
+        _ when DatabaseNemesis.Names.Contains(name) => new DatabaseNemesis(name, _database!),
         _ => NemesisTable.Make(name, _regions[^1].Driver),
     };
 
     public async ValueTask DisposeAsync()
     {
+        await (_database?.DisposeAsync() ?? default);
         await Task.WhenAll(_readers.Select(reader => reader.DisposeAsync().AsTask()));
         await Task.WhenAll(_regions.Select(region => region.DisposeAsync().AsTask()));
         await _wan.DisposeAsync();

@@ -1,3 +1,4 @@
+using Harness.Federation.PostgreSql;
 using Harness.Regions;
 using Harness.Workloads;
 using Harness.Workloads.Stores;
@@ -12,8 +13,10 @@ namespace Harness.Federation;
 
 /// <summary>Some clients write to their region's store. The others get and scan through its federated reader.</summary>
 /// <param name="link">Links the clusters.</param>
+/// <param name="database">The clients of PostgreSQL, if the run has any.</param>
 internal sealed class FederationWorkload(
-    IReadOnlyList<RegionReader> readers, Func<CancellationToken, Task> link, IReadOnlyList<string> nemeses) : IWorkload
+    IReadOnlyList<RegionReader> readers, Func<CancellationToken, Task> link, IReadOnlyList<string> nemeses,
+    DatabaseWorkload? database) : IWorkload
 {
     // A reader hedges only after it has timed 32 reads of a source at a level.
     private const int WarmUpReads = 64;
@@ -26,11 +29,14 @@ internal sealed class FederationWorkload(
 
     public string Model => "federation";
 
+    public IReadOnlyList<Func<WorkloadClient, CancellationToken, Task>> Probes => database?.Steps ?? [];
+
     private bool ProvokesHedges => nemeses.Contains("slow-source");
 
     public async Task PrepareAsync(WorkloadClient client, CancellationToken cancellationToken)
     {
         await link(cancellationToken);
+        await (database?.PrepareAsync(client, cancellationToken) ?? Task.CompletedTask);
         if (ProvokesHedges)
         {
             await Task.WhenAll(
@@ -84,8 +90,15 @@ internal sealed class FederationWorkload(
         }
     }
 
-    public Verdict? Coverage(History history) =>
-        ProvokesHedges && nemeses.Contains("region-cut") ? FederationCheck.Coverage(history) : null;
+    public Verdict? Coverage(History history)
+    {
+        Verdict?[] each =
+        [
+            ProvokesHedges && nemeses.Contains("region-cut") ? FederationCheck.Coverage(history) : null,
+            nemeses.Contains(DatabaseNemesis.Lag) ? DatabaseCheck.Coverage(history) : null,
+        ];
+        return each.OfType<Verdict>().ToArray() is [_, ..] verdicts ? Verdict.All(verdicts) : null;
+    }
 
     public IEnumerable<Access> AccessesOf(Operation operation) =>
         operation.F is "read" or "write" ? [new Access(default, operation.F == "read")] : [];

@@ -39,6 +39,8 @@ internal sealed record ReadPart(string From, string To, CoverageStatus Status)
 
     public bool IsHedged { get; init; }
 
+    public string? Reason { get; init; }
+
     [JsonIgnore]
     public bool IsServed => Status is CoverageStatus.Ok or CoverageStatus.Stale;
 }

@@ -1,4 +1,5 @@
 using Harness.Federation;
+using Harness.Federation.PostgreSql;
 using Harness.Moves;
 using Harness.Workloads;
 using Replication.Testing.Checkers;
@@ -23,7 +24,9 @@ internal static class HarnessChecks
         checks.Add("contiguity", (history, _) => Verdict.All(
             LogCheck.Contiguity(history), LogFreshness.Check(history)));
         checks.Add("exactly-once", (history, _) => CounterCheck.ExactlyOnce(history));
-        checks.Add("federation", (history, _) => FederationCheck.Check(history));
+        checks.Add("federation", (history, _) => DatabaseCheck.AppliesTo(history)
+            ? Verdict.All(FederationCheck.Check(history), DatabaseCheck.Check(history))
+            : FederationCheck.Check(history));
         checks.Add("geo-forced-failover", (history, _) => GeoCheck.Check(history, isSinglePrimary: false));
         checks.Add("known-outcomes", (history, _) => Verdict.All(
             CounterCheck.ExactlyOnce(history), KnownOutcomes.Check(history)));

@@ -1,4 +1,5 @@
 using Harness.Federation;
+using Harness.Federation.PostgreSql;
 using Harness.Geo;
 using Harness.Moves;
 using Harness.Streams;
@@ -19,7 +20,10 @@ internal static class DeploymentTable
     {
         ["federation"] = new(
             (options, directory) => new FederationDeployment(options, directory),
-            ["partition", "region-cut", "one-way-cut", "slow-source", "leader-kill", "pause"]),
+            [
+                "partition", "region-cut", "one-way-cut", "slow-source", "leader-kill", "pause",
+                .. DatabaseNemesis.Names,
+            ]),
         ["geo"] = new(
             (options, directory) => new GeoDeployment(options, directory),
             ["region-cut", "one-way-cut", "leader-kill", "compaction", "failover", "switchover"]),
