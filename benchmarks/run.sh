@@ -52,6 +52,7 @@ case ${1:-} in
     catch-up) need etcd:etcd-server && run Load "$@" ;;
     standby) run Load "$@" ;;
     scale) run Embedded "$@" ;;
+    federation) run FederatedReads "${@:2}" ;;
     crash-restart)
         # Precompiled but not native: a startup hook measures the collector's pauses.
         dotnet publish samples/KvNode "${build[@]}" --use-current-runtime --no-self-contained -o artifacts/kvnode
@@ -61,7 +62,7 @@ case ${1:-} in
     micro) run Benchmarks "${@:2}" ;;
     allocations) run Benchmarks "$@" ;;
     *)
-        echo "Usage: $0 page|load|catch-up|standby|scale|crash-restart|engine|micro|allocations [OPTION...]" >&2
+        echo "Usage: $0 page|load|catch-up|standby|scale|federation|crash-restart|engine|micro|allocations [OPTION...]" >&2
         exit 2
         ;;
 esac
