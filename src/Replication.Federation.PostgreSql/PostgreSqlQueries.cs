@@ -55,8 +55,8 @@ internal sealed partial class PostgreSqlQueries
         : Shape.Types.Key == "oid" ? (0, uint.MaxValue)
         : (long.MinValue, long.MaxValue);
 
-    /// <summary>Selects one row of <see cref="Status"/> and the value. The parameter is NULL, which matches no row,
-    /// for a key that the column cannot hold.</summary>
+    /// <summary>Selects one row of <see cref="Status"/>, the value and the session's process id. The parameter is
+    /// NULL, which matches no row, for a key that the column cannot hold.</summary>
     public (string Sql, NpgsqlParameter Key) Get(ReadOnlySpan<byte> key)
     {
         switch (Shape.Order)
@@ -158,7 +158,8 @@ internal sealed partial class PostgreSqlQueries
 
     // A subquery yields one row for an absent key too, and fails for a repeated one.
     private string GetWhere(string condition) => $"SELECT {Status}, (SELECT {_value} FROM {_table.Name} AS t WHERE "
-        + (_table.Value is null ? "" : $"{_table.Value} IS DISTINCT FROM NULL AND ") + $"{condition})";
+        + (_table.Value is null ? "" : $"{_table.Value} IS DISTINCT FROM NULL AND ")
+        + $"{condition}), pg_backend_pid()";
 
     // Numbers are ASCII, and the server's encoding may not hold other characters.
     private object? Ceiling(byte[] bound) => _table.KeyType switch

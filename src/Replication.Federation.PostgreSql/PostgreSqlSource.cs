@@ -47,7 +47,7 @@ public sealed class PostgreSqlSource : IFederatedSource, IAsyncDisposable
         _role = new(ScanSupport.Forward, options.Standby, isMeasured: primary is not null);
         _pool = pool.Join(isSampler: false);
         _gauge = primary is null ? null : new(primary.Join(isSampler: true), MeasureAsync);
-        _reader = new(_table, _gauge);
+        _reader = new(_table, _gauge, PreparedGets.For(options.ConnectionString));
         _expectsPrimary = !options.Standby && primary is null;
     }
 

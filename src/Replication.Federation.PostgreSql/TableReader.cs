@@ -11,7 +11,7 @@ namespace Replication.Federation.PostgreSql;
 internal readonly record struct ServerState(bool IsPrimary, bool HidesRows, TimeSpan? Staleness = null);
 
 /// <summary>Fills pages from one table, on a given connection. Thread-safe.</summary>
-internal sealed class TableReader(SqlTable table, StandbyGauge? gauge)
+internal sealed class TableReader(SqlTable table, StandbyGauge? gauge, PreparedGets? prepared)
 {
     // Reads notice changed column types, and row-level security on the table itself, at once. This finds the rest.
     private const int ReloadMilliseconds = 5_000;
@@ -129,6 +129,7 @@ internal sealed class TableReader(SqlTable table, StandbyGauge? gauge)
         (PageBuilder page, TableShape shape, CancellationToken token) =
             (read.Page!, read.Queries.Shape, read.Abort.Token);
         (string sql, NpgsqlParameter key) = read.Queries.Get(page.From);
+        bool isPrepared = false;
         try
         {
             // One statement reads the role after its snapshot was taken. That is too late only on a server that may
@@ -140,6 +141,13 @@ internal sealed class TableReader(SqlTable table, StandbyGauge? gauge)
             }
 
             using NpgsqlCommand command = new(sql, read.Connection) { Parameters = { key } };
+            isPrepared = prepared?.Suits(read.Connection, shape) == true;
+            if (isPrepared)
+            {
+                // Only the first call on a connection reaches the server.
+                await command.PrepareAsync(token).ConfigureAwait(false);
+            }
+
             NpgsqlDataReader row = await command.ExecuteReaderAsync(token).ConfigureAwait(false);
             await using var closeRow = row.ConfigureAwait(false);
             await row.ReadAsync(token).ConfigureAwait(false);
@@ -150,7 +158,13 @@ internal sealed class TableReader(SqlTable table, StandbyGauge? gauge)
 
             page.Clear();
             AddValue(row, page);
+            prepared?.Observe(read.Connection, row.GetInt32(3));
             return StateOf(row, shape);
+        }
+        catch (PostgresException e) when (isPrepared && e.SqlState == PostgresErrorCodes.FeatureNotSupported)
+        {
+            // The value's type has changed. Npgsql prepares the statement anew.
+            return null;
         }
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.UntranslatableCharacter)
         {

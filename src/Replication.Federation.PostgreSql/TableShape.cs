@@ -55,7 +55,8 @@ internal sealed partial record TableShape
                         WHERE CASE WHEN id = 0 THEN true ELSE pg_has_role(r.oid, id, 'USAGE') END)) IS NOT TRUE),
             EXISTS (SELECT FROM used JOIN pg_class c ON c.oid = used.rel WHERE c.relkind IN ('m', 'f') OR c.oid IN (
                 SELECT srrelid FROM pg_subscription_rel
-                UNION ALL SELECT pg_partition_ancestors(srrelid)::oid FROM pg_subscription_rel))
+                UNION ALL SELECT pg_partition_ancestors(srrelid)::oid FROM pg_subscription_rel)),
+            m.relrowsecurity
         FROM pg_class m WHERE m.oid = $1::regclass
         """;
 
@@ -76,6 +77,9 @@ internal sealed partial record TableShape
     public bool HasChildren { get; private init; }
 
     public bool HasRowSecurity { get; private init; }
+
+    /// <summary>Gets whether the table has row-level security, even if this user bypasses it.</summary>
+    public bool EnablesRowSecurity { get; private init; }
 
     /// <summary>Gets a table whose row-level security may hide rows from this user; null if there is none.</summary>
     public string? HidingTable { get; private init; }
@@ -114,6 +118,7 @@ internal sealed partial record TableShape
             HasRowSecurity = rows.GetBoolean(3),
             HidingTable = rows.GetValue(4) as string,
             IsDerived = rows.GetBoolean(5),
+            EnablesRowSecurity = rows.GetBoolean(6),
         };
     }
 

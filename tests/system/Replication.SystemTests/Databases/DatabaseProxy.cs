@@ -27,6 +27,9 @@ internal sealed class DatabaseProxy : IAsyncDisposable
 
     public TimeSpan RoundTrip { get; set; }
 
+    /// <summary>Gets whether PostgreSQL's <c>BackendKeyData</c> gets another process id, as from a pooler.</summary>
+    public bool ChangesProcessIds { get; init; }
+
     /// <summary>Gets or sets whether all bytes are dropped. Connections of that time stay dead.</summary>
     public bool IsSilent
     {
@@ -89,6 +92,11 @@ internal sealed class DatabaseProxy : IAsyncDisposable
             while (await from.ReceiveAsync(buffer, _stop.Token) is var count and > 0)
             {
                 await Task.Delay(RoundTrip / 2, _stop.Token);
+                if (ChangesProcessIds && buffer.Span[..count].IndexOf("K\0\0\0\f"u8) is >= 0 and int message)
+                {
+                    buffer.Span[message + 5] ^= 0x40;
+                }
+
                 if (!IsDead())
                 {
                     await to.SendAsync(buffer[..count], _stop.Token);
