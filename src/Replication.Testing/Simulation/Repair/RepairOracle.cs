@@ -62,7 +62,10 @@ internal sealed class RepairOracle(SimulatedCluster cluster)
     {
         int node = replica.Process.Node.Number;
         Drops?.TurnEnded(replica);
-        if (replica.Process.Log.Repair.Count > 0 && !replica.Process.Node.Disk.HasTrouble)
+
+        // An adopted payload file is a table and a part of the log at once.
+        if (replica.Process.Log.Repair.Count > 0 && !replica.Process.Node.Disk.HasTrouble
+            && cluster.Config is not { HasPayloadFiles: true, TableDamageMilliseconds: > 0 })
         {
             replica.Of.Oracle.Violate("unexpected-damage", $"node {node} cannot read its log back");
         }
