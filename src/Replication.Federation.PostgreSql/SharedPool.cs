@@ -53,6 +53,9 @@ internal sealed class SharedPool
 
         // Reads leave no state in a session, and Npgsql cannot cancel a query until its reset has been answered.
         settings.NoResetOnClose |= !given.ContainsKey("No Reset On Close");
+
+        // Npgsql remembers each host's role for 10 s by default, and would overlook a promotion for that long.
+        settings.HostRecheckSeconds = given.ContainsKey("Host Recheck Seconds") ? settings.HostRecheckSeconds : 2;
         return new(key, settings, given.ContainsKey("Maximum Pool Size"));
     }
 
