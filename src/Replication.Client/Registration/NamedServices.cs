@@ -74,7 +74,7 @@ internal static class NamedServices
     public static bool HasOwnDefault<T>(IServiceCollection services)
         where T : class =>
         services.LastOrDefault(service => service.ServiceType == typeof(T) && !service.IsKeyedService) is
-            { ImplementationFactory: null or { Target: not OnlyOne<T> } };
+        { ImplementationFactory: null or { Target: not OnlyOne<T> } };
 
     /// <summary>Gets a type's name as C# writes it.</summary>
     public static string NameOf(Type type) => type.IsConstructedGenericType

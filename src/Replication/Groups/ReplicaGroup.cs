@@ -67,9 +67,9 @@ internal sealed class ReplicaGroup : IDisposable
         else
         {
             origin.Recovered.CheckFits(Name, CheckpointId);
+            origin.Recovered.VerifyPayloads(CheckpointId.Index, read);
         }
 
-        origin.Recovered.VerifyPayloads(CheckpointId.Index, read);
         _log.RaiseTimestamp(_applier.AppliedTimestamp);
 
         _coreDeadline = origin.StartsAt ?? turn.Now;

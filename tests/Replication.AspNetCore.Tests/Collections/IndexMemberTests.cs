@@ -27,23 +27,51 @@ public sealed partial class IndexMemberTests(SharedCluster.Nodes cluster)
         string prefix = $"members-{generated}/";
         JsonCollection<Thing> things = generated
             ? new(store, prefix, ThingJson.Default.Thing)
-            : new(store, prefix, new JsonCollectionOptions { SerializerOptions = new(ThingJson.Default.Options)
-                { TypeInfoResolver = null } });
+            : new(store, prefix, new JsonCollectionOptions
+            {
+                SerializerOptions = new(ThingJson.Default.Options)
+                { TypeInfoResolver = null }
+            });
 
         // The JSON text of the low values sorts after that of the high ones, where the type allows it.
         Thing low = new()
         {
-            FullName = "Zoe", Count = 9, Price = 9.5m, Quoted = 9, At = Noon.ToOffset(TimeSpan.FromHours(5)),
-            Utc = Noon.UtcDateTime, Day = new(2026, 3, 1), Size = Size.Small, Named = Size.Large, Seconds = Noon,
-            Key = new("0a000000-0000-0000-0000-000000000000"), Owner = new("a"), Home = new("Bern"), Spot = new(9),
-            Cents = 0.09m, Percent = 9,
+            FullName = "Zoe",
+            Count = 9,
+            Price = 9.5m,
+            Quoted = 9,
+            At = Noon.ToOffset(TimeSpan.FromHours(5)),
+            Utc = Noon.UtcDateTime,
+            Day = new(2026, 3, 1),
+            Size = Size.Small,
+            Named = Size.Large,
+            Seconds = Noon,
+            Key = new("0a000000-0000-0000-0000-000000000000"),
+            Owner = new("a"),
+            Home = new("Bern"),
+            Spot = new(9),
+            Cents = 0.09m,
+            Percent = 9,
         };
         Thing high = new()
         {
-            FullName = "ann", Count = 10, Price = 10m, Quoted = 10, At = Noon.AddHours(1), IsOpen = true,
-            Utc = Noon.UtcDateTime.AddTicks(1), Day = new(2026, 3, 2), Size = Size.Large, Named = Size.Small,
-            Seconds = Noon.AddSeconds(1), Key = new("f0000000-0000-0000-0000-000000000000"), Owner = new("b"),
-            Home = new("Oslo"), Spot = new(10), Cents = 0.1m, Percent = 10,
+            FullName = "ann",
+            Count = 10,
+            Price = 10m,
+            Quoted = 10,
+            At = Noon.AddHours(1),
+            IsOpen = true,
+            Utc = Noon.UtcDateTime.AddTicks(1),
+            Day = new(2026, 3, 2),
+            Size = Size.Large,
+            Named = Size.Small,
+            Seconds = Noon.AddSeconds(1),
+            Key = new("f0000000-0000-0000-0000-000000000000"),
+            Owner = new("b"),
+            Home = new("Oslo"),
+            Spot = new(10),
+            Cents = 0.1m,
+            Percent = 10,
         };
         await things.AddAsync("low", low);
         await things.AddAsync("high", high);

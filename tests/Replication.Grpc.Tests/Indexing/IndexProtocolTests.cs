@@ -41,7 +41,7 @@ public sealed class IndexProtocolTests : GuardedNodeTest
         RpcException refusal = await FailsAsync(
             StatusCode.AlreadyExists, new KeyValue.KeyValueClient(RawChannel()).PutAsync(Put("app/3"), Bearer("app")));
         Assert.True(ErrorDetails.Find(refusal) is
-            { StoreError: StoreErrorCode.UniqueViolation, Outcome: WriteOutcome.Rejected, IndexName: "name" });
+        { StoreError: StoreErrorCode.UniqueViolation, Outcome: WriteOutcome.Rejected, IndexName: "name" });
         Assert.DoesNotMatch("app/2|Ann", refusal.Status.Detail);
 
         Assert.True((await indexes.DropAsync(request, Bearer("root"))).Found);

@@ -11,7 +11,6 @@ using Replication.Grpc.Tests.Placement;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
-using Replication.Transfer;
 using static Replication.Grpc.Tests.Etcd.EtcdCluster;
 
 namespace Replication.Grpc.Tests.Indexing;

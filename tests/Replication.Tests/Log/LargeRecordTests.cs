@@ -11,7 +11,6 @@ using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
 using Replication.Storage.Manifests;
 using Replication.Storage.Payloads;
-using Replication.Testing.Files;
 using Replication.Tests.Encrypting;
 using Replication.Tests.Salvage;
 using static Replication.TestSupport.TestCluster;
