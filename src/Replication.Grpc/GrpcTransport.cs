@@ -94,7 +94,7 @@ public sealed class GrpcTransport
         _closed = new Lazy<Task>(CloseAsync);
         _peerSettings = new(options, judge, _tls, _time);
         _links = new PeerLinks(CreateLink, _logger);
-        _linkRoutes = new LinkRoutes(options, _tls, _time);
+        _linkRoutes = new LinkRoutes(options, _tls, _time, _logger);
         Services = new(options, identity, _certificates, _tls, _loggers, _logger, _time)
         {
             IsConnectedTo = IsConnectedTo,

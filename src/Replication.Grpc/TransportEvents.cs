@@ -1,3 +1,5 @@
+using System.Net;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging;
 
 namespace Replication.Grpc;
@@ -66,6 +68,18 @@ internal static partial class TransportEvents
 
     [LoggerMessage(2038, LogLevel.Error, "Node {Peer} is a member, but its address cannot be used: {Reason}")]
     public static partial void MemberWithoutWay(this ILogger logger, int peer, string reason);
+
+    public static void ConnectionFailed(
+        this ILogger logger, LogLevel level, ConnectionContext connection, Exception error) =>
+        logger.ConnectionFailed(
+            level,
+            connection.RemoteEndPoint,
+            error is OperationCanceledException and not ConnectionAbortedException
+                ? "Its handshake timed out."
+                : error.Message);
+
+    [LoggerMessage(EventId = 2039, Message = "The connection from {Address} failed: {Reason}")]
+    private static partial void ConnectionFailed(this ILogger logger, LogLevel level, EndPoint? address, string reason);
 
     [LoggerMessage(2040, LogLevel.Information, "Node {NodeId} is ready.")]
     public static partial void Ready(this ILogger logger, int nodeId);

@@ -1,3 +1,5 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Grpc.Authentication;
 using Replication.Grpc.Wire;
 
@@ -61,4 +63,6 @@ internal sealed record NodeChannelOptions
 
     /// <summary>Gets the clock of deadlines.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    public ILogger Logger { get; init; } = NullLogger.Instance;
 }

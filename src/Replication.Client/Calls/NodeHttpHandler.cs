@@ -128,8 +128,9 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
             .ConfigureAwait(false);
         try
         {
-            SendBuffer.LimitUnsent(socket);
             Stream stream = new MeteredStream(new NetworkStream(socket, ownsSocket: true), traffic);
+            SocketTuning.DisableDelay(socket, _options.Logger);
+            SocketTuning.LimitUnsent(socket, _options.Logger);
             stream = _options.Received is { } received ? new ObservedStream(stream, received) : stream;
 
             // The handler skips its own handshake when it is given an SslStream.

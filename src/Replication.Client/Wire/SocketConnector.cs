@@ -13,7 +13,7 @@ internal static class SocketConnector
     private static readonly TimeSpan StartWindow = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Resolves a host name, without blocking the caller, and connects to it.</summary>
-    /// <returns>A connected socket with <see cref="Socket.NoDelay"/> set. The caller owns it.</returns>
+    /// <returns>A connected socket. The caller owns it.</returns>
     /// <exception cref="SocketException">The name is unknown, or every address failed.</exception>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
     public static Task<Socket> ConnectAsync(string host, int port, CancellationToken cancellationToken) =>
@@ -72,7 +72,7 @@ internal static class SocketConnector
 
     private static async Task<Socket> AttemptAsync(IPEndPoint address, CancellationToken cancellationToken)
     {
-        Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        Socket socket = new(SocketType.Stream, ProtocolType.Tcp);
         try
         {
             await socket.ConnectAsync(address, cancellationToken).ConfigureAwait(false);

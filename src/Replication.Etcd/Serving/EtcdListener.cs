@@ -14,9 +14,9 @@ using Microsoft.Extensions.Logging;
 using Replication.Etcd.Authentication;
 using Replication.Grpc;
 using Replication.Grpc.Budgeting;
-using Replication.Grpc.Peers;
 using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
+using Replication.Grpc.Wire;
 
 namespace Replication.Etcd.Serving;
 
@@ -96,29 +96,21 @@ internal sealed class EtcdListener : IAsyncDisposable
     }
 
     // HTTP/1.1 has no pings, so the watch of a client that has vanished would otherwise never end.
-    private static void EnableKeepAlive(ConnectionContext connection)
-    {
-        try
-        {
-            Socket socket = connection.Features.Get<IConnectionSocketFeature>()!.Socket;
-            PeerKeepAlive.Set(socket, TimeSpan.FromMinutes(1), TimeSpan.FromMinutes(1));
-        }
-        catch (Exception e) when (e is SocketException or ObjectDisposedException)
-        {
-            // The connection is already closed.
-        }
-    }
+    private static void EnableKeepAlive(ConnectionContext connection, ILogger logger) => SocketTuning.KeepAlive(
+        connection.Features.Get<IConnectionSocketFeature>()?.Socket, TimeSpan.FromMinutes(1), TimeSpan.FromMinutes(1),
+        logger);
 
     private void Configure(KestrelServerOptions options, IPEndPoint endpoint)
     {
         CancellationToken stopping = _stopping.Token;
+        ILogger logger = _shared.Loggers.CreateLogger("Replication.Grpc");
         options.AddServerHeader = false;
         options.RequestHeaderEncodingSelector = AuthorityEncoding.Select;
 
         // A proxy that ends TLS may pass on its own scheme.
         options.AllowAlternateSchemes = true;
         SetLimits(options.Limits);
-        ProtocolSwitch? plain = _shared.Options.UsesTls ? null : new(options, stopping);
+        ProtocolSwitch? plain = _shared.Options.UsesTls ? null : new(options, logger, stopping);
         options.Listen(endpoint, listen =>
         {
             _bound = listen;
@@ -135,7 +127,7 @@ internal sealed class EtcdListener : IAsyncDisposable
                 LingeringClose.RunAsync(connection, next, _shared.Options.StopGrace / 2, stopping));
             listen.Use(next => connection =>
             {
-                EnableKeepAlive(connection);
+                EnableKeepAlive(connection, logger);
                 connection.Features.Set(new EtcdAuthenticator.ConnectionCache());
 
                 // Calls that have begun may finish during the grace period.

@@ -1,8 +1,11 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Net;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.Logging;
+using Replication.Grpc;
 
 namespace Replication.Etcd.Serving;
 
@@ -14,13 +17,14 @@ internal sealed class ProtocolSwitch
     private static readonly EndPoint Unbound = new DnsEndPoint("http1.invalid", 0);
     private static readonly TimeSpan FirstBytesTimeout = TimeSpan.FromMinutes(2);
 
+    private readonly ILogger _logger;
     private readonly CancellationToken _stopping;
     private ConnectionDelegate? _http1;
 
     /// <summary>Adds the second endpoint, which must precede the real one.</summary>
-    public ProtocolSwitch(KestrelServerOptions options, CancellationToken stopping)
+    public ProtocolSwitch(KestrelServerOptions options, ILogger logger, CancellationToken stopping)
     {
-        _stopping = stopping;
+        (_logger, _stopping) = (logger, stopping);
         options.Listen(Unbound, listen =>
         {
             listen.Protocols = HttpProtocols.Http1;
@@ -42,8 +46,13 @@ internal sealed class ProtocolSwitch
             isHttp2 = new SequenceReader<byte>(first.Buffer).IsNext(Preface);
             input.AdvanceTo(first.Buffer.Start);
         }
-        catch (Exception e) when (e is IOException or OperationCanceledException)
+        catch (Exception e) when (e is IOException or OperationCanceledException or SocketException)
         {
+            if (!_stopping.IsCancellationRequested)
+            {
+                _logger.ConnectionFailed(LogLevel.Debug, connection, e);
+            }
+
             return;
         }
 

@@ -4,6 +4,7 @@ using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
 using Replication.Cluster.Standby;
+using Microsoft.Extensions.Logging;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Grpc.Api;
@@ -42,7 +43,8 @@ internal sealed class LinkEndpoint : IDisposable
     private volatile int _generation;
     private bool _isDisposed;
 
-    public LinkEndpoint(Uri address, Guid cluster, TlsSettings? tls, TimeSpan silence, TimeProvider time)
+    public LinkEndpoint(
+        Uri address, Guid cluster, TlsSettings? tls, TimeSpan silence, TimeProvider time, ILogger logger)
     {
         (_address, _silence, _useful, Used) = (address, silence, new(time), new(time));
         DnsEndPoint target = new(address.Host, address.Port);
@@ -56,6 +58,7 @@ internal sealed class LinkEndpoint : IDisposable
             MaxMessageBytes = LinkFragments.MaxMessageBytes,
             IdleTimeout = IdleTimeout,
             Time = time,
+            Logger = logger,
         };
         _calls = new(target, options);
         _connect = () => new(target, options with { FirstAddress = (uint)_generation });

@@ -1,10 +1,12 @@
+using Microsoft.Extensions.Logging;
 using Replication.Geo;
 using Replication.Grpc.Security;
 
 namespace Replication.Grpc.Linking;
 
 /// <summary>A node's connections to other clusters. Groups share them. Thread-safe.</summary>
-internal sealed class LinkRoutes(GrpcTransportOptions options, TlsSettings tls, TimeProvider time) : IDisposable
+internal sealed class LinkRoutes(GrpcTransportOptions options, TlsSettings tls, TimeProvider time, ILogger logger)
+    : IDisposable
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<(string Endpoints, Guid Id), Cluster> _clusters = [];
@@ -90,7 +92,7 @@ internal sealed class LinkRoutes(GrpcTransportOptions options, TlsSettings tls, 
         return
         [
             .. cluster.Endpoints.Select(address =>
-                new LinkEndpoint(address, cluster.ClusterId, options.UsesTls ? tls : null, silence, time)),
+                new LinkEndpoint(address, cluster.ClusterId, options.UsesTls ? tls : null, silence, time, logger)),
         ];
     }
 

@@ -148,6 +148,7 @@ internal sealed class PeerConnection : IDisposable
             settings.Address.Host, settings.Address.Port, settings.Resolver, settings.Rotation, cancellationToken)
             .ConfigureAwait(false);
         Stream stream = new NetworkStream(socket, ownsSocket: true);
+        SocketTuning.DisableDelay(socket, settings.Logger);
         return (socket, settings.Tls is null
             ? stream
             : await HandshakeStream.AuthenticateAsync(stream, settings.Tls(), cancellationToken).ConfigureAwait(false));

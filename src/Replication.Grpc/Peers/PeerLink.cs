@@ -31,7 +31,7 @@ internal sealed class PeerLink : IAsyncDisposable
 
     public PeerLink(PeerLinkSettings settings, IPeerJudge judge, ITransportHandler handler, ILogger logger)
     {
-        (_settings, _judge, _handler, _logger) = (settings, judge, handler, logger);
+        (_settings, _judge, _handler, _logger) = (settings with { Logger = logger }, judge, handler, logger);
         Control = new PeerQueue(
             PeerStream.Control, settings.QueueMessagesMax, settings.ControlQueueBytesMax, settings.ControlBacklog);
         Bulk = new PeerQueue(PeerStream.Bulk, settings.QueueMessagesMax, settings.BulkQueueBytesMax);

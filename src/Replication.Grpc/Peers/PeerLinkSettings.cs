@@ -1,4 +1,6 @@
 using System.Net.Security;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Groups.Resources;
 using Replication.Grpc.Wire;
 using Replication.Raft.Primitives;
@@ -41,4 +43,6 @@ internal sealed record PeerLinkSettings
     public required long BulkQueueBytesMax { get; init; }
 
     public required TimeProvider Time { get; init; }
+
+    public ILogger Logger { get; init; } = NullLogger.Instance;
 }

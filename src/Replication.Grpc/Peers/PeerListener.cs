@@ -5,6 +5,7 @@ using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Extensions.Logging;
 using Replication.Errors;
 using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
@@ -32,10 +33,12 @@ internal sealed class PeerListener(PeerListenerSettings settings)
     /// <summary>Serves a connection if a peer dialled it; leaves it to the next otherwise, its bytes unread.</summary>
     public async Task RunAsync(ConnectionContext connection, ConnectionDelegate next, CancellationToken stopping)
     {
+        bool isPeer = false;
         try
         {
             // Not until ConnectionClosed: it fires when the peer hangs up, with what it said last still unread.
-            if (await IsPeerAsync(connection.Transport.Input, stopping).ConfigureAwait(false))
+            isPeer = await IsPeerAsync(connection.Transport.Input, stopping).ConfigureAwait(false);
+            if (isPeer)
             {
                 await ServeAsync(connection, stopping).ConfigureAwait(false);
                 return;
@@ -44,7 +47,12 @@ internal sealed class PeerListener(PeerListenerSettings settings)
         catch (Exception e) when (e is OperationCanceledException or IOException or SocketException
             or ConnectionAbortedException)
         {
-            // It said nothing, the peer went away, or this node stops.
+            if (!stopping.IsCancellationRequested)
+            {
+                // The checks of load balancers reset a connection every few seconds, before its first byte.
+                settings.Logger.ConnectionFailed(isPeer ? LogLevel.Information : LogLevel.Debug, connection, e);
+            }
+
             return;
         }
 
@@ -82,12 +90,10 @@ internal sealed class PeerListener(PeerListenerSettings settings)
     private async Task ServeAsync(ConnectionContext connection, CancellationToken cancellationToken)
     {
         PipeReader input = connection.Transport.Input;
-        Socket? socket = connection.Features.Get<IConnectionSocketFeature>()?.Socket;
-        if (socket is not null)
-        {
-            PeerKeepAlive.Set(socket, settings.KeepAliveInterval, settings.KeepAliveTimeout);
-        }
 
+        // Only the dialler asks for signs of life, so this side relies on the system's probes.
+        Socket? socket = connection.Features.Get<IConnectionSocketFeature>()?.Socket;
+        SocketTuning.KeepAlive(socket, settings.KeepAliveInterval, settings.KeepAliveTimeout, settings.Logger);
         if (await AcceptAsync(connection, cancellationToken).ConfigureAwait(false) is not { } accepted)
         {
             return;

@@ -48,13 +48,13 @@ internal sealed class GrpcListener : IAsyncDisposable
         PortMemory? memory = null,
         TimeProvider? time = null)
     {
-        memory ??= new(loggers.CreateLogger("Replication.Grpc"));
+        ILogger logger = loggers.CreateLogger("Replication.Grpc");
+        memory ??= new(logger);
         _stopGrace = stopGrace;
         // An empty builder reads no configuration or environment variables. Its host is never started.
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Services.AddSingleton<ILoggerFactory>(new ServerLoggerFactory(loggers));
-        services.Register(
-            builder.Services, new(gate, forwarder, loggers.CreateLogger("Replication.Grpc"), _stopping.Token));
+        services.Register(builder.Services, new(gate, forwarder, logger, _stopping.Token));
         builder.WebHost.UseKestrelCore().ConfigureKestrel(options =>
         {
             options.AddServerHeader = false;
@@ -80,7 +80,7 @@ internal sealed class GrpcListener : IAsyncDisposable
                     LingeringClose.RunAsync(connection, next, stopGrace / 2, _stopping.Token));
                 listen.Use(next => connection =>
                 {
-                    SendBuffer.LimitUnsent(connection.Features.Get<IConnectionSocketFeature>()?.Socket);
+                    SocketTuning.LimitUnsent(connection.Features.Get<IConnectionSocketFeature>()?.Socket, logger);
 
                     // The port opens before the host tells it the budget.
                     PortMemory.SetWindows(options.Limits.Http2, memory.WindowBytes);

@@ -60,8 +60,9 @@ public sealed class LinkWireTests : SingleNodeTest
     {
         // Finding a route neither resolves nor dials the address.
         ClusterAddress far = new([new("http://node.invalid:7001")]);
-        using LinkRoutes strict = new(new(), null!, TimeProvider.System);
-        using LinkRoutes open = new(new() { AllowPlaintextBeyondLoopback = true }, null!, TimeProvider.System);
+        using LinkRoutes strict = new(new(), null!, TimeProvider.System, new RecordingLog());
+        using LinkRoutes open =
+            new(new() { AllowPlaintextBeyondLoopback = true }, null!, TimeProvider.System, new RecordingLog());
 
         Assert.Matches("AllowPlaintext", Assert.Throws<LinkException>(() => strict.To(far, "kv")).Message);
         Assert.Same(open.To(far, "kv"), open.To(far, "kv"));

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Replication.Grpc.Peers;
+using Replication.Grpc.Wire;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;
@@ -98,7 +99,7 @@ public class PeerListenerTests
     public void The_system_looks_whether_a_dialler_is_still_there()
     {
         using Socket socket = new(SocketType.Stream, ProtocolType.Tcp);
-        PeerKeepAlive.Set(socket, TimeSpan.FromSeconds(3), TimeSpan.FromSeconds(7));
+        SocketTuning.KeepAlive(socket, TimeSpan.FromSeconds(3), TimeSpan.FromSeconds(7), new RecordingLog());
         Assert.NotEqual(0, Option(socket, SocketOptionLevel.Socket, SocketOptionName.KeepAlive));
         Assert.Equal(3, Option(socket, SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime));
         Assert.Equal(1, Option(socket, SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval));
@@ -149,29 +150,57 @@ public class PeerListenerTests
         await using TestNode node = new(1, _members);
         await ListenerOf(node).RunAsync(
             connection, _ => throw new InvalidOperationException(), CancellationToken.None);
+
+        Assert.Contains("The connection from", await node.Log.LineAsync(2039), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Peers_are_served_without_the_socket_options_that_the_system_refuses()
+    {
+        await using TestNode node = new(1, _members);
+        MemoryJudge dialler = new(2);
+        for (int round = 1; round <= 2; round++)
+        {
+            // It has none of TCP's options.
+            using Socket socket = new(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
+            await using DefaultConnectionContext connection = await SayingOneMessageAsync(dialler);
+            connection.Features.Set<IConnectionSocketFeature>(new Held(socket));
+
+            await ListenerOf(node).RunAsync(
+                connection, _ => throw new InvalidOperationException(), CancellationToken.None);
+
+            Assert.Equal(new NodeId(2), (await node.NextAsync()).From);
+        }
+
+        Assert.Single(node.Log.Lines(2042), line => line.Contains("TCP_KEEPCNT", StringComparison.Ordinal));
     }
 
     [Fact]
     public async Task What_a_peer_said_before_it_hung_up_is_heard()
     {
-        Pipe arriving = new();
-        Pipe leaving = new();
-        byte[] hello = PeerProtocol.Frame(PeerProtocol.Write(new MemoryJudge(2).Hello, PeerStream.Control));
-        ArrayBufferWriter<byte> last = new();
-        PeerMessageCodec.Write(TestNode.Small(2, 1, 9), last);
-        await arriving.Writer.WriteAsync(
-            (byte[])[.. PeerProtocol.Preface, .. hello, .. PeerProtocol.Frame(last.WrittenSpan)]);
-        await arriving.Writer.CompleteAsync();
-        await using DefaultConnectionContext connection = new("1")
-        {
-            Transport = new Ends(arriving.Reader, leaving.Writer),
-            ConnectionClosed = new CancellationToken(canceled: true),
-        };
+        await using DefaultConnectionContext connection = await SayingOneMessageAsync(new(2));
         await using TestNode node = new(1, _members);
 
         await ListenerOf(node).RunAsync(connection, _ => throw new InvalidOperationException(), CancellationToken.None);
 
         Assert.Equal(new NodeId(2), (await node.NextAsync()).From);
+    }
+
+    private static async Task<DefaultConnectionContext> SayingOneMessageAsync(MemoryJudge dialler)
+    {
+        Pipe arriving = new();
+        Pipe leaving = new();
+        byte[] hello = PeerProtocol.Frame(PeerProtocol.Write(dialler.Hello, PeerStream.Control));
+        ArrayBufferWriter<byte> last = new();
+        PeerMessageCodec.Write(TestNode.Small(2, 1, 9), last);
+        await arriving.Writer.WriteAsync(
+            (byte[])[.. PeerProtocol.Preface, .. hello, .. PeerProtocol.Frame(last.WrittenSpan)]);
+        await arriving.Writer.CompleteAsync();
+        return new("1")
+        {
+            Transport = new Ends(arriving.Reader, leaving.Writer),
+            ConnectionClosed = new CancellationToken(canceled: true),
+        };
     }
 
     private static PeerListener ListenerOf(TestNode node) => new(new PeerListenerSettings

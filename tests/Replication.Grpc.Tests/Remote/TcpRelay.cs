@@ -59,8 +59,8 @@ internal sealed class TcpRelay : IAsyncDisposable
     private async Task RelayAsync(Socket accepted)
     {
         using Socket client = accepted;
-        client.NoDelay = true;
         using Socket server = await SocketConnector.ConnectAsync("127.0.0.1", _targetPort, _stop.Token);
+        client.NoDelay = server.NoDelay = true;
         (Task requests, Task responses) = (CopyAsync(client, server), CopyAsync(server, client));
         if (await Task.WhenAny(requests, responses) == requests && requests.IsCompletedSuccessfully && !IsFrozen)
         {

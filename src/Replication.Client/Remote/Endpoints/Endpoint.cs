@@ -1,5 +1,6 @@
 using System.Net;
 using Grpc.Core;
+using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authentication;
 using Replication.Grpc.Calls;
@@ -53,6 +54,7 @@ internal sealed class Endpoint : IDisposable
                     MaxMessageBytes = ResponseLimits.MaxMessageBytes,
                     Time = time,
                     Resolver = resolver,
+                    Logger = owner?.Logger ?? NullLogger.Instance,
                 });
             _connections[i] = new NodeConnection(channel, silenceTimeout, time);
         }

@@ -25,6 +25,7 @@ internal sealed class EndpointSet : IDisposable
     {
         (_options, _time, _tls, _resolver) = (options, time, new ClientTls(options, time, logger), resolver);
         _tokens = new ClientTokens(options, time);
+        Logger = logger;
         Routes = new RouteTable(this, time);
         foreach (Uri address in options.Endpoints)
         {
@@ -39,6 +40,8 @@ internal sealed class EndpointSet : IDisposable
     public Endpoint[] All => _endpoints;
 
     public RouteTable Routes { get; }
+
+    public ILogger Logger { get; }
 
     public StampSource Stamps =>
         field ?? Interlocked.CompareExchange(ref field, new(isNode: Peers is not null, _time), null) ?? field;
