@@ -14,6 +14,13 @@ internal sealed class LinuxTheoryAttribute : TheoryAttribute
     public LinuxTheoryAttribute(string reason) => Skip = OperatingSystem.IsLinux() ? null : $"Linux only. {reason}";
 }
 
+/// <summary>A test that is reported as skipped except on Windows and under Wine.</summary>
+[AttributeUsage(AttributeTargets.Method)]
+internal sealed class WindowsFactAttribute : FactAttribute
+{
+    public WindowsFactAttribute(string reason) => Skip = OperatingSystem.IsWindows() ? null : $"Windows only. {reason}";
+}
+
 /// <summary>A test that is reported as skipped on Windows.</summary>
 [AttributeUsage(AttributeTargets.Method)]
 internal sealed class UnixFactAttribute : FactAttribute

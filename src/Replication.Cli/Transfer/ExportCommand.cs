@@ -6,6 +6,7 @@ using Replication.Cli.Settings;
 using Replication.Errors;
 using Replication.Parsing;
 using Replication.Storage.Files;
+using Replication.Storage.Files.Shell;
 using Replication.Transfer;
 
 namespace Replication.Cli.Transfer;
@@ -143,7 +144,7 @@ internal static class ExportCommand
                 written.Sync();
             }
 
-            File.Move(partial, path);
+            SharingRetry.Run(() => File.Move(partial, path));
             folder.SyncDirectory("");
             return result;
         }

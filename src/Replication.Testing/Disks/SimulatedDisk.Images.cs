@@ -24,13 +24,14 @@ public sealed partial class SimulatedDisk
     {
         _process++;
         _locks.Clear();
+        _windows?.CloseAll();
     }
 
     /// <summary>Copies the disk with everything that is pending on it. Files share their bytes until written.</summary>
     /// <returns>Another disk, which no process uses.</returns>
     public SimulatedDisk Clone()
     {
-        var clone = new SimulatedDisk(_stream.Clone(), _names.Clone())
+        var clone = new SimulatedDisk(_stream.Clone(), _names.Clone(), _windows is not null)
         {
             CapacityBytes = CapacityBytes,
             DefersDurability = DefersDurability,

@@ -21,6 +21,7 @@ public sealed partial class SimulatedDisk : IFileSystem
     private readonly HashSet<string> _locks = new(StringComparer.Ordinal);
     private readonly List<SimulatedContent> _dirty = [];
     private readonly SplitMix64 _stream;
+    private readonly WindowsRules? _windows;
     private NameTree _names;
     private List<(SimulatedContent Content, long Position)>? _begunSyncs;
     private long _settled;
@@ -30,12 +31,18 @@ public sealed partial class SimulatedDisk : IFileSystem
     /// <summary>Creates an empty disk.</summary>
     /// <param name="seed">Decides everything that is left to chance.</param>
     public SimulatedDisk(ulong seed)
-        : this(new SplitMix64(seed), new NameTree())
+        : this(seed, WindowsRules.AreDefault)
     {
     }
 
-    private SimulatedDisk(SplitMix64 stream, NameTree names)
+    internal SimulatedDisk(ulong seed, bool hasWindowsRules)
+        : this(new SplitMix64(seed), new NameTree(), hasWindowsRules)
     {
+    }
+
+    private SimulatedDisk(SplitMix64 stream, NameTree names, bool hasWindowsRules)
+    {
+        _windows = hasWindowsRules ? new(NamesIn) : null;
         _stream = stream;
         _names = names;
     }
@@ -55,6 +62,7 @@ public sealed partial class SimulatedDisk : IFileSystem
     {
         FilePath.Check(path);
         DirectoryNode directory = DirectoryOf("open", path);
+        _windows?.Admit("open", path);
         string name = FilePath.Name(path);
         bool exists = directory.Current.TryGetValue(name, out NameEntry entry);
         if (exists && (mode == FileOpenMode.New || entry.Content is null))
@@ -73,14 +81,14 @@ public sealed partial class SimulatedDisk : IFileSystem
             _names.Change(new NameChange(++Position, directory, name, entry));
         }
 
-        return new SimulatedFile(this, path, entry.Content!);
+        return new SimulatedFile(this, path, entry.Content!, _windows?.Open(path));
     }
 
     /// <inheritdoc/>
     public IReadOnlyList<string> List(string directory)
     {
         FilePath.Check(directory);
-        return _names.Find(directory) is { } node ? [.. node.Current.Keys] : [];
+        return _windows?.List(directory) ?? NamesIn(directory);
     }
 
     /// <inheritdoc/>
@@ -93,6 +101,7 @@ public sealed partial class SimulatedDisk : IFileSystem
         }
 
         CreateDirectory(FilePath.Parent(directory));
+        _windows?.Admit("create directory", directory);
         DirectoryNode parent = _names.Find(FilePath.Parent(directory))!;
         if (parent.Current.ContainsKey(FilePath.Name(directory)))
         {
@@ -115,6 +124,7 @@ public sealed partial class SimulatedDisk : IFileSystem
         }
 
         DirectoryNode to = DirectoryOf("rename", target);
+        _windows?.Rename(source, target);
         Forget(to, FilePath.Name(target), entry);
         _names.Change(new NameChange(++Position, to, FilePath.Name(target), entry, from, FilePath.Name(source)));
     }
@@ -123,6 +133,7 @@ public sealed partial class SimulatedDisk : IFileSystem
     public void Delete(string path)
     {
         FilePath.Check(path);
+        _windows?.Delete(path);
         if (_names.Find(FilePath.Parent(path)) is { } directory
             && directory.Current.ContainsKey(FilePath.Name(path)))
         {
@@ -140,6 +151,7 @@ public sealed partial class SimulatedDisk : IFileSystem
             return;
         }
 
+        _windows?.DeleteDirectory(directory);
         foreach ((string name, NameEntry entry) in node.Current.ToArray())
         {
             string path = FilePath.Combine(directory, name);
@@ -186,11 +198,15 @@ public sealed partial class SimulatedDisk : IFileSystem
     public IDisposable Lock(string path)
     {
         FilePath.Check(path);
-        Open(path, FileOpenMode.ExistingOrNew).Dispose();
-        return _locks.Add(path)
-            ? new HeldLock(this, path, _process)
-            : throw new DataDirectoryException(
+        if (_locks.Contains(path))
+        {
+            throw new DataDirectoryException(
                 $"{path} is locked: another host uses this data directory. Stop it, or use another directory.");
+        }
+
+        Open(path, FileOpenMode.ExistingOrNew).Dispose();
+        _locks.Add(path);
+        return new HeldLock(this, path, _process, _windows?.Open(path, isExclusive: true));
     }
 
     /// <inheritdoc/>
@@ -250,6 +266,9 @@ public sealed partial class SimulatedDisk : IFileSystem
     private static StorageFailedException Failure(string operation, string path, string reason) =>
         new($"Could not {operation} '{path}' on the simulated disk: {reason}.");
 
+    private IReadOnlyList<string> NamesIn(string directory) =>
+        _names.Find(directory) is { } node ? [.. node.Current.Keys] : [];
+
     private DirectoryNode DirectoryOf(string operation, string path) =>
         _names.Find(FilePath.Parent(path)) ?? throw Failure(operation, path, "its directory does not exist");
 
@@ -261,7 +280,7 @@ public sealed partial class SimulatedDisk : IFileSystem
         }
     }
 
-    private sealed class HeldLock(SimulatedDisk owner, string path, int process) : IDisposable
+    private sealed class HeldLock(SimulatedDisk owner, string path, int process, Action? closed) : IDisposable
     {
         private bool _isReleased;
 
@@ -270,6 +289,7 @@ public sealed partial class SimulatedDisk : IFileSystem
             if (!_isReleased && owner._process == process)
             {
                 owner._locks.Remove(path);
+                closed?.Invoke();
             }
 
             _isReleased = true;

@@ -6,7 +6,8 @@ namespace Replication.Testing.Disks;
 /// <content>Open files.</content>
 public sealed partial class SimulatedDisk
 {
-    private sealed class SimulatedFile(SimulatedDisk disk, string path, SimulatedContent content) : IFile
+    private sealed class SimulatedFile(SimulatedDisk disk, string path, SimulatedContent content, Action? closed)
+        : IFile
     {
         private readonly int _process = disk._process;
         private bool _disposed;
@@ -86,7 +87,14 @@ public sealed partial class SimulatedDisk
             disk._usedBytes += grown;
         }
 
-        public void Dispose() => _disposed = true;
+        public void Dispose()
+        {
+            if (!_disposed)
+            {
+                _disposed = true;
+                closed?.Invoke();
+            }
+        }
 
         private void MarkDirty()
         {

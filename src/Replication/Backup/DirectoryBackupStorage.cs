@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Storage.Files;
+using Replication.Storage.Files.Shell;
 
 namespace Replication.Backup;
 
@@ -17,7 +18,7 @@ public sealed class DirectoryBackupStorage(string path) : IBackupStorage
 
     /// <inheritdoc/>
     public Task<byte[]?> ReadAsync(string name, CancellationToken cancellationToken = default) =>
-        RunAsync("read", name, full => File.Exists(full) ? File.ReadAllBytes(full) : null, cancellationToken);
+        RunAsync("read", name, full => File.Exists(full) ? Read(full) : null, cancellationToken);
 
     /// <inheritdoc/>
     public Task CreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken = default) =>
@@ -49,7 +50,7 @@ public sealed class DirectoryBackupStorage(string path) : IBackupStorage
     public Task DeleteAsync(string name, CancellationToken cancellationToken = default) =>
         RunAsync("delete", name, full =>
         {
-            File.Delete(full);
+            SharingRetry.Run(() => File.Delete(full));
 
             // After a power loss, a manifest must not come back without the files that were deleted after it.
             new PhysicalFileSystem(_root).SyncDirectory("");
@@ -58,6 +59,18 @@ public sealed class DirectoryBackupStorage(string path) : IBackupStorage
 
     /// <summary>Returns the directory's full path.</summary>
     public override string ToString() => _root;
+
+    // With less sharing, Windows would refuse a file that its writer has just renamed, and keep it from being pruned.
+    private static byte[] Read(string full)
+    {
+        using FileStream file = SharingRetry.Get(() => new FileStream(
+            full, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0));
+        byte[] content = new byte[file.Length <= Array.MaxLength
+            ? file.Length
+            : throw new IOException("It is larger than any file of a backup.")];
+        file.ReadExactly(content);
+        return content;
+    }
 
     private async Task<T> RunAsync<T>(string verb, string name, Func<string, T> work, CancellationToken token)
     {

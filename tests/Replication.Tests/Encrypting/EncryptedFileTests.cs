@@ -116,20 +116,24 @@ public sealed class EncryptedFileTests
     }
 
     [Theory]
-    [InlineData("replaced")]
-    [InlineData("renamed")]
-    [InlineData("deleted")]
-    [InlineData("removed")]
-    public void A_file_that_changes_at_any_step_of_the_sweep_keeps_that_change(string change)
+    [InlineData("replaced", false)]
+    [InlineData("renamed", false)]
+    [InlineData("deleted", false)]
+    [InlineData("removed", false)]
+    [InlineData("replaced", true)]
+    [InlineData("renamed", true)]
+    [InlineData("deleted", true)]
+    [InlineData("removed", true)]
+    public void A_file_that_changes_at_any_step_of_the_sweep_keeps_that_change(string change, bool isWindows)
     {
         for (int at = 0; at < 8; at++)
         {
-            SimulatedDisk disk = new(1);
+            SimulatedDisk disk = new(1, isWindows);
             (byte[] old, byte[] next) = (Marker.Value(3000, 1), Marker.Value(3000, 2));
             Array.ForEach([First, Second], path => Write(disk, path, old));
             Array.ForEach(["wal", Folder + "/empty"], disk.CreateDirectory);
             EncryptedFileSystem files = _keys.Open(disk);
-            using IFile reader = files.Open(Second, FileOpenMode.Existing);
+            using IFile? reader = isWindows ? null : files.Open(Second, FileOpenMode.Existing);
             Action act = change switch
             {
                 "replaced" => () => Write(files, Second, next),
@@ -147,6 +151,25 @@ public sealed class EncryptedFileTests
             Assert.Equal(change == "replaced" ? next : [], Marker.TryRead(files, Second));
             Assert.Equal(change == "removed" ? [] : old, Marker.TryRead(files, First));
         }
+    }
+
+    [Fact]
+    public async Task A_plain_file_closes_while_a_change_that_waits_for_it_holds_the_lock()
+    {
+        InMemoryFileSystem disk = new(hasWindowsRules: true);
+        Write(disk, First, Marker.Value(100));
+        EncryptedFileSystem files = _keys.Open(disk);
+        IFile reader = files.Open(First, FileOpenMode.Existing);
+        Task closed;
+
+        lock (files.Names)
+        {
+            closed = Task.Factory.StartNew(reader.Dispose, TaskCreationOptions.LongRunning);
+            Assert.True(SpinWait.SpinUntil(
+                () => Record.Exception(() => files.DeleteDirectory(Folder)) is null, TimeSpan.FromMinutes(1)));
+        }
+
+        await closed;
     }
 
     [Fact]

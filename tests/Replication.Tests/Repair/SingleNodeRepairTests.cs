@@ -58,6 +58,7 @@ public sealed class SingleNodeRepairTests : RepairTest
     }
 
     [Fact]
+    [Trait("Files", "Posix")]
     public async Task A_subscription_ends_when_its_log_is_damaged()
     {
         Configure = options => options.CheckpointLogBytes = 64 << 10;

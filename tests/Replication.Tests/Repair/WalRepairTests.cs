@@ -88,6 +88,7 @@ public sealed class WalRepairTests
     [Theory]
     [InlineData(First)]
     [InlineData("wal/state")]
+    [Trait("Files", "Posix")]
     public void A_deleted_file_is_replaced_once_there_is_space(string path)
     {
         using WriteAheadLog log = Open(_disk);

@@ -1,4 +1,5 @@
 using Replication.Storage.Files;
+using Replication.Storage.Files.Shell;
 using Replication.Transfer;
 
 namespace Replication.Cli.Commands;
@@ -32,7 +33,7 @@ internal static class ReportFile
                 written.Sync();
             }
 
-            File.Move(partial, file);
+            SharingRetry.Run(() => File.Move(partial, file));
             folder.SyncDirectory("");
             return count;
         }

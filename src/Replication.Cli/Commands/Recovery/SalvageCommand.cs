@@ -32,7 +32,10 @@ internal static class SalvageCommand
         string source = OfflineDirectory.PathOf(settings);
         RequiredSettings.Need(parsed.GetValue(To) is null or "", To.Name);
         string target = Path.GetFullPath(parsed.GetValue(To)!);
-        if (WithSeparator(target).StartsWith(WithSeparator(source), StringComparison.Ordinal))
+
+        // This ignores case on Windows and macOS, as their file systems do.
+        string relative = Path.GetRelativePath(source, target);
+        if (!Path.IsPathRooted(relative) && relative.Split(Path.DirectorySeparatorChar)[0] != "..")
         {
             throw new NodeException(
                 ExitCode.BadSetting, $"--to {target} is inside the data directory. Choose a directory outside it.");
@@ -66,9 +69,6 @@ internal static class SalvageCommand
             + (settings.Host.EncryptionKey is { } key ? $" --encryption-key {key}" : ""));
         return ExitCode.Stopped;
     }
-
-    private static string WithSeparator(string path) =>
-        Path.TrimEndingDirectorySeparator(path) + Path.DirectorySeparatorChar;
 
     private static void Print(SalvageReport report, bool isJson)
     {

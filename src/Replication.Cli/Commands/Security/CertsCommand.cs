@@ -4,6 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Parsing;
+using Replication.Storage.Files;
 
 namespace Replication.Cli.Commands;
 
@@ -105,6 +106,12 @@ internal static class CertsCommand
 
     private static void Write(string folder, Dictionary<string, string> files)
     {
+        if (OperatingSystem.IsWindows()
+            && files.Keys.FirstOrDefault(name => !FilePath.IsValidOnWindows(name)) is { } reserved)
+        {
+            throw new IOException($"Windows reserves the name {reserved}. Nothing was changed; choose another name.");
+        }
+
         if (files.Keys.FirstOrDefault(name => Path.Exists(Path.Combine(folder, name))) is { } existing)
         {
             throw new IOException($"{existing} already exists. Nothing was changed; choose another directory.");

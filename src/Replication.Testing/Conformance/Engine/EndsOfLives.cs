@@ -28,6 +28,7 @@ internal sealed class EndsOfLives(EngineRig rig, int seed)
         SimulatedDisk disk = new((ulong)seed);
         for (int life = 0; life < lives; life++)
         {
+            disk.EndProcess();
             FaultyFileSystem files = new(disk);
             rig.Restart(rig.Disk, files);
             LogId found = rig.Engine.CheckpointId;

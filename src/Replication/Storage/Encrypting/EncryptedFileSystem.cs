@@ -18,6 +18,10 @@ internal sealed class EncryptedFileSystem(IFileSystem stored, KeyRing keys) : IF
     /// <summary>Gets the lock under which names change while plain text remains.</summary>
     public Lock Names { get; } = new();
 
+    /// <summary>Gets or sets what is told the path and any new path before a rename or deletion, under
+    /// <see cref="Names"/>.</summary>
+    public Action<string, string?>? Changing { get; set; }
+
     /// <summary>Gets or sets what is told the new path of each renamed file, under <see cref="Names"/>.</summary>
     public Action<string>? Renamed { get; set; }
 
@@ -102,6 +106,7 @@ internal sealed class EncryptedFileSystem(IFileSystem stored, KeyRing keys) : IF
 
         lock (Names)
         {
+            Changing?.Invoke(from, to);
             change();
             foreach (PlainFile handle in _plainHandles)
             {

@@ -8,6 +8,7 @@ internal sealed class PlainFile(IFile file, string path, Action<PlainFile> close
 {
     private readonly Lock _gate = new();
     private IFile _file = file;
+    private bool _isClosed;
 
     /// <summary>Gets or sets its path; null once it is deleted or replaced. The file system's lock guards it.</summary>
     public string? Path { get; set; } = path;
@@ -30,14 +31,15 @@ internal sealed class PlainFile(IFile file, string path, Action<PlainFile> close
         handles.ForEach(handle => handle._gate.Enter());
         try
         {
-            handles.ForEach(handle => handle._file.Dispose());
+            List<PlainFile> live = handles.FindAll(handle => !handle._isClosed);
+            live.ForEach(handle => handle._file.Dispose());
             try
             {
                 replace();
             }
             finally
             {
-                handles.ForEach(handle => (handle._file, handle.Path) = (open(), null));
+                live.ForEach(handle => (handle._file, handle.Path) = (open(), null));
             }
         }
         finally
@@ -70,8 +72,14 @@ internal sealed class PlainFile(IFile file, string path, Action<PlainFile> close
 
     public void Dispose()
     {
+        // On Windows, the holder of the file system's lock may be waiting for this file to close.
+        lock (_gate)
+        {
+            _isClosed = true;
+            _file.Dispose();
+        }
+
         closed(this);
-        _file.Dispose();
     }
 
     private InvalidOperationException ReadOnly() => new($"An encrypted node must not write the plain file {Path}.");

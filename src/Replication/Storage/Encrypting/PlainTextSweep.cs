@@ -17,6 +17,7 @@ internal sealed class PlainTextSweep(EncryptedFileSystem files, long reserveByte
 
     private volatile bool _needsPass = true;
     private string? _obstacle;
+    private SweptFile? _current;
 
     /// <summary>Gets why the last pass left a plain file; null if it left none.</summary>
     public string? Problem { get; private set; }
@@ -26,6 +27,7 @@ internal sealed class PlainTextSweep(EncryptedFileSystem files, long reserveByte
     /// <exception cref="StorageFailedException">A write failed.</exception>
     public IEnumerable<bool> Run()
     {
+        files.Changing = NoteChange;
         files.Renamed = NoteRename;
         while (NeedsPass())
         {
@@ -84,8 +86,8 @@ internal sealed class PlainTextSweep(EncryptedFileSystem files, long reserveByte
             }
 
             bool isFolder = isTop;
-            using PlainFile? plain = isTop ? null : OpenPlain(path, out isFolder);
-            foreach (bool waits in isFolder ? Sweep(path) : plain is null ? [false] : Rewrite(plain, path))
+            using SweptFile? plain = isTop ? null : Begin(path, out isFolder);
+            foreach (bool waits in isFolder ? Sweep(path) : plain is null ? [false] : Rewrite(plain))
             {
                 yield return waits;
             }
@@ -101,31 +103,44 @@ internal sealed class PlainTextSweep(EncryptedFileSystem files, long reserveByte
         }
     }
 
-    private IEnumerable<bool> Rewrite(PlainFile plain, string path)
+    private SweptFile? Begin(string path, out bool isFolder)
     {
-        long length = plain.Length;
-        long done = 0;
-        using (IFile? copy = HasSpace(path, length) ? CreateCopy(plain, path) : null)
+        lock (files.Names)
         {
-            byte[] buffer = new byte[copy is null ? 0 : Math.Min(stepBytes, length)];
-            while (copy is not null && done < length && HasSpace(path, length - done)
-                && Read(plain, path, done, buffer) is > 0 and int read)
-            {
-                copy.Write(done, buffer.AsSpan(0, read));
-                done += read;
-                if (done == length || done / stepBytes % StepsPerSync == 0)
-                {
-                    copy.Sync();
-                }
+            return _current = OpenPlain(path, out isFolder) is { } plain ? new(plain, path, files.Names) : null;
+        }
+    }
 
-                yield return false;
-            }
+    // Windows neither replaces an open file nor deletes its folder. The change would wait for the sweep to close it,
+    // and the sweep for the lock that the change holds.
+    private void NoteChange(string from, string? to)
+    {
+        if (_current is { Path: var path }
+            && (path == from || path == to || path.StartsWith(from + "/", StringComparison.Ordinal)))
+        {
+            _current.Dispose();
+        }
+    }
+
+    private IEnumerable<bool> Rewrite(SweptFile file)
+    {
+        (string path, long length) = (file.Path, file.Length);
+        long done = 0;
+        bool hasCopy = HasSpace(path, length) && CreateCopy(file);
+        byte[] buffer = new byte[hasCopy ? Math.Min(stepBytes, length) : 0];
+        while (hasCopy && done < length && HasSpace(path, length - done)
+            && file.Run(() => CopyPart(file, done, buffer)) is > 0 and int read)
+        {
+            done += read;
+            yield return false;
         }
 
         lock (files.Names)
         {
             // The engine may have replaced or deleted the file meanwhile.
-            if (done == length && plain.Path == path)
+            bool isWhole = hasCopy && done == length && !file.IsClosed;
+            file.Dispose();
+            if (isWhole)
             {
                 files.Replace(path, path + CopyEnding);
             }
@@ -137,18 +152,33 @@ internal sealed class PlainTextSweep(EncryptedFileSystem files, long reserveByte
         }
     }
 
-    private IFile? CreateCopy(PlainFile plain, string path)
+    private bool CreateCopy(SweptFile file)
     {
         lock (files.Names)
         {
-            if (plain.Path != path)
+            if (!file.IsClosed)
             {
-                return null;
+                files.Delete(file.Path + CopyEnding);
+                file.Copy = files.Open(file.Path + CopyEnding, FileOpenMode.New);
             }
 
-            files.Delete(path + CopyEnding);
-            return files.Open(path + CopyEnding, FileOpenMode.New);
+            return !file.IsClosed;
         }
+    }
+
+    private int CopyPart(SweptFile file, long offset, byte[] buffer)
+    {
+        int read = Read(file.Plain, file.Path, offset, buffer);
+        if (read > 0)
+        {
+            file.Copy!.Write(offset, buffer.AsSpan(0, read));
+            if (offset + read == file.Length || (offset + read) / stepBytes % StepsPerSync == 0)
+            {
+                file.Copy.Sync();
+            }
+        }
+
+        return read;
     }
 
     private void Discard(string copy)

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Replication.Errors;
 
 namespace Replication.Storage.Files;
@@ -5,6 +6,8 @@ namespace Replication.Storage.Files;
 /// <summary>Tells damage from the errors that say nothing about a file's content.</summary>
 internal static class FileErrors
 {
+    private const int WindowsFacility = 0x8007;
+
     [ThreadStatic]
     private static bool _failsFast;
 
@@ -25,14 +28,32 @@ internal static class FileErrors
     {
         UnauthorizedAccessException or OutOfMemoryException => true,
 
-        // Windows: too many open files, not enough memory (twice), sharing and lock violations, no system resources.
-        IOException when cause.HResult >>> 16 == 0x8007 => (cause.HResult & 0xFFFF) is 4 or 8 or 14 or 32 or 33 or 1450,
+        // Windows: too many open files, not enough memory (twice), no system resources.
+        IOException when WindowsCodeOf(cause) is { } code => code is 4 or 8 or 14 or 1450 || MayBeOpen(cause),
 
         // Elsewhere the HResult is the errno: EPERM, ENOMEM, EACCES, ENFILE, EMFILE, and EAGAIN for a locked file.
         IOException => cause.HResult is 1 or 12 or 13 or 23 or 24
             || cause.HResult == (OperatingSystem.IsMacOS() ? 35 : 11),
         _ => false,
     };
+
+    /// <summary>Tells whether Windows may have refused a call because a file is open elsewhere.</summary>
+    /// <remarks>The codes: access denied, which replacing an open file gives; sharing and lock violations; a directory
+    /// that still holds a deleted file; a pending deletion; a mapped file.</remarks>
+    public static bool MayBeOpen(Exception cause) =>
+        cause is UnauthorizedAccessException || WindowsCodeOf(cause) is 5 or 32 or 33 or 145 or 303 or 1224;
+
+    /// <summary>Tells whether an error is ENOSPC, or one of Windows' two codes for it.</summary>
+    public static bool IsDiskFull(Exception cause) => cause.HResult == 28 || WindowsCodeOf(cause) is 39 or 112;
+
+    /// <summary>Wraps the error number of a system call as the framework does.</summary>
+    public static IOException FromSystem(int error) => new(
+        $"{Marshal.GetPInvokeErrorMessage(error).TrimEnd('.')} (error {error}).",
+        OperatingSystem.IsWindows() ? (WindowsFacility << 16) | error : error);
+
+    /// <summary>Gets the Win32 code of an I/O error; null if it has none.</summary>
+    public static int? WindowsCodeOf(Exception cause) =>
+        cause is IOException && cause.HResult >>> 16 == WindowsFacility ? cause.HResult & 0xFFFF : null;
 
     /// <summary>Has this thread's reads throw temporary errors instead of waiting, for work that can be put off.
     /// </summary>

@@ -14,6 +14,14 @@ internal static class FilePath
 
     public static string Name(string path) => path[(path.LastIndexOf('/') + 1)..];
 
+    /// <summary>Tells whether Windows allows a file name. It reserves the names of devices, with any extension.
+    /// </summary>
+    public static bool IsValidOnWindows(string name) =>
+        name is not [.., '.' or ' ']
+        && !name.Any(c => c is < ' ' or '<' or '>' or ':' or '"' or '|' or '?' or '*')
+        && name.Split('.')[0].ToUpperInvariant() is not ("CON" or "PRN" or "AUX" or "NUL"
+            or ['C', 'O', 'M', >= '1' and <= '9'] or ['L', 'P', 'T', >= '1' and <= '9']);
+
     /// <summary>Creates a directory and those above it, and makes each of their entries durable.</summary>
     public static void CreateDurableDirectory(IFileSystem files, string directory)
     {

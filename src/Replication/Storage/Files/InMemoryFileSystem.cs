@@ -18,8 +18,17 @@ public sealed class InMemoryFileSystem : IFileSystem
     private readonly Dictionary<string, SortedDictionary<string, Entry>> _durable =
         new(StringComparer.Ordinal) { [string.Empty] = NewDirectory() };
     private readonly HashSet<string> _locks = new(StringComparer.Ordinal);
+    private readonly WindowsRules? _windows;
 
     private long? _usedBytes;
+
+    /// <summary>Creates an empty disk.</summary>
+    public InMemoryFileSystem()
+        : this(WindowsRules.AreDefault)
+    {
+    }
+
+    internal InMemoryFileSystem(bool hasWindowsRules) => _windows = hasWindowsRules ? new(NamesIn) : null;
 
     /// <summary>Gets or sets how many bytes the disk holds.</summary>
     /// <value>The default value is 1 TiB.</value>
@@ -32,6 +41,7 @@ public sealed class InMemoryFileSystem : IFileSystem
         lock (_gate)
         {
             SortedDictionary<string, Entry> directory = DirectoryOf("open", path);
+            _windows?.Admit("open", path);
             bool exists = directory.TryGetValue(FilePath.Name(path), out Entry entry);
             if (exists && mode == FileOpenMode.New)
             {
@@ -54,7 +64,7 @@ public sealed class InMemoryFileSystem : IFileSystem
                 directory.Add(FilePath.Name(path), entry);
             }
 
-            return new OpenFile(this, path, entry.Content!);
+            return new OpenFile(this, path, entry.Content!, _windows?.Open(path));
         }
     }
 
@@ -64,9 +74,7 @@ public sealed class InMemoryFileSystem : IFileSystem
         FilePath.Check(directory);
         lock (_gate)
         {
-            return _current.TryGetValue(directory, out SortedDictionary<string, Entry>? entries)
-                ? [.. entries.Keys]
-                : [];
+            return _windows?.List(directory) ?? NamesIn(directory);
         }
     }
 
@@ -94,6 +102,7 @@ public sealed class InMemoryFileSystem : IFileSystem
             }
 
             SortedDictionary<string, Entry> to = DirectoryOf("rename", target);
+            _windows?.Rename(source, target);
             from.Remove(FilePath.Name(source));
             Forget(to.GetValueOrDefault(FilePath.Name(target)));
             to[FilePath.Name(target)] = entry;
@@ -108,6 +117,7 @@ public sealed class InMemoryFileSystem : IFileSystem
         {
             if (_current.TryGetValue(FilePath.Parent(path), out SortedDictionary<string, Entry>? entries))
             {
+                _windows?.Delete(path);
                 entries.Remove(FilePath.Name(path), out Entry entry);
                 Forget(entry);
             }
@@ -120,6 +130,7 @@ public sealed class InMemoryFileSystem : IFileSystem
         FilePath.Check(directory);
         lock (_gate)
         {
+            _windows?.DeleteDirectory(directory);
             DeleteDirectoryLocked(directory);
         }
     }
@@ -143,15 +154,17 @@ public sealed class InMemoryFileSystem : IFileSystem
     public IDisposable Lock(string path)
     {
         FilePath.Check(path);
-        using (Open(path, FileOpenMode.ExistingOrNew))
+        lock (_gate)
         {
-            lock (_gate)
+            if (_locks.Contains(path))
             {
-                return _locks.Add(path)
-                    ? new HeldLock(this, path)
-                    : throw new DataDirectoryException(
-                        $"{path} is locked: another host uses this data directory. Stop it, or use another directory.");
+                throw new DataDirectoryException(
+                    $"{path} is locked: another host uses this data directory. Stop it, or use another directory.");
             }
+
+            Open(path, FileOpenMode.ExistingOrNew).Dispose();
+            _locks.Add(path);
+            return new HeldLock(this, path, _windows?.Open(path, isExclusive: true));
         }
     }
 
@@ -172,7 +185,7 @@ public sealed class InMemoryFileSystem : IFileSystem
     {
         lock (_gate)
         {
-            var clone = new InMemoryFileSystem { CapacityBytes = CapacityBytes };
+            var clone = new InMemoryFileSystem(_windows is not null) { CapacityBytes = CapacityBytes };
             var survivors = new Dictionary<InMemoryContent, InMemoryContent>();
             CloneDirectory(clone, string.Empty, survivors);
             return clone;
@@ -200,6 +213,9 @@ public sealed class InMemoryFileSystem : IFileSystem
 
     private static StorageFailedException Failure(string operation, string path, string reason) =>
         new($"Could not {operation} '{path}' on the disk in memory: {reason}.");
+
+    private IReadOnlyList<string> NamesIn(string directory) =>
+        _current.TryGetValue(directory, out SortedDictionary<string, Entry>? entries) ? [.. entries.Keys] : [];
 
     private void CloneDirectory(
         InMemoryFileSystem clone,
@@ -242,6 +258,7 @@ public sealed class InMemoryFileSystem : IFileSystem
         }
 
         CreateDirectoryLocked(FilePath.Parent(directory));
+        _windows?.Admit("create directory", directory);
         if (!_current[FilePath.Parent(directory)].TryAdd(FilePath.Name(directory), default))
         {
             throw Failure("create directory", directory, "a file has this name");
@@ -292,7 +309,7 @@ public sealed class InMemoryFileSystem : IFileSystem
     /// <summary>A name in a directory: a file, or a directory if there is no content.</summary>
     private readonly record struct Entry(InMemoryContent? Content);
 
-    private sealed class HeldLock(InMemoryFileSystem owner, string path) : IDisposable
+    private sealed class HeldLock(InMemoryFileSystem owner, string path, Action? closed) : IDisposable
     {
         private bool _isReleased;
 
@@ -305,12 +322,14 @@ public sealed class InMemoryFileSystem : IFileSystem
                 {
                     _isReleased = true;
                     owner._locks.Remove(path);
+                    closed?.Invoke();
                 }
             }
         }
     }
 
-    private sealed class OpenFile(InMemoryFileSystem owner, string path, InMemoryContent content) : IFile
+    private sealed class OpenFile(InMemoryFileSystem owner, string path, InMemoryContent content, Action? closed)
+        : IFile
     {
         private bool _disposed;
 
@@ -374,7 +393,11 @@ public sealed class InMemoryFileSystem : IFileSystem
         {
             lock (owner._gate)
             {
-                _disposed = true;
+                if (!_disposed)
+                {
+                    _disposed = true;
+                    closed?.Invoke();
+                }
             }
         }
     }

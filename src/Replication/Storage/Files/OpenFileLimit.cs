@@ -10,7 +10,7 @@ internal static class OpenFileLimit
     /// <summary>Returns null except on Linux.</summary>
     public static int? Read()
     {
-        foreach (string line in File.Exists(Limits) ? File.ReadAllLines(Limits) : [])
+        foreach (string line in OperatingSystem.IsLinux() && File.Exists(Limits) ? File.ReadAllLines(Limits) : [])
         {
             if (line.Split(' ', StringSplitOptions.RemoveEmptyEntries) is ["Max", "open", "files", var soft, ..]
                 && int.TryParse(soft, CultureInfo.InvariantCulture, out int limit))

@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 using Replication.Errors;
 using Replication.Storage.Files.Shell;
@@ -14,7 +13,7 @@ namespace Replication.Storage.Files;
 /// </remarks>
 public sealed class PhysicalFileSystem : IFileSystem
 {
-    private const int NoSpace = 28;
+    private const int SharingViolation = 32;
     private const int WouldBlockLinux = 11;
     private const int WouldBlockMac = 35;
     private const FileShare Sharing = FileShare.ReadWrite | FileShare.Delete;
@@ -49,7 +48,7 @@ public sealed class PhysicalFileSystem : IFileSystem
             FileOpenMode.New => FileMode.CreateNew,
             _ => FileMode.OpenOrCreate,
         };
-        return Guard("open", full, () => OpenFile(full, fileMode));
+        return Guard("open", full, () => SharingRetry.Get(() => OpenFile(full, fileMode)));
     }
 
     /// <inheritdoc/>
@@ -124,7 +123,7 @@ public sealed class PhysicalFileSystem : IFileSystem
         string full = Full(path);
         if (OperatingSystem.IsWindows())
         {
-            return LockOnWindows(full);
+            return Guard("lock", full, () => LockOnWindows(full));
         }
 
         if (!File.Exists(full))
@@ -154,9 +153,11 @@ public sealed class PhysicalFileSystem : IFileSystem
 
     bool IFileSystem.TryLink(string source, string target) => SystemCalls.TryLink(Full(source), Full(target));
 
-    internal static StorageFailedException Failure(string operation, string path, int error) => new(
-        $"Could not {operation} '{path}': {Marshal.GetPInvokeErrorMessage(error)} (error {error}). "
-            + $"{Advice(error == NoSpace)}");
+    internal static StorageFailedException Failure(string operation, string path, int error)
+    {
+        IOException cause = FileErrors.FromSystem(error);
+        return new($"Could not {operation} '{path}': {cause.Message} {Advice(FileErrors.IsDiskFull(cause))}");
+    }
 
     internal static T Guard<T>(string operation, string path, Func<T> call)
     {
@@ -175,7 +176,7 @@ public sealed class PhysicalFileSystem : IFileSystem
         $"Could not {operation} '{path}': {exception.Message} "
             + (FileErrors.IsTemporaryCause(exception)
             ? "Check the permissions, the open-file limit and the free memory, then start the node again."
-            : Advice((exception.HResult & 0xFFFF) is NoSpace or 112 or 39)),
+            : Advice(FileErrors.IsDiskFull(exception))),
         exception);
 
     private static void CreateBelowRoot(string full)
@@ -221,9 +222,11 @@ public sealed class PhysicalFileSystem : IFileSystem
     {
         try
         {
-            return new FileStream(full, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
+            // Refusing other writers is enough. Scanners and backup programs may read the file.
+            return SharingRetry.Get(
+                () => new FileStream(full, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.Read));
         }
-        catch (IOException exception)
+        catch (IOException exception) when (FileErrors.WindowsCodeOf(exception) == SharingViolation)
         {
             throw InUse(full, exception);
         }
@@ -238,11 +241,7 @@ public sealed class PhysicalFileSystem : IFileSystem
         if (error != 0)
         {
             // Without a cause, a failed flush never counts as temporary.
-            throw wasOpened
-                ? Failure(operation, full, error)
-                : Failure(
-                    operation, full,
-                    new IOException($"{Marshal.GetPInvokeErrorMessage(error)} (error {error}).", error));
+            throw wasOpened ? Failure(operation, full, error) : Failure(operation, full, FileErrors.FromSystem(error));
         }
     }
 
@@ -361,7 +360,7 @@ internal sealed class PhysicalFile(string path, SafeFileHandle handle, FileStrea
     {
         try
         {
-            RandomAccess.SetLength(handle, length);
+            SharingRetry.Run(() => RandomAccess.SetLength(handle, length));
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {

@@ -24,29 +24,29 @@ internal static partial class SystemCalls
     {
         if (OperatingSystem.IsWindows())
         {
-            return FlushFileBuffers(file) ? 0 : Marshal.GetLastPInvokeError();
+            return WindowsCalls.Flush(file);
         }
 
-        // macOS: fsync leaves the bytes in the drive's cache.
-        return Retry(file, OperatingSystem.IsMacOS() ? static handle => Fcntl(handle, FullSync) : FdataSync);
+        return OperatingSystem.IsMacOS() ? SyncOnMac(file) : Retry(file, FdataSync);
     }
+
+    /// <summary>Tells whether macOS refused F_FULLFSYNC because the file system lacks it: EINVAL, ENOTTY or ENOTSUP.
+    /// </summary>
+    public static bool LacksFullSync(int error) => error is 22 or 25 or 45;
 
     /// <summary>Drops the clean pages of a file from the page cache; on Linux only.</summary>
     /// <returns>0, or the system's error number.</returns>
     public static int DropCache(SafeFileHandle file) =>
         OperatingSystem.IsLinux() ? Advise(file, 0, 0, DontNeed) : 0;
 
-    /// <summary>
-    /// Makes a directory's entries durable. On Windows nothing is to be done: NTFS journals names together with a
-    /// file's flush.
-    /// </summary>
+    /// <summary>Makes a directory's entries durable.</summary>
     /// <returns>0, or the system's error number.</returns>
     public static int SyncDirectory(string path, out bool wasOpened)
     {
         wasOpened = false;
         if (OperatingSystem.IsWindows())
         {
-            return 0;
+            return WindowsCalls.SyncDirectory(path, out wasOpened);
         }
 
         int error = Open(path, ReadOnly, out SafeFileHandle handle);
@@ -57,7 +57,7 @@ internal static partial class SystemCalls
 
         wasOpened = true;
         using SafeFileHandle directory = handle;
-        return Retry(directory, OperatingSystem.IsMacOS() ? static open => Fcntl(open, FullSync) : Fsync);
+        return OperatingSystem.IsMacOS() ? SyncOnMac(directory) : Retry(directory, Fsync);
     }
 
     /// <summary>Opens a file or directory, not on Windows; closed in child processes.</summary>
@@ -86,6 +86,14 @@ internal static partial class SystemCalls
     /// <summary>Creates a hard link. The framework has no call for that.</summary>
     public static bool TryLink(string source, string target) =>
         OperatingSystem.IsWindows() ? CreateHardLinkW(target, source, 0) : Link(source, target) == 0;
+
+    // fsync leaves the bytes in the drive's cache, but shares and some external drives have nothing better. After any
+    // other error it must not run, because it could report success for lost bytes.
+    private static int SyncOnMac(SafeFileHandle file)
+    {
+        int error = Retry(file, static handle => Fcntl(handle, FullSync));
+        return LacksFullSync(error) ? Retry(file, Fsync) : error;
+    }
 
     private static int Retry(SafeFileHandle file, Func<SafeFileHandle, int> call)
     {
@@ -126,8 +134,4 @@ internal static partial class SystemCalls
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int OpenPath(string path, int flags);
-
-    [LibraryImport("kernel32.dll", SetLastError = true)]
-    [return: MarshalAs(UnmanagedType.Bool)]
-    private static partial bool FlushFileBuffers(SafeFileHandle file);
 }

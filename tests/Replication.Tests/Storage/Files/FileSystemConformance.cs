@@ -156,7 +156,7 @@ public abstract class FileSystemConformance
     [Fact]
     public void Free_space_is_known() => Assert.True(Files.GetFreeBytes() > 0);
 
-    [UnixFact("Directories are not flushed on Windows.")]
+    [Fact]
     public void Syncing_a_missing_directory_fails_with_its_name()
     {
         StorageFailedException error = Assert.Throws<StorageFailedException>(() => Files.SyncDirectory("gone"));
@@ -188,6 +188,21 @@ public sealed class PhysicalFileSystemTests : FileSystemConformance, IDisposable
         Assert.Contains(Path.Combine(_root, "absent"), error.Message, StringComparison.Ordinal);
         Assert.Contains("start the node again", error.Message, StringComparison.Ordinal);
     }
+
+    [Fact]
+    public void A_path_of_more_than_260_characters_works()
+    {
+        string folder = string.Join('/', Enumerable.Repeat(new string('d', 100), 3));
+        FilePath.CreateDurableDirectory(Files, folder);
+
+        AtomicFile.Write(Files, $"{folder}/a", 1, "long"u8);
+
+        Assert.Equal("long"u8.ToArray(), AtomicFile.Read(Files, $"{folder}/a", 1));
+    }
+
+    [Fact]
+    public void A_lock_that_cannot_be_created_is_not_blamed_on_another_process() =>
+        Assert.Throws<StorageFailedException>(() => Files.Lock("missing/lock"));
 
     // As a leader reads a recycled segment for a follower: the kernel reads ahead into what is written next.
     [Fact]

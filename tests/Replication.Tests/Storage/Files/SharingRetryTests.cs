@@ -5,6 +5,7 @@ namespace Replication.Tests.Storage.Files;
 public sealed class SharingRetryTests
 {
     private const int SharingViolation = unchecked((int)0x80070020);
+    private const int DirectoryNotEmpty = unchecked((int)0x80070091);
     private const int DiskFull = unchecked((int)0x80070070);
 
     [Fact]
@@ -20,6 +21,7 @@ public sealed class SharingRetryTests
 
     [Theory]
     [InlineData(SharingViolation, 3)]
+    [InlineData(DirectoryNotEmpty, 3)]
     [InlineData(DiskFull, 1)]
     public void Lasting_and_other_errors_are_reported(int code, int expectedAttempts)
     {
