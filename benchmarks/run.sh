@@ -25,7 +25,7 @@ run() {
     exec dotnet "benchmarks/Replication.$1/bin/Release/net10.0/Replication.$1.dll" "${@:2}"
 }
 
-release=4b21e51e
+release=10761f4c
 baseline=$PWD/artifacts/native-$release
 
 build_baseline() (

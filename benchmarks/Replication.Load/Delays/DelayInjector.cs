@@ -21,6 +21,18 @@ internal sealed class DelayInjector(InjectedDelays delays) : IDisposable
         }
     }
 
+    /// <summary>Gets how much the delayed connections have carried.</summary>
+    public long CarriedBytes
+    {
+        get
+        {
+            lock (_proxies)
+            {
+                return _proxies.Values.Sum(proxy => proxy.CarriedBytes);
+            }
+        }
+    }
+
     /// <summary>Gets the address that a node advertises to the others.</summary>
     public Uri ForPeers(Uri node) => Through(node, delays.Peer);
 

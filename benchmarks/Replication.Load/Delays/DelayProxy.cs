@@ -17,6 +17,7 @@ internal sealed class DelayProxy : IDisposable
     private readonly double _oneWay;
     private readonly Task _accepting;
     private int _connections;
+    private long _carriedBytes;
 
     public DelayProxy(int targetPort, double roundTripMilliseconds)
     {
@@ -34,6 +35,9 @@ internal sealed class DelayProxy : IDisposable
 
     /// <summary>Gets how many connections are open.</summary>
     public int Connections => Volatile.Read(ref _connections);
+
+    /// <summary>Gets the bytes of both directions.</summary>
+    public long CarriedBytes => Volatile.Read(ref _carriedBytes);
 
     public void Dispose()
     {
@@ -99,6 +103,7 @@ internal sealed class DelayProxy : IDisposable
                 (byte[] bytes, int length, _) = held.Dequeue();
                 to.Send(bytes.AsSpan(0, length));
                 heldBytes -= length;
+                Interlocked.Add(ref _carriedBytes, length);
                 ArrayPool<byte>.Shared.Return(bytes);
             }
         }

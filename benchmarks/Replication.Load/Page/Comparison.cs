@@ -1,4 +1,5 @@
 using Replication.Load.Parts;
+using Replication.Load.Standby;
 
 namespace Replication.Load.Page;
 
@@ -9,22 +10,31 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
 {
     public static Comparison[] Distant { get; } =
     [
-        WithBaseline("Keys scanned/s", "distant-scan", 3),
-        WithBaseline("Appends/s of one producer", "distant-append", 3),
+        WithBaseline("Keys scanned/s", "distant-scan", 0.9),
+        WithBaseline("Appends/s of one producer", "distant-append", 0.9),
         WithBaseline("Records replayed/s", "distant-replay", 0),
-        WithBaseline("Keys/s in a standby's first copy", "link-copy", 0),
-        WithBaseline("Keys/s of a standby's backlog", "link-backlog", 0),
         WithBaseline("Keys/s of an active-active backlog", "link-merge", 0),
         WithBaseline("Lag of a watcher of 1% of the keys, ms", "distant-watch", 0) with { IsTime = true },
+    ];
+
+    public static Comparison[] Standby { get; } =
+    [
+        .. CopiedData.All.SelectMany(data => new Comparison[]
+        {
+            new($"{data.Label}: a standby's backlog, against batched writes",
+                $"{data.Name}/backlog/replication", $"{data.Name}/writes/replication", 0.7),
+            new($"{data.Label}: a standby's first copy, against its backlog",
+                $"{data.Name}/copy/replication", $"{data.Name}/backlog/replication", 0.8),
+        }),
     ];
 
     public static Comparison[] Release { get; } =
     [
         WithBaseline("Unary gets/s, 256 clients", "release-get", 0.9),
         WithBaseline("Unary puts/s, 256 clients", "release-put", 0.9),
-        WithBaseline("Pipelined puts/s, 256 in flight", "release-256", 1.4),
-        WithBaseline("Pipelined puts/s, 4,096 in flight", "release-4096", 2),
-        WithBaseline("Overwrites/s with data ten times the cache and 0.5 ms injected into each read", "cold", 6),
+        WithBaseline("Pipelined puts/s, 256 in flight", "release-256", 0.9),
+        WithBaseline("Pipelined puts/s, 4,096 in flight", "release-4096", 0.9),
+        WithBaseline("Overwrites/s with data ten times the cache and 0.5 ms injected into each read", "cold", 0.9),
         WithBaseline("Overwrites/s of 3,000,000 keys, from 5 s after their load", "large-put", 0.9),
         WithBaseline("The same, after 25 s of overwrites", "large-put-later", 0.9),
         WithBaseline("Peak memory of a node after those, MiB", "write-memory", 0) with { IsTime = true },

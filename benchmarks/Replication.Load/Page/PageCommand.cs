@@ -9,6 +9,9 @@ namespace Replication.Load.Page;
 /// <summary>The command <c>page</c>: measures, and rewrites the performance page's tables and charts.</summary>
 internal static class PageCommand
 {
+    /// <summary>The last release, whose commit <c>run.sh</c> builds.</summary>
+    public const string Baseline = "0.4";
+
     private const string PagePath = "docs/reference/performance.md";
     private const string TrialFolder = "artifacts/performance";
 
@@ -17,7 +20,7 @@ internal static class PageCommand
         Command command = new("page", "Measures the figures of the performance page. Exits with 1 if a part fails.")
         {
             Symbols.Required(Symbols.Text("--native", "path", "The native replication of this commit, or its folder.")),
-            Symbols.Text("--baseline", "path", "The native replication of release 0.3, or its folder."),
+            Symbols.Text("--baseline", "path", $"The native replication of release {Baseline}, or its folder."),
             Symbols.Text("--parts", "names", "Comma-separated, or none. Other parts keep their stored results.",
                 string.Join(',', PartProcess.Parts.Keys)),
             Symbols.Flag("--trial", $"Writes to {TrialFolder}. --native may then be Replication.Cli.dll."),
@@ -36,7 +39,8 @@ internal static class PageCommand
         string baseline = line.GetValue<string>("--baseline") is { } path ? ServerProcess.Find(path) : "";
         string[] names = [.. line.GetRequiredValue<string>("--parts").Split(',').Except(["none"])
             .Select(name => Symbols.ToChoice("--parts", name, PartProcess.Parts.Keys))];
-        if (!isTrial && tool.EndsWith(".dll", StringComparison.Ordinal))
+        bool isPortable = tool.EndsWith(".dll", StringComparison.Ordinal);
+        if (!isTrial && isPortable)
         {
             throw new FormatException($"--native is '{tool}', which is not native. Add --trial to measure it.");
         }
@@ -47,7 +51,8 @@ internal static class PageCommand
         }
 
         string root = isSmoke ? TrialFolder + "/smoke" : isTrial ? TrialFolder : ".";
-        string source = $"commit {await Machine.CommitAsync()}; {Machine.Describe()}";
+        string source =
+            $"commit {await Machine.CommitAsync()}{(isPortable ? ", portable builds" : "")}; {Machine.Describe()}";
         PageResults results = PageResults.Load(Path.Combine(root, "benchmarks/results/performance.json"));
         TimeSpan limit = TimeSpan.FromMinutes(line.GetValue<int>("--minutes"));
         using CancellationTokenSource stop = new(limit);
@@ -61,7 +66,7 @@ internal static class PageCommand
             partStop.CancelAfter(limit / 4);
             if (await PartProcess.RunAsync(name, tool, baseline, isSmoke, partStop.Token) is { } result)
             {
-                results.Parts[name] = result with { Source = source };
+                results.Parts[name] = result with { Source = source, Baseline = Baseline };
                 missing.Remove(name);
                 Write(root, results);
             }

@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using Replication.Load.Parts;
+using Replication.Load.Standby;
 
 namespace Replication.Load.Page;
 
@@ -11,20 +12,30 @@ internal static partial class PageText
     public static string Render(string page, PageResults results) => Block().Replace(page, match =>
         $"<!-- generated: {match.Groups[1]} -->\n\n{Generate(match.Groups[1].Value, results)}\n\n<!-- end -->");
 
-    public static string Targets(PageResults results) => Table("Figure | Ratio | Target | Result",
+    public static string Targets(PageResults results) =>
+        Table("Figure | Ratio | Target | Result", RatioTargets(results).Concat(RpoTargets(results)));
+
+    private static IEnumerable<string> RpoTargets(PageResults results) =>
+        from data in CopiedData.All
+        let rpo = results[$"{data.Name}/rpo/replication"]
+        where !double.IsNaN(rpo)
+        select $"{data.Label}: highest RPO | {rpo:N2} s | below 2 s | {(rpo < 2 ? "met" : "MISSED")}";
+
+    private static IEnumerable<string> RatioTargets(PageResults results) =>
         from row in Comparison.Etcd.Concat([.. Comparison.Variants, .. Comparison.Streams, .. Comparison.Embedded])
             .Concat([.. Comparison.Encryption, .. Comparison.EtcdApi, .. Comparison.Lists])
-            .Concat([.. Comparison.Distant, .. Comparison.Release, .. Comparison.LargeRecords])
+            .Concat([.. Comparison.Distant, .. Comparison.Standby, .. Comparison.Release, .. Comparison.LargeRecords])
         let ratio = PageResults.Median(row.Ratios(results))
         where row.Target > 0 && !double.IsNaN(ratio)
-        select $"{row.Label} | {ratio:N2} | {row.Target} | {(ratio >= row.Target ? "met" : "MISSED")}");
+        select $"{row.Label} | {ratio:N2} | {row.Target} | {(ratio >= row.Target ? "met" : "MISSED")}";
 
     private static string Generate(string block, PageResults results) => block switch
     {
         "source" => results.Parts.Count == 0 ? "No results are stored." : Source(results),
         "latency" => results.Parts.ContainsKey(block) ? Latency(results) : Missing,
-        "distant" => Compare("From 60 ms away | Replication | Release 0.3", Comparison.Distant, results),
-        "release" => Compare("Workload | Replication | Release 0.3", Comparison.Release, results),
+        "distant" => CompareWithBaseline("From 60 ms away", Comparison.Distant, results),
+        "standby" => Standby(results),
+        "release" => CompareWithBaseline("Workload", Comparison.Release, results),
         "etcd" => Compare("Workload | Replication | etcd", Comparison.Etcd, results)
             + Chart(results, "puts", "Throughput against p99 latency", Charts.LatencyFile),
         "etcd-api" => Compare("Workload | Replication | etcd", Comparison.EtcdApi, results) + "\n\n"
@@ -58,9 +69,34 @@ internal static partial class PageText
                 + $"| {ratios.Min():N2} to {ratios.Max():N2}"
             : $"{row.Label} | {Missing} | | |"));
 
+    private static string CompareWithBaseline(string header, Comparison[] rows, PageResults results) =>
+        Compare($"{header} | Replication | {results.BaselineOf(rows.Select(row => row.Other))}", rows, results);
+
+    private static string Standby(PageResults results)
+    {
+        return Table(
+            "Data | Build | Writes/s | Backlog/s | Of the writes | First copy/s | Of the backlog | Highest RPO, s",
+            CopiedData.All.SelectMany(data => new[]
+            {
+                Row($"{data.Label} | Replication", data.Name, "replication"),
+                Row($" | {results.BaselineOf($"{data.Name}/writes/baseline")}", data.Name, "baseline"),
+            }));
+
+        string Row(string label, string part, string build)
+        {
+            string[] figures = [$"{part}/writes/{build}", $"{part}/backlog/{build}", $"{part}/copy/{build}"];
+            return !results.Parts.ContainsKey(part) ? $"{label} | {Missing} | | | | |"
+                : $"{label} | {results[figures[0]]:N0} | {Cells(1)} | {Cells(2)} | {results[$"{part}/rpo/{build}"]:N2}";
+
+            string Cells(int at) =>
+                $"{results[figures[at]]:N0} | {PageResults.Median(results.Ratios(figures[at], figures[at - 1])):N2}";
+        }
+    }
+
     private static string Latency(PageResults results)
     {
-        return Table("Nodes, injected round trip | Call | Replication | etcd | Release 0.3",
+        string baseline = results.BaselineOf(results.Parts["latency"].Samples.Keys.Except(["flush-ms", "failed"]));
+        return Table($"Nodes, injected round trip | Call | Replication | etcd | {baseline}",
             from distance in LatencyPart.Distances
             from load in LatencyPart.Loads
             let figure = $"{distance.Name}-{load.Name}"

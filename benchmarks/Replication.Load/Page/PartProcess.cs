@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Text.Json;
 using KvProcesses.Workloads;
 using Replication.Load.Parts;
+using Replication.Load.Standby;
 using Replication.TestSupport;
 
 namespace Replication.Load.Page;
@@ -19,6 +20,9 @@ internal static class PartProcess
         ["distant-producer"] = DistantClientParts.ProducerAsync,
         ["distant-watch"] = DistantClientParts.WatchAsync,
         ["distant-link"] = LinkPart.RunAsync,
+        [CopiedData.Store.Name] = run => StandbyPart.RunAsync(run, CopiedData.Store),
+        [CopiedData.Log.Name] = run => StandbyPart.RunAsync(run, CopiedData.Log),
+        [CopiedData.Json.Name] = run => StandbyPart.RunAsync(run, CopiedData.Json),
         ["cold"] = BaselineParts.ColdAsync,
         ["write-memory"] = BaselineParts.WriteMemoryAsync,
         ["release"] = BaselineParts.LoopbackAsync,

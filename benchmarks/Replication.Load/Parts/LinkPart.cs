@@ -6,7 +6,7 @@ using Replication.Load.Systems;
 
 namespace Replication.Load.Parts;
 
-/// <summary>Measures how fast a link copies keys between two clusters in different regions.</summary>
+/// <summary>Measures how fast an active-active link merges keys between two clusters in different regions.</summary>
 internal static class LinkPart
 {
     private const double RoundTripMilliseconds = 60;
@@ -16,20 +16,12 @@ internal static class LinkPart
     public static async Task RunAsync(PartRun run)
     {
         // The first pair of clusters shares the cores with the compiler of this process.
-        await MeasureAsync(run, "warm-up", run.Baseline, merges: false);
-        (string Name, string Build)[] systems = [("replication", run.Tool), ("baseline", run.Baseline)];
-        foreach ((string name, string build) in run.InTurn(3, systems))
-        {
-            await MeasureAsync(run, name, build, merges: false);
-        }
-
-        foreach ((string name, string build) in systems)
-        {
-            await MeasureAsync(run, name, build, merges: true);
-        }
+        await MeasureAsync(run, "warm-up", run.Baseline);
+        await MeasureAsync(run, "replication", run.Tool);
+        await MeasureAsync(run, "baseline", run.Baseline);
     }
 
-    private static async Task MeasureAsync(PartRun run, string name, string build, bool merges)
+    private static async Task MeasureAsync(PartRun run, string name, string build)
     {
         int keys = run.Count(100_000);
         ReplicationSystem source = await run.StartAsync(new ReplicationSystem(run.Options, build));
@@ -41,20 +33,11 @@ internal static class LinkPart
             new(new() { Endpoints = { await target.LeaderAsync() }, DiscoverMembers = false });
         (ClusterAddress from, ClusterAddress to) = (await DistantAsync(source), await DistantAsync(target));
         (GroupLinks links, IKeyValueStore copy) = (reader.Links(Store), reader.KeyValueStore(Store));
-        if (merges)
-        {
-            // The first copy of such a link is a backlog like any other.
-            await links.CreateActiveActiveAsync(new(Link, from, [new("key", MergeType.Register)]) { Target = to });
-        }
-        else
-        {
-            await CopyAsync("link-copy", "first", () => links.CreateAsync(new(Link, from) { Target = to }));
-        }
-
+        await links.CreateActiveActiveAsync(new(Link, from, [new("key", MergeType.Register)]) { Target = to });
         for (int pass = 0; pass < run.Count(2); pass++)
         {
             await links.PauseAsync(Link);
-            await CopyAsync(merges ? "link-merge" : "link-backlog", $"key{pass}", () => links.ResumeAsync(Link));
+            await CopyAsync("link-merge", $"key{pass}", () => links.ResumeAsync(Link));
         }
 
         await run.StopAllAsync();

@@ -33,6 +33,9 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
 
     public IReadOnlyList<string> NodeOptions { get; init; } = [];
 
+    /// <summary>Gets further stores, which <see cref="ConnectAsync"/> does not load.</summary>
+    public IReadOnlyList<string> IdleStores { get; init; } = [];
+
     public bool ServesEtcd { get; init; }
 
     public DelayInjector Injector { get; } = new(options.Delays);
@@ -50,7 +53,7 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
             Directory = directory,
             Options =
             [
-                "--log-level", "Information", "--stores", string.Join(',', Stores),
+                "--log-level", "Information", "--stores", string.Join(',', Stores.Concat(IdleStores)),
                 "--lease-duration", $"{options.LeaseMilliseconds}ms", .. NodeOptions,
             ],
             OptionsOf = node => ServesEtcd ? ["--etcd", $"127.0.0.1:{_etcdPorts[node - 1]}"] : [],
@@ -69,6 +72,20 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
     {
         _leader = await _client!.WaitForLeaderAsync(Patience);
         return await TargetAsync(group, isAtFollower: false);
+    }
+
+    /// <summary>Moves a group's leadership to the first node, so that each group runs on the same warm code.</summary>
+    public async Task<Uri> LeadFromFirstNodeAsync(string group)
+    {
+        using CancellationTokenSource limit = new(Patience);
+        while (await LeaderAsync(group) is var leader && leader != _cluster!.Addresses[1])
+        {
+            using Grpc.ReplicationClient client = new(new() { Endpoints = { leader } });
+            await client.TransferLeadershipAsync(group, new(1), limit.Token);
+            await Task.Delay(100, limit.Token);
+        }
+
+        return _cluster!.Addresses[1];
     }
 
     public async Task<Uri> EtcdLeaderAsync() =>
