@@ -100,13 +100,16 @@ internal sealed class LinkEndpoint : IDisposable
         using StreamUse use = BeginStream();
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(token);
         CallAttempt attempt = CallAttempt.Begin(isUnary: true);
+
+        // Releases before 0.5 ignore this, and answer the compressed request with gzip.
+        request.AcceptsBrotli = true;
         using AsyncServerStreamingCall<LinkFragment> call =
             use.Connection.Channel.Links.Pull(request, new CallOptions(Compressed, null, end.Token));
         LinkFragments fragments = new();
         while (await ReceiveAsync().ConfigureAwait(false))
         {
             LinkFragment fragment = call.ResponseStream.Current;
-            if (!fragments.IsPartial && !admits((long)fragment.Data.Length + fragment.Remaining))
+            if (!fragments.IsPartial && !admits(LinkFragments.BytesFrom(fragment)))
             {
                 yield break;
             }

@@ -1,3 +1,4 @@
+using System.IO.Compression;
 using Replication.Geo;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
@@ -18,6 +19,9 @@ internal sealed class LinkFragments
 
     public bool IsPartial => _missing > 0;
 
+    /// <summary>Gets the size of a fragment and of those that follow it in its message, before compression.</summary>
+    public static long BytesFrom(LinkFragment fragment) => PlainBytesOf(fragment) + fragment.Remaining;
+
     public static IEnumerable<LinkFragment> Split(ReadOnlyMemory<byte> message)
     {
         do
@@ -32,7 +36,7 @@ internal sealed class LinkFragments
     /// <summary>Adds a fragment, and returns whether it completes a message. The caller owns that message.</summary>
     public bool TryJoin(LinkFragment fragment, out ReadOnlyMemory<byte> message)
     {
-        long rest = (long)fragment.Data.Length + fragment.Remaining;
+        long rest = BytesFrom(fragment);
         if (IsPartial ? rest != _missing : rest > MaxMessageBytes)
         {
             throw new LinkException(
@@ -40,15 +44,31 @@ internal sealed class LinkFragments
         }
 
         message = fragment.Data.Memory;
-        if (IsPartial || fragment.Remaining > 0)
+        if (IsPartial || fragment.Remaining > 0 || fragment.PlainBytes > 0)
         {
-            byte[] whole = _message ?? new byte[rest];
-            message.CopyTo(whole.AsMemory(whole.Length - (int)rest));
+            byte[] whole = _message ?? GC.AllocateUninitializedArray<byte>((int)rest);
+            Unpack(fragment, whole.AsSpan(whole.Length - (int)rest, (int)PlainBytesOf(fragment)));
             _missing = fragment.Remaining;
             _message = IsPartial ? whole : null;
             message = whole;
         }
 
         return !IsPartial;
+    }
+
+    private static long PlainBytesOf(LinkFragment fragment) =>
+        fragment.PlainBytes > 0 ? fragment.PlainBytes : fragment.Data.Length;
+
+    private static void Unpack(LinkFragment fragment, Span<byte> plain)
+    {
+        if (fragment.PlainBytes == 0)
+        {
+            fragment.Data.Span.CopyTo(plain);
+        }
+        else if (!BrotliDecoder.TryDecompress(fragment.Data.Span, plain, out int written) || written != plain.Length)
+        {
+            throw new LinkException(
+                LinkError.Invalid, $"A fragment of a link message does not decompress to its {plain.Length} bytes.");
+        }
     }
 }

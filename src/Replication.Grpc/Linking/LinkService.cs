@@ -15,8 +15,6 @@ namespace Replication.Grpc.Linking;
 internal sealed class LinkService(GroupCalls calls, Func<ServerCallContext, (string? Refusal, NodeId Node)> authorize)
     : GeoLinks.GeoLinksBase
 {
-    private const int MinCompressedBytes = 1024;
-
     private static readonly WriteOptions Uncompressed = new(WriteFlags.NoCompress);
 
     public override Task<LinkResponse> Locate(LinkRequest request, ServerCallContext context) =>
@@ -40,12 +38,13 @@ internal sealed class LinkService(GroupCalls calls, Func<ServerCallContext, (str
         RunAsync(request, async server =>
         {
             CancellationToken token = context.WorkToken();
+            FragmentCompressor? brotli = request.AcceptsBrotli ? new() : null;
             try
             {
                 await foreach (ReadOnlyMemory<byte> message in server
                     .StreamAsync(request.Message.Memory, CallerOf(request, context), token).ConfigureAwait(false))
                 {
-                    await SendAsync(message, responseStream, token).ConfigureAwait(false);
+                    await SendAsync(message, brotli, responseStream, token).ConfigureAwait(false);
                 }
 
                 return true;
@@ -79,13 +78,16 @@ internal sealed class LinkService(GroupCalls calls, Func<ServerCallContext, (str
     };
 
     private static async Task SendAsync(
-        ReadOnlyMemory<byte> message, IServerStreamWriter<LinkFragment> stream, CancellationToken token)
+        ReadOnlyMemory<byte> message, FragmentCompressor? brotli, IServerStreamWriter<LinkFragment> stream,
+        CancellationToken token)
     {
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         foreach (LinkFragment fragment in LinkFragments.Split(message))
         {
-            stream.WriteOptions = fragment.Data.Length < MinCompressedBytes ? Uncompressed : WriteOptions.Default;
-            await stream.WriteAsync(fragment, token).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            bool usesGzip = brotli is null && fragment.Data.Length >= FragmentCompressor.MinBytes;
+            stream.WriteOptions = usesGzip ? WriteOptions.Default : Uncompressed;
+            await stream.WriteAsync(brotli?.Compress(fragment) ?? fragment, token)
+                .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
     }
 

@@ -19,9 +19,12 @@ internal sealed partial class LinkJson : JsonSerializerContext
     public static byte[] Frame<T>(ReadOnlySpan<byte> prefix, T header, JsonTypeInfo<T> type, ReadOnlySpan<byte> payload)
     {
         byte[] json = JsonSerializer.SerializeToUtf8Bytes(header, type);
-        Span<byte> length = stackalloc byte[sizeof(int)];
-        BinaryPrimitives.WriteInt32LittleEndian(length, json.Length);
-        return [.. prefix, .. length, .. json, .. payload];
+        byte[] frame = GC.AllocateUninitializedArray<byte>(prefix.Length + sizeof(int) + json.Length + payload.Length);
+        prefix.CopyTo(frame);
+        BinaryPrimitives.WriteInt32LittleEndian(frame.AsSpan(prefix.Length), json.Length);
+        json.CopyTo(frame, prefix.Length + sizeof(int));
+        payload.CopyTo(frame.AsSpan(frame.Length - payload.Length));
+        return frame;
     }
 
     /// <summary>Reads what follows the prefix; null if it is malformed.</summary>
