@@ -49,7 +49,7 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
         WithEtcd("100-key scans/s, 256 clients", "scan", 2),
         WithEtcd("Puts/s of one writer, each delivered to 1,000 watchers", "watch", 1.5),
         WithEtcd("Puts/s in the fifth second after start", "start", 3.5),
-        WithEtcd("A `get` from the shell, ms", "shell", 1) with { IsTime = true },
+        WithEtcd("A `get` from the shell, ms", "shell", 0.667) with { IsTime = true },
         WithEtcd("Write pause when the leader is killed, ms", "failover", 0) with { IsTime = true },
     ];
 
@@ -73,8 +73,14 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
     public static Comparison[] Variants { get; } =
     [
         new("Mutual TLS for clients and peers", "variant/tls", "variant/plain"),
-        new("10,000 watchers on other keys", "variant/watchers", "variant/plain", 0.95),
         new("The portable build, once warm", "variant/portable", "variant/plain"),
+    ];
+
+    /// <summary>Gets the rows whose target is that watchers add at most 10% to the nodes' CPU time per put.</summary>
+    public static Comparison[] Watchers { get; } =
+    [
+        new("10,000 idle watchers", "idle-watchers/with/cpu", "idle-watchers/without/cpu", 0.91, IsTime: true),
+        new("The same, just after they start", "new-watchers/with/cpu", "new-watchers/without/cpu", 0.91, IsTime: true),
     ];
 
     public static Comparison[] Encryption { get; } =

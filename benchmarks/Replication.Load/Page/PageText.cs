@@ -23,7 +23,7 @@ internal static partial class PageText
 
     private static IEnumerable<string> RatioTargets(PageResults results) =>
         from row in Comparison.Etcd.Concat([.. Comparison.Variants, .. Comparison.Streams, .. Comparison.Embedded])
-            .Concat([.. Comparison.Encryption, .. Comparison.EtcdApi, .. Comparison.Lists])
+            .Concat([.. Comparison.Watchers, .. Comparison.Encryption, .. Comparison.EtcdApi, .. Comparison.Lists])
             .Concat([.. Comparison.Distant, .. Comparison.Standby, .. Comparison.Release, .. Comparison.LargeRecords])
         let ratio = PageResults.Median(row.Ratios(results))
         where row.Target > 0 && !double.IsNaN(ratio)
@@ -41,6 +41,7 @@ internal static partial class PageText
         "etcd-api" => Compare("Workload | Replication | etcd", Comparison.EtcdApi, results) + "\n\n"
             + Compare("Replication, keys/s | 1,000,000 keys | 100,000 keys", Comparison.Lists, results),
         "variants" => Compare("Puts/s, 256 clients | With | Without", Comparison.Variants, results),
+        "watchers" => Compare("CPU per put on all nodes, µs | With | Without", Comparison.Watchers, results),
         "encryption" => Compare("256 clients | With | Without", Comparison.Encryption, results),
         "streams" => Compare("Workload | Replication | Other", Comparison.Streams, results) + ImportMemory(results),
         "large-records" => Compare("Workload | Replication | Other", Comparison.LargeRecords, results)

@@ -38,6 +38,8 @@ internal static class PartProcess
         ["import"] = ImportPart.RunAsync,
         ["embedded"] = EmbeddedPart.RunAsync,
         ["variants"] = StoreParts.VariantsAsync,
+        ["idle-watchers"] = WatcherParts.IdleAsync,
+        ["new-watchers"] = WatcherParts.NewAsync,
         ["encryption"] = StoreParts.EncryptionAsync,
         ["size"] = SizePart.RunAsync,
         ["scale-out"] = ScaleOutPart.RunAsync,

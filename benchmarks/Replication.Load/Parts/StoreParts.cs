@@ -62,7 +62,7 @@ internal static class StoreParts
         }
     }
 
-    /// <summary>Compares TLS, idle watchers and the portable build with a plain native cluster.</summary>
+    /// <summary>Compares TLS and the portable build with a plain native cluster.</summary>
     public static async Task VariantsAsync(PartRun run)
     {
         string assembly = Path.Combine(AppContext.BaseDirectory, "Replication.Cli.dll");
@@ -71,9 +71,8 @@ internal static class StoreParts
         await run.WarmUpAsync(35, portable);
         Subject plain = new("variant/plain", await run.StartReplicationAsync(), Puts);
         Subject tls = new("variant/tls", await run.StartAsync(new TlsSystem(run.Options, run.Tool)), Puts);
-        Subject watchers = new("variant/watchers", plain.System, Puts with { Operation = StoreCall.IdleWatch });
-        await run.WarmUpAsync(8, watchers, tls);
-        await run.CompareAsync(passes: 5, seconds: 2, tls, plain, watchers, portable);
+        await run.WarmUpAsync(8, plain, tls);
+        await run.CompareAsync(passes: 5, seconds: 2, tls, plain, portable);
     }
 
     private static async Task<Func<string, Workload, Subject[]>> StartBothAsync(PartRun run, bool fill)
