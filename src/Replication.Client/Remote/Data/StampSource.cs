@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Security.Cryptography;
 using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Remote;
@@ -49,6 +48,14 @@ internal sealed class StampSource(bool isNode, TimeProvider time)
         }
     }
 
+    // A Guid comes from the operating system's secure generator too. RandomNumberGenerator would load OpenSSL on Linux,
+    // which a short command without TLS otherwise never needs. Each half fills in the other's version bits.
+    private static long NewWriter()
+    {
+        byte[] random = Guid.NewGuid().ToByteArray();
+        return BitConverter.ToInt64(random) ^ BitConverter.ToInt64(random, sizeof(long));
+    }
+
     private Group Add(string name)
     {
         if (_groups.Count >= MaxGroups)
@@ -62,7 +69,7 @@ internal sealed class StampSource(bool isNode, TimeProvider time)
     /// <summary>The stamps of one client for one group.</summary>
     internal sealed class Group(string name, TimeProvider time)
     {
-        private readonly long _writer = BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) | 1;
+        private readonly long _writer = NewWriter() | 1;
         private readonly Lock _lock = new();
         private volatile Basis? _basis;
         private Task _fetch = Task.CompletedTask;
