@@ -85,7 +85,7 @@ internal static partial class SystemCalls
 
     /// <summary>Creates a hard link. The framework has no call for that.</summary>
     public static bool TryLink(string source, string target) =>
-        OperatingSystem.IsWindows() ? CreateHardLinkW(target, source, 0) : Link(source, target) == 0;
+        OperatingSystem.IsWindows() ? WindowsCalls.TryLink(source, target) : Link(source, target) == 0;
 
     // fsync leaves the bytes in the drive's cache, but shares and some external drives have nothing better. After any
     // other error it must not run, because it could report success for lost bytes.
@@ -121,10 +121,6 @@ internal static partial class SystemCalls
 
     [LibraryImport("libc", EntryPoint = "link", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Link(string source, string target);
-
-    [LibraryImport("kernel32.dll", StringMarshalling = StringMarshalling.Utf16)]
-    [return: MarshalAs(UnmanagedType.Bool)]
-    private static partial bool CreateHardLinkW(string target, string source, nint security);
 
     [LibraryImport("libc", EntryPoint = "flock", SetLastError = true)]
     private static partial int Flock(SafeFileHandle file, int operation);

@@ -3,7 +3,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Replication.Storage.Files;
 
-/// <summary>The flushes of <see cref="SystemCalls"/> on Windows. Each returns 0, or the system's error.</summary>
+/// <summary><see cref="SystemCalls"/> on Windows. Each flush returns 0, or the system's error.</summary>
 internal static partial class WindowsCalls
 {
     private const int AddFile = 2;
@@ -24,6 +24,9 @@ internal static partial class WindowsCalls
         int error = SyncDirectory(path, AddFile, out wasOpened);
         return error == AccessDenied && !wasOpened ? SyncDirectory(path, AddSubdirectory, out wasOpened) : error;
     }
+
+    public static bool TryLink(string source, string target) =>
+        CreateHardLinkW(Extend(Path.GetFullPath(target)), Extend(Path.GetFullPath(source)), 0);
 
     /// <summary>Gives a normalized, full path the prefix that lifts the limit of 260 characters.</summary>
     public static string Extend(string path) => path switch
@@ -48,6 +51,10 @@ internal static partial class WindowsCalls
     [LibraryImport("kernel32.dll", SetLastError = true)]
     [return: MarshalAs(UnmanagedType.Bool)]
     private static partial bool FlushFileBuffers(SafeFileHandle file);
+
+    [LibraryImport("kernel32.dll", StringMarshalling = StringMarshalling.Utf16)]
+    [return: MarshalAs(UnmanagedType.Bool)]
+    private static partial bool CreateHardLinkW(string target, string source, nint security);
 
     // FileShare and FileMode.Open have the values that Windows expects.
     [LibraryImport(
