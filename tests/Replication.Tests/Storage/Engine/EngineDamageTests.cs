@@ -69,7 +69,7 @@ public sealed class EngineDamageTests
     public void A_manifest_of_a_newer_release_is_not_called_damage()
     {
         InMemoryFileSystem files = _sample.Copy();
-        AtomicFile.Write(files, SampleState.ManifestPath, DropMark.Version + 1, [1]);
+        AtomicFile.Write(files, SampleState.ManifestPath, ManifestForm.Versions[^1] + 1, [1]);
         Assert.Throws<DataDirectoryException>(() => SampleState.Open(files));
     }
 
