@@ -77,7 +77,9 @@ public sealed class RedisSource : IFederatedSource, IAsyncDisposable
         }
 
         ScanSupport scans = _hasIndex || options.MaxScanKeys > 0 ? ScanSupport.Forward : ScanSupport.None;
-        _role = new(scans, options.Replica, isMeasured: _monitor is not null);
+        _role = new(
+            scans, options.Replica, isMeasured: _monitor is not null,
+            scanAdvice: "Redis does not order its keys, so set Index or MaxScanKeys");
     }
 
     /// <inheritdoc/>

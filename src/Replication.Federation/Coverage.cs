@@ -100,6 +100,6 @@ public enum CoverageStatus
     Unsupported = 5,
 
     /// <summary>It was read at a requested level, but its source skips or may hide keys, as it was set up to do.
-    /// This fails no read, whatever <see cref="PartialResults"/> says.</summary>
+    /// This fails no read that returns coverage, whatever <see cref="PartialResults"/> says.</summary>
     Filtered = 6,
 }

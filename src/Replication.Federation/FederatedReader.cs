@@ -18,6 +18,7 @@ public sealed class FederatedReader : IAsyncDisposable
 
     private readonly Dictionary<string, IsolatedSource> _sources;
     private readonly MountTable _mounts;
+    private readonly string[] _prefixes;
     private readonly Router _router;
     private readonly FederationTelemetry _telemetry;
     private readonly AccessController? _access;
@@ -51,6 +52,7 @@ public sealed class FederatedReader : IAsyncDisposable
         Mount[] mounts = [.. options.Mounts.Select(mount => new Mount(
             mount, Array.ConvertAll(mount.Sources, source => _sources[source.Name]), options.HedgeBudget))];
         _mounts = new(mounts);
+        _prefixes = [.. mounts.Select(mount => mount.Prefix).Distinct()];
         (_router, _access, _store) = (new(_mounts, options), options.Access, options.Store);
         Probe = new(_router, mounts);
         foreach (IsolatedSource source in _sources.Values)
@@ -63,6 +65,8 @@ public sealed class FederatedReader : IAsyncDisposable
     internal string Store => _store;
 
     internal MountProbe Probe { get; }
+
+    internal IEnumerable<IsolatedSource> Sources => _sources.Values;
 
     /// <summary>Reads a key. A key outside every mount is absent.</summary>
     public ValueTask<FederatedValue> GetAsync(
@@ -150,13 +154,21 @@ public sealed class FederatedReader : IAsyncDisposable
 
     /// <summary>Gets the items under a prefix as a read-only collection. It never returns partial results.</summary>
     /// <remarks>A column matches the member that has its name without underscores, in any case. Writes, watches and
-    /// indexes throw <see cref="NotSupportedException"/>. The items of one call do not share one state.</remarks>
+    /// indexes throw <see cref="NotSupportedException"/>. The items of one call do not share one state. A get throws
+    /// <see cref="FederatedReadException"/> for an item that its source skips or may hide.</remarks>
     /// <param name="prefix">The start of the federated keys, usually that of a mount.</param>
     /// <param name="options">The level and the serializer's options.</param>
     /// <param name="principal">The caller, if the reader has a policy.</param>
+    /// <exception cref="ArgumentException">No mount has keys with the prefix.</exception>
     public JsonCollection<T> AsCollection<T>(
-        string prefix, JsonCollectionOptions? options = null, Principal? principal = null) =>
-        new(new FederatedStore(this, principal), prefix, options ?? new());
+        string prefix, JsonCollectionOptions? options = null, Principal? principal = null)
+    {
+        JsonCollection<T> collection = new(new FederatedStore(this, principal), prefix, options ?? new());
+        return _mounts.Split(KeyRange.Prefix(prefix)).Any() ? collection : throw new ArgumentException(
+            $"No mount covers the prefix '{prefix}', so the collection of {typeof(T).Name} would always be empty. "
+                + $"The mounts have the prefixes '{string.Join("', '", _prefixes)}'.",
+            nameof(prefix));
+    }
 
     /// <summary>Disposes the sources.</summary>
     public async ValueTask DisposeAsync()
@@ -206,6 +218,7 @@ public sealed class FederatedReader : IAsyncDisposable
         MountTable.CheckRevision(options.Consistency, mounts);
         List<CoverageEntry> entries = new(mounts.Length);
         KeyValueReadResult result = new() { Level = options.Consistency.Level };
+        string? omission = null;
         for (int i = 0; i < mounts.Length && !result.Found; i++)
         {
             // No source has an empty key, which is what the bare prefix can become.
@@ -214,13 +227,19 @@ public sealed class FederatedReader : IAsyncDisposable
                 MountResult served = await _router.ReadAsync(read, cancellationToken).ConfigureAwait(false);
                 entries.Add(served.Coverage);
                 result = served.Attempt?.Response?.Header ?? result;
+                omission ??= result.Omission;
             }
         }
 
         CoverageMap coverage = new(entries);
         if (entries.Count > 1)
         {
-            result = result with { Level = coverage.WeakestLevel ?? result.Level, Staleness = coverage.Staleness };
+            result = result with
+            {
+                Level = coverage.WeakestLevel ?? result.Level,
+                Staleness = coverage.Staleness,
+                Omission = result.Found ? null : omission,
+            };
         }
 
         bool mayBeMasked = result.Found && rights is not null;

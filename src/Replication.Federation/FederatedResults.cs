@@ -42,8 +42,10 @@ public sealed class FederatedReadException(CoverageEntry failure, Exception? inn
     /// <summary>Gets whether the same request may succeed later.</summary>
     public override bool IsSafeToRetry => Failure.Status is CoverageStatus.Missing or CoverageStatus.TimedOut;
 
-    private static string Describe(CoverageEntry failure) =>
-        $"Mount '{failure.Mount}' cannot be read: {failure.Reason}. " + failure.Status switch
+    private static string Describe(CoverageEntry failure) => failure.Status == CoverageStatus.Filtered
+        ? $"The key may exist, but mount '{failure.Mount}' omits keys: {failure.Reason}. "
+            + "To accept that, read it with FederatedReader.GetAsync."
+        : $"Mount '{failure.Mount}' cannot be read: {failure.Reason}. " + failure.Status switch
         {
             CoverageStatus.Denied => "Read another range, or allow partial results.",
             CoverageStatus.Unsupported => "Change the request or the source's settings, or allow partial results.",

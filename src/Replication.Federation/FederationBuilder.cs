@@ -46,13 +46,15 @@ public sealed class FederationBuilder
     }
 
     /// <summary>Adds the result of <see cref="FederatedReader.AsCollection"/>, keyed by its prefix. The first
-    /// collection of a type needs no key.</summary>
+    /// collection of a type needs no key. A prefix that no mount covers fails the application's start.</summary>
     public FederationBuilder AddJsonCollection<T>(string prefix, JsonCollectionOptions? options = null)
     {
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         Services.AddKeyedSingleton(
             prefix, (provider, _) => provider.GetRequiredService<FederatedReader>().AsCollection<T>(prefix, options));
         Services.TryAddSingleton(provider => provider.GetRequiredKeyedService<JsonCollection<T>>(prefix));
+        Services.AddOptions<FederationServiceCollectionExtensions.StartCheck>()
+            .Configure<IServiceProvider>((_, provider) => provider.GetRequiredKeyedService<JsonCollection<T>>(prefix));
         return this;
     }
 

@@ -9,6 +9,7 @@ namespace Replication.Federation;
 public static class FederationServiceCollectionExtensions
 {
     /// <summary>Adds a <see cref="FederatedReader"/>. Invalid configuration fails the application's start.</summary>
+    /// <remarks>After the start, the findings of each <see cref="IFederatedSource.CheckAsync"/> are logged.</remarks>
     /// <param name="services">The services.</param>
     /// <param name="configuration">The section with <c>Sources</c> and <c>Mounts</c>. It is read once.</param>
     /// <param name="configure">Changes the options after they are read, for example to set a policy.</param>
@@ -41,8 +42,9 @@ public static class FederationServiceCollectionExtensions
             }
         });
         services.AddOptions<StartCheck>().Configure<FederatedReader>((_, _) => { }).ValidateOnStart();
+        services.AddHostedService(provider => new SourceCheckService(provider));
         return new(services, description);
     }
 
-    private sealed class StartCheck;
+    internal sealed class StartCheck;
 }

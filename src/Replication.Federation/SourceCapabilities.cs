@@ -30,6 +30,9 @@ public sealed class SourceCapabilities
     /// <summary>Gets what a server that was found to be a copy would serve after a failover.</summary>
     internal SourceCapabilities? AfterPromotion { get; init; }
 
+    /// <summary>Gets which settings would give scans to a source that has none.</summary>
+    internal string? ScanAdvice { get; init; }
+
     /// <summary>Gets the weakest declared level that meets a requested one, or null if none does.</summary>
     public ReadLevel? LevelFor(ReadLevel requested)
     {

@@ -1,9 +1,12 @@
+using System.Collections.Concurrent;
 using System.Text;
 using System.Text.Json;
 using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Replication.Federation.Sqlite;
 using Replication.Kv;
@@ -113,7 +116,8 @@ public sealed class RegistrationTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("KeyColumn", "KeyColum", "'KeyColum'")]
+    [InlineData("KeyColumn", "KeyColum", "'Federation:Sources:shop:KeyColum' is unknown")]
+    [InlineData("KeyColumn", "Column", "BreakDuration, Path, ")]
     [InlineData("1min", "soon", "'Federation:Sources:main:Timeout' is invalid")]
     [InlineData("sqlite", "oracle", "cache, sqlite, or add it with AddSourceType")]
     [InlineData("\"kv\"", "\"other\"", "'other' is not registered")]
@@ -127,11 +131,61 @@ public sealed class RegistrationTests : IAsyncLifetime
         Assert.Contains(message, Assert.Throws<InvalidOperationException>(start).Message);
     }
 
-    private ServiceProvider Build(string json)
+    [Fact]
+    public async Task A_collection_outside_every_mount_is_refused()
+    {
+        await using ServiceProvider provider = Build(Settings.Replace("products/", "goods/"));
+        string message =
+            Assert.Throws<ArgumentException>(provider.GetRequiredService<IStartupValidator>().Validate).Message;
+        Assert.Contains("prefix 'products/'", message);
+        Assert.Contains("'catalog/', 'goods/', 'needed/', 'optional/'", message);
+
+        FederatedReader reader = provider.GetRequiredService<FederatedReader>();
+        Assert.Throws<ArgumentException>(() => reader.AsCollection<Product>("good/"));
+        Assert.Null(await reader.AsCollection<Product>("goods/inner/").GetAsync("a"));
+        Assert.NotNull(await reader.AsCollection<Product>("go").GetAsync("ods/a"));
+    }
+
+    [Fact]
+    public async Task An_omitted_key_is_not_absent_in_a_collection_or_a_union()
+    {
+        await using FederatedReader reader = new(options =>
+        {
+            options.AddSource("skips", new FakeSource { Distort = page => page with { Omission = "it skips lists" } });
+            options.AddSource("plain", new FakeSource());
+            options.Mount("m/", "skips").Union = true;
+            options.Mount("m/", "plain").Union = true;
+        });
+        Assert.Equal("it skips lists", (await reader.GetAsync("m/a")).Result.Omission);
+        Exception error =
+            await Assert.ThrowsAsync<FederatedReadException>(() => reader.AsCollection<Product>("m/").GetAsync("a"));
+        Assert.Contains("may exist", error.Message);
+    }
+
+    [Fact]
+    public async Task A_service_logs_a_missing_index_and_waits_for_no_check()
+    {
+        Findings log = new();
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Logging.AddProvider(log);
+        Register(builder.Services, Settings.Replace("\"sku\"", "\"NAME\"")).AddSource("slow", _ => new Unresponsive());
+        using IHost host = builder.Build();
+        await host.StartAsync();
+        await Wait.UntilAsync(() => log.Lines.Count >= 2);
+        await host.StopAsync();
+        Assert.Collection(
+            log.Lines,
+            line => Assert.Matches("^Source shop: Every get .*CREATE INDEX", line),
+            line => Assert.Matches("^Source shop: Every page .*CREATE INDEX", line));
+    }
+
+    private ServiceProvider Build(string json) =>
+        Register(new ServiceCollection().AddLogging(), json).Services.BuildServiceProvider();
+
+    private FederationBuilder Register(IServiceCollection services, string json)
     {
         byte[] bytes = Encoding.UTF8.GetBytes(json.Replace("PATH", JsonEncodedText.Encode(_path).Value));
         IConfiguration configuration = new ConfigurationBuilder().AddJsonStream(new MemoryStream(bytes)).Build();
-        IServiceCollection services = new ServiceCollection().AddLogging();
         services.AddKeyedSingleton<IKeyValueStore>("kv", _store);
 
         // snippet: registration
@@ -142,8 +196,51 @@ public sealed class RegistrationTests : IAsyncLifetime
         // end
 
         federation.AddSource("first", _ => _own[0]).AddSource("second", _ => _own[1]).AddSource("third", _ => _own[2]);
-        return services.BuildServiceProvider();
+        return federation;
     }
 
     private sealed record Product(string Sku, decimal UnitPrice, string Name);
+
+    private sealed class Unresponsive : IFederatedSource
+    {
+        public SourceCapabilities Capabilities { get; } = new(ScanSupport.None, ReadLevel.Eventual);
+
+        public ValueTask<IReadOnlyList<string>> CheckAsync(CancellationToken cancellationToken) =>
+            new(new TaskCompletionSource<IReadOnlyList<string>>().Task);
+
+        public ValueTask<KeyValueReadResult> GetAsync(
+            ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
+            throw new NotSupportedException();
+
+        public ValueTask<KeyValuePage> ScanPageAsync(
+            ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency,
+            CancellationToken cancellationToken) => throw new NotSupportedException();
+    }
+
+    private sealed class Findings : ILoggerProvider, ILogger
+    {
+        public ConcurrentQueue<string> Lines { get; } = [];
+
+        public ILogger CreateLogger(string categoryName) => this;
+
+        public bool IsEnabled(LogLevel logLevel) => true;
+
+        public void Log<TState>(
+            LogLevel logLevel, EventId eventId, TState state, Exception? exception,
+            Func<TState, Exception?, string> formatter)
+        {
+            if (logLevel >= LogLevel.Warning)
+            {
+                Lines.Enqueue(formatter(state, exception));
+            }
+        }
+
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => null;
+
+        public void Dispose()
+        {
+            // It owns nothing.
+        }
+    }
 }

@@ -14,7 +14,13 @@ internal sealed class GatewayReader(FederatedReader reader) : IGatewayReader
         ReadOnlyMemory<byte> key, GatewayRead read, CancellationToken cancellationToken)
     {
         FederatedValue value = await TranslateAsync(reader.GetAsync(key, OptionsOf(read), cancellationToken));
-        return new(value.Result, [.. value.Coverage.Select(ToGateway)]);
+
+        // A range has one status, and a client takes a stale range without the key for proof that the key was absent.
+        IEnumerable<CoverageEntry> coverage = value.Result is { Found: false, Omission: not null }
+            ? value.Coverage.Select(entry =>
+                entry.Status == CoverageStatus.Stale ? entry with { Status = CoverageStatus.Filtered } : entry)
+            : value.Coverage;
+        return new(value.Result, [.. coverage.Select(ToGateway)]);
     }
 
     public async ValueTask<GatewayResult<KeyValuePage>> ReadRangeAsync(

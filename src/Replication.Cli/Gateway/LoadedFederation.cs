@@ -7,7 +7,8 @@ namespace Replication.Cli.Gateway;
 /// Thread-safe.</summary>
 internal sealed class LoadedFederation : IAsyncDisposable
 {
-    private static readonly TimeSpan MaxCacheWait = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MaxStartDelay = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MaxReloadDelay = TimeSpan.FromSeconds(10);
 
     private readonly TaskCompletionSource _idle = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly FederatedReader _reader;
@@ -27,8 +28,11 @@ internal sealed class LoadedFederation : IAsyncDisposable
 
     public GatewayReader Reader { get; }
 
+    /// <inheritdoc cref="StartupChecks.Faults"/>
+    public IEnumerable<string> Faults => _checks.Faults;
+
     /// <summary>Waits briefly for the checks, and for the caches that serve in the version that this replaces.
-    /// </summary>
+    /// Slower ones continue in the background.</summary>
     public async Task WarmUpAsync(LoadedFederation? previous, CancellationToken cancellationToken)
     {
         IEnumerable<Task> loads =
@@ -36,7 +40,8 @@ internal sealed class LoadedFederation : IAsyncDisposable
             where previous?.File.Federation.Sources.GetValueOrDefault(source.Name)?.Source
                 is WatchCache { HasCopy: true }
             select (source.Source as WatchCache)?.LoadAsync(cancellationToken) ?? Task.CompletedTask;
-        await Task.WhenAll(loads.Append(_checks.WaitAsync())).WaitAsync(MaxCacheWait, cancellationToken)
+        await Task.WhenAll(loads.Append(_checks.Completion))
+            .WaitAsync(previous is null ? MaxStartDelay : MaxReloadDelay, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 

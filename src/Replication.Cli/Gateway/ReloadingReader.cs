@@ -128,8 +128,15 @@ internal sealed partial class ReloadingReader : IGatewayReader, IAsyncDisposable
     private async Task ReplaceAsync(LoadedFederation next)
     {
         await next.WarmUpAsync(_current, _stop.Token);
-        (LoadedFederation old, _current) = (_current, next);
         _retiring.RemoveAll(task => task.IsCompleted);
+        if (next.Faults.ToArray() is [_, ..] faults)
+        {
+            _retiring.Add(next.DisposeAsync().AsTask());
+            LogRefused(_logger, string.Join(' ', faults));
+            return;
+        }
+
+        (LoadedFederation old, _current) = (_current, next);
         _retiring.Add(old.DisposeAsync().AsTask());
         LogReloaded(_logger, next.File.Federation.Sources.Count, next.File.Federation.Mounts.Count);
     }

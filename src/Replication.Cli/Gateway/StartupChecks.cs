@@ -1,6 +1,10 @@
+using System.Collections.Concurrent;
+using System.Data.Common;
+using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.Logging;
 using Replication.Access;
 using Replication.Federation;
+using Replication.Federation.Registration;
 using Replication.Kv;
 
 namespace Replication.Cli.Gateway;
@@ -8,11 +12,11 @@ namespace Replication.Cli.Gateway;
 /// <summary>Logs what is doubtful in a gateway's file, policy and sources. Nothing here prevents the start.</summary>
 internal sealed partial class StartupChecks : IAsyncDisposable
 {
-    private static readonly TimeSpan MaxStartDelay = TimeSpan.FromSeconds(2);
+    private const int SqliteInvalidStatement = 1;
 
+    private readonly ConcurrentQueue<string> _faults = [];
     private readonly CancellationTokenSource _stop = new();
     private readonly ILogger _logger;
-    private readonly Task _sources;
 
     public StartupChecks(GatewayFile file, ILogger logger)
     {
@@ -22,22 +26,24 @@ internal sealed partial class StartupChecks : IAsyncDisposable
             LogDoubtful(logger, warning);
         }
 
-        _sources = Task.WhenAll(file.Federation.Sources.Values.Select(CheckAsync));
+        Completion = Task.WhenAll(file.Federation.Sources.Values.Select(CheckAsync));
     }
+
+    /// <summary>Gets a task that ends with the last check.</summary>
+    public Task Completion { get; }
+
+    /// <summary>Gets the definite faults of the configuration that have been found so far.</summary>
+    public IEnumerable<string> Faults => _faults;
 
     /// <summary>Gets the findings that need no source.</summary>
     public static IEnumerable<string> WarningsOf(GatewayFile file) => file.Federation.Access is { } access
         ? file.Warnings.Concat(FindUnmounted(file.Federation, access.Policy))
         : file.Warnings;
 
-    /// <summary>Waits briefly. The checks of slower sources continue in the background.</summary>
-    public async Task WaitAsync() =>
-        await _sources.WaitAsync(MaxStartDelay).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
-        await _sources.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Completion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _stop.Dispose();
     }
 
@@ -55,24 +61,18 @@ internal sealed partial class StartupChecks : IAsyncDisposable
     [LoggerMessage(8701, LogLevel.Warning, "{Warning}")]
     private static partial void LogDoubtful(ILogger logger, string warning);
 
-    [LoggerMessage(8702, LogLevel.Warning, "Source {Source}: {Problem}")]
-    private static partial void LogProblem(ILogger logger, string source, string problem);
-
-    [LoggerMessage(8703, LogLevel.Warning, "Source {Source} could not be checked: {Reason} {Cause}")]
-    private static partial void LogUnchecked(ILogger logger, string source, string reason, string cause);
+    // The database responded, and has no such table, column, schema or database.
+    private static bool IsMappingFault(Exception? error) => error is not null
+        && (error is DbException { SqlState: "42P01" or "42703" or "3F000" or "3D000" }
+            or SqliteException { SqliteErrorCode: SqliteInvalidStatement }
+            || IsMappingFault(error.InnerException));
 
     private async Task CheckAsync(SourceOptions source)
     {
-        try
+        Exception? error = await SourceFindings.LogAsync(source.Name, source.Source, _logger, _stop.Token);
+        if (IsMappingFault(error))
         {
-            foreach (string problem in await source.Source.CheckAsync(_stop.Token))
-            {
-                LogProblem(_logger, source.Name, problem);
-            }
-        }
-        catch (Exception e) when (!_stop.IsCancellationRequested)
-        {
-            LogUnchecked(_logger, source.Name, e.Message, e.InnerException?.Message ?? "");
+            _faults.Enqueue($"Source {source.Name} names something that its database lacks. {error!.Message}");
         }
     }
 }

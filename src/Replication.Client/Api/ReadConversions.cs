@@ -1,5 +1,6 @@
 using Google.Protobuf.Collections;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Gateways;
 using Replication.Kv;
 using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
 
@@ -158,6 +159,7 @@ internal static class ReadConversions
         ModRevision = response.ModRevision,
         ChangeCount = response.ChangeCount,
         LeaseId = response.LeaseId,
+        Omission = response.Found ? null : OmissionOf(response.Coverage),
         Position = response.Header.Position,
         Staleness = response.Header.Staleness,
     };
@@ -169,11 +171,16 @@ internal static class ReadConversions
         Count = response.Count,
         IsFiltered = response.Filtered,
         IsFromGateway = response.Coverage.Count > 0,
+        Omission = OmissionOf(response.Coverage),
         Level = (Kv.ReadLevel)response.Header.Level,
         Node = new(response.Header.NodeId),
         Position = response.Header.Position,
         Staleness = response.Header.Staleness,
     };
+
+    private static string? OmissionOf(RepeatedField<RangeCoverage> coverage) => coverage.Count == 0 ? null
+        : coverage.Select(CoverageConversions.ToStore)
+            .FirstOrDefault(part => part.Status == GatewayCoverageStatus.Filtered)?.Reason;
 
     private static ReadOptions? ArgumentsOf(ReadConsistency level) =>
         level.Level is not (Kv.ReadLevel.Session or Kv.ReadLevel.BoundedStaleness or Kv.ReadLevel.Snapshot)

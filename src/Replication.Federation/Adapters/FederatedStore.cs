@@ -12,6 +12,12 @@ internal sealed class FederatedStore(FederatedReader reader, Principal? principa
         FederatedValue value =
             await reader.GetAsync(key, new(consistency, Principal: principal), cancellationToken).ConfigureAwait(false);
 
+        // A collection has no coverage, and its null means that the item does not exist.
+        if (!value.Found && value.Coverage.FirstOrDefault(entry => entry.Status == CoverageStatus.Filtered) is { } part)
+        {
+            throw new FederatedReadException(part);
+        }
+
         // Given a node, a collection would ask for further keys at this revision, even from another source.
         return value.Result with { Node = default };
     }

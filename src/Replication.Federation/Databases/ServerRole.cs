@@ -16,14 +16,14 @@ internal sealed class ServerRole
     private long _copyUntil;
 
     /// <summary>Creates the role of a source. One that is measured also serves bounded reads from a copy.</summary>
-    public ServerRole(ScanSupport scans, bool configuredAsCopy, bool isMeasured = false)
+    public ServerRole(ScanSupport scans, bool configuredAsCopy, bool isMeasured = false, string? scanAdvice = null)
     {
         ReadLevel[] weak = isMeasured
             ? [ReadLevel.BoundedStaleness, ReadLevel.ConsistentPrefix]
             : [ReadLevel.ConsistentPrefix];
         _configuredAsCopy = configuredAsCopy;
-        _primary = new(scans, [ReadLevel.Linearizable, .. weak]);
-        _copy = new(scans, weak) { AfterPromotion = configuredAsCopy ? null : _primary };
+        _primary = new(scans, [ReadLevel.Linearizable, .. weak]) { ScanAdvice = scanAdvice };
+        _copy = new(scans, weak) { AfterPromotion = configuredAsCopy ? null : _primary, ScanAdvice = scanAdvice };
     }
 
     public SourceCapabilities Capabilities =>

@@ -102,6 +102,8 @@ internal static class ReadPlanner
     {
         Exclusion.Egress => "a residency rule forbids sending the data to the reader's or the caller's region",
         Exclusion.Placement => "a residency rule forbids a copy in its region",
+        Exclusion.Scan when candidate.Capabilities is { Scans: ScanSupport.None, ScanAdvice: { } advice } =>
+            $"it has no scans ({advice})",
         Exclusion.Scan => $"it has no {(candidate.Capabilities.Scans == ScanSupport.None ? "" : "reverse ")}scans",
         Exclusion.Level => $"it serves only {string.Join(", ", candidate.Capabilities.Levels)}",
         Exclusion.NotPrimary =>

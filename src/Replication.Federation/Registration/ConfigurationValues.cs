@@ -56,17 +56,41 @@ internal static class ConfigurationValues
     public static TOptions Bind<[DynamicallyAccessedMembers(Bound)] TOptions>(
         this IConfigurationSection section, string[] otherKeys)
     {
-        IConfiguration own = new ConfigurationBuilder().AddInMemoryCollection(
-            section.AsEnumerable(makePathsRelative: true)
-                .ExceptBy(otherKeys, pair => pair.Key, StringComparer.OrdinalIgnoreCase)).Build();
-        try
+        RecordedKeys values = new(section.AsEnumerable(makePathsRelative: true)
+            .ExceptBy(otherKeys, pair => pair.Key, StringComparer.OrdinalIgnoreCase));
+        using ConfigurationRoot own = new([values]);
+
+        // The binder's own error lists no valid keys, so it is left only the nested ones.
+        _ = Get(isStrict: false);
+        section.Only([.. otherKeys.Union(values.Requested, StringComparer.OrdinalIgnoreCase)]);
+        return Get(isStrict: true);
+
+        TOptions Get(bool isStrict)
         {
-            return own.Get<TOptions>(binder => binder.ErrorOnUnknownConfiguration = true)
-                ?? throw new FormatException("the source has no settings");
+            try
+            {
+                return own.Get<TOptions>(binder => binder.ErrorOnUnknownConfiguration = isStrict)
+                    ?? throw new FormatException("the source has no settings");
+            }
+            catch (InvalidOperationException error)
+            {
+                throw new FormatException(error.Message, error);
+            }
         }
-        catch (InvalidOperationException error)
+    }
+
+    /// <summary>Learns the valid keys from the binder, which asks for each property.</summary>
+    private sealed class RecordedKeys : ConfigurationProvider
+    {
+        public RecordedKeys(IEnumerable<KeyValuePair<string, string?>> values) =>
+            Data = values.ToDictionary(StringComparer.OrdinalIgnoreCase);
+
+        public List<string> Requested { get; } = [];
+
+        public override bool TryGet(string key, out string? value)
         {
-            throw new FormatException(error.Message, error);
+            Requested.Add(key.Split(':')[0]);
+            return base.TryGet(key, out value);
         }
     }
 }

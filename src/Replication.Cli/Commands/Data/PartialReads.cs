@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
+using Replication.Cli.Settings;
 using Replication.Grpc;
 using Replication.Kv;
 
@@ -12,6 +13,7 @@ internal sealed class PartialReads(ClientContext context, IKeyValueStore store, 
 {
     private readonly GatewayPartialResults? _partial = context.Arguments.GetValue(Option);
     private readonly RemoteGateway _gateway = context.Client.Gateway(store.Name);
+    private bool _hasWarned;
 
     public static Option<GatewayPartialResults?> Option { get; } = CommandLine.Option<GatewayPartialResults?>(
         "--partial", "MODE", "what a gateway may leave out: none, optional, any or stale; prints the coverage",
@@ -24,11 +26,17 @@ internal sealed class PartialReads(ClientContext context, IKeyValueStore store, 
             _ => throw new FormatException("none, optional, any or stale is expected"),
         });
 
+    public static NodeException MayExist(string key, string omission) =>
+        new(ExitCode.NotDone, $"Key '{key}' may exist, but its source omits keys: {omission}.");
+
     public async Task<KeyValueReadResult> GetAsync(byte[] key)
     {
         if (_partial is not { } partial)
         {
-            return await store.GetAsync(key, consistency);
+            KeyValueReadResult result = await store.GetAsync(key, consistency);
+            return result is { Found: false, Omission: { } omission }
+                ? throw MayExist(DataText.Escape(key), omission)
+                : result;
         }
 
         GatewayResult<KeyValueReadResult> read = await _gateway.GetAsync(key, consistency, partial);
@@ -42,10 +50,10 @@ internal sealed class PartialReads(ClientContext context, IKeyValueStore store, 
 
     public async Task<KeyValuePage> ReadRangeAsync(RangeQuery query) => _partial is { } partial
         ? Report(await _gateway.ReadRangeAsync(query, consistency, partial))
-        : await store.ReadRangeAsync(query, consistency);
+        : WarnOfOmission(await store.ReadRangeAsync(query, consistency));
 
     public IAsyncEnumerable<KeyValuePage> EnumeratePagesAsync(RangeQuery query) =>
-        _partial is null ? store.EnumeratePagesAsync(query, consistency) : ReadPagesAsync(query);
+        _partial is null ? store.EnumeratePagesAsync(query, consistency).Select(WarnOfOmission) : ReadPagesAsync(query);
 
     private static string NameOf(GatewayCoverageStatus status) => JsonNamingPolicy.CamelCase.ConvertName($"{status}");
 
@@ -68,6 +76,17 @@ internal sealed class PartialReads(ClientContext context, IKeyValueStore store, 
             yield return page;
             next = page.HasMore ? query.ContinueAfter(page.Items[^1].Key) : null;
         }
+    }
+
+    private KeyValuePage WarnOfOmission(KeyValuePage page)
+    {
+        if (page.Omission is { } omission && !_hasWarned)
+        {
+            _hasWarned = true;
+            InputWarnings.Write($"The result may lack keys: {omission}. '--partial none' shows the ranges.");
+        }
+
+        return page;
     }
 
     private T Report<T>(GatewayResult<T> read)

@@ -1,8 +1,12 @@
 using System.Diagnostics;
+using System.Net;
 using System.Text;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
 using Microsoft.Data.Sqlite;
+using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Cli.Gateway;
+using Replication.Federation;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.Partitioning;
@@ -88,6 +92,8 @@ public sealed class GatewayCommandTests : ToolTestBase
         string warnings = "", valid = await File.ReadAllTextAsync(PathOf("gateway.yaml"));
         await ReloadAsync("gateway.yaml", valid.Replace("[old]", "[new]"), "unknown source 'new'");
         await ReloadAsync("gateway.yaml", valid + "\nstore: other", "'store' needs a restart");
+        await ReloadAsync("gateway.yaml", valid.Replace("old.db, table: t", "old.db, table: u"), "lacks");
+        await ReloadAsync("gateway.yaml", valid.Replace("k, valueColumn", "j, valueColumn"), "lacks");
         Assert.Equal("archived", await SucceedAsync("get", "o/old/x"));
         await ReloadAsync("gateway.yaml", valid.Replace("o/old/", "o/new/"), "Reloaded");
         await ReloadAsync("column", "k", "Reloaded");
@@ -107,4 +113,41 @@ public sealed class GatewayCommandTests : ToolTestBase
             }
         }
     });
+
+    [Fact]
+    public async Task A_key_that_a_source_omits_is_never_reported_as_absent()
+    {
+        await using FederatedReader reader = new(options =>
+        {
+            options.AddSource("skips", new Skipping(ReadLevel.Eventual)).Timeout = Patience;
+            options.Mount("weak/", "skips").Consistency = ReadConsistency.Eventual;
+            options.AddSource("primary", new Skipping(ReadLevel.Linearizable)).Timeout = Patience;
+            options.Mount("strong/", "primary");
+        });
+        await using GatewayServer server =
+            new(new GrpcTransportOptions { Listen = new(IPAddress.Loopback, 0) }, "kv", NullLoggerFactory.Instance);
+        await server.StartAsync(new GatewayReader(reader), CancellationToken.None);
+        Connection = ["--endpoints", server.Address!.Authority];
+
+        await FailAsync(9, "may exist, but its source omits keys: it skips lists", "get", "weak/a");
+        await FailAsync(9, "may exist", "get", "weak/a", "--consistency=linearizable", "--partial=stale");
+        await FailAsync(9, "may exist", "ttl", "strong/a");
+        await FailAsync(11, "was not found", "get", "unmounted");
+        await FailAsync(0, "may lack keys: it skips lists", "scan", "--prefix", "weak/");
+        Assert.Contains("may lack keys", (await RunAsync("scan", "--prefix", "weak/", "--count-only")).Error);
+    }
+
+    private sealed class Skipping(ReadLevel level) : IFederatedSource
+    {
+        public SourceCapabilities Capabilities { get; } = new(ScanSupport.Forward, level);
+
+        public ValueTask<KeyValueReadResult> GetAsync(
+            ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
+            new(new KeyValueReadResult { Level = level, Omission = "it skips lists" });
+
+        public ValueTask<KeyValuePage> ScanPageAsync(
+            ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency,
+            CancellationToken cancellationToken) =>
+            new(new KeyValuePage { Items = [], Level = level, Omission = "it skips lists" });
+    }
 }

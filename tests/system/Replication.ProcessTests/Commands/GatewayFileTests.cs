@@ -1,5 +1,8 @@
 using Replication.Access;
 using Replication.Cli.Gateway;
+using Replication.Federation;
+using Replication.Federation.Redis;
+using Replication.Kv;
 
 namespace Replication.ProcessTests.Commands;
 
@@ -79,6 +82,19 @@ public sealed class GatewayFileTests : ToolTestBase
             StartupChecks.WarningsOf(file),
             warning => Assert.Contains("g.yaml:17: 'b c/'", warning),
             warning => Assert.StartsWith("policy:2: The rule restricts prefix 'pay/'", warning));
+    }
+
+    [Fact]
+    public async Task A_scan_of_Redis_names_the_options_that_it_needs()
+    {
+        await using FederatedReader reader = new(options =>
+        {
+            options.AddSource("carts", new RedisSource(new() { ConnectionString = Variables["ENDPOINT"] }));
+            options.Mount("b/", "carts");
+        });
+        Exception error = await Assert.ThrowsAsync<FederatedReadException>(
+            async () => await reader.ScanPageAsync(new(KeyRange.Prefix("b/"))));
+        Assert.Contains("Index or MaxScanKeys", error.Message);
     }
 
     [Fact]
