@@ -1,6 +1,5 @@
 using Google.Protobuf.Collections;
 using Replication.Grpc.Api.V1;
-using Replication.Grpc.Gateways;
 using Replication.Kv;
 using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
 
@@ -179,8 +178,7 @@ internal static class ReadConversions
     };
 
     private static string? OmissionOf(RepeatedField<RangeCoverage> coverage) => coverage.Count == 0 ? null
-        : coverage.Select(CoverageConversions.ToStore)
-            .FirstOrDefault(part => part.Status == GatewayCoverageStatus.Filtered)?.Reason;
+        : coverage.FirstOrDefault(part => part.Status == RangeCoverage.Types.Status.Filtered)?.Reason;
 
     private static ReadOptions? ArgumentsOf(ReadConsistency level) =>
         level.Level is not (Kv.ReadLevel.Session or Kv.ReadLevel.BoundedStaleness or Kv.ReadLevel.Snapshot)

@@ -69,6 +69,15 @@ internal abstract class ReadOnlyStore(string name) : IKeyValueStore
 
     public ValueTask<LeaseInfo?> GetLeaseAsync(long leaseId, CancellationToken cancellationToken) => throw ReadOnly();
 
+    public ValueTask<IReadOnlyList<LeaseSummary>> ListLeasesAsync(long afterId, CancellationToken cancellationToken) =>
+        throw ReadOnly();
+
+    public ValueTask<bool> DropIndexAsync(IndexDefinition index, CancellationToken cancellationToken) =>
+        throw ReadOnly();
+
+    public ValueTask<IndexListing> ListIndexesAsync(ReadConsistency consistency, CancellationToken cancellationToken) =>
+        throw ReadOnly();
+
     public ValueTask<IndexInfo> CreateIndexAsync(IndexDefinition index, CancellationToken cancellationToken) =>
         throw ReadOnly();
 

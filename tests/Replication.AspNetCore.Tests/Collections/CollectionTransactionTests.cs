@@ -163,7 +163,7 @@ public sealed class CollectionTransactionTests(SharedCluster.Nodes cluster) : IA
             async tx =>
             {
                 JsonTransactionDecision decision = await IncrementAsync(tx);
-                await _left.UpsertAsync("count", -1);
+                await AsOtherCallerAsync(() => _left.UpsertAsync("count", -1));
                 return decision;
             },
             TimeSpan.FromMilliseconds(50)));
@@ -321,7 +321,13 @@ public sealed class CollectionTransactionTests(SharedCluster.Nodes cluster) : IA
         return tx.Commit();
     }
 
-    private Task InFirstRunAsync(Func<Task> race) => ++_runs == 1 ? race() : Task.CompletedTask;
+    private Task InFirstRunAsync(Func<Task> race) => ++_runs == 1 ? AsOtherCallerAsync(race) : Task.CompletedTask;
+
+    private static Task AsOtherCallerAsync(Func<Task> call)
+    {
+        using AsyncFlowControl outsideOfTransaction = ExecutionContext.SuppressFlow();
+        return Task.Run(call);
+    }
 
     private async Task RefusesAsync<TError>(Func<JsonTransaction, Task> misuse, string advice)
         where TError : Exception

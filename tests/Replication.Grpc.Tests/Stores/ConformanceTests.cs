@@ -28,6 +28,9 @@ public sealed class ConformanceTests
     private static readonly string[] Unsearched =
         ["Replication.Grpc.Tests", "Replication.Testing", "Replication.Faster", "Replication.Federation.Sqlite"];
 
+    // The suite writes, so these are tested with their features.
+    private static readonly string[] ReadOnlyHandles = ["FederatedStore"];
+
     private static readonly Type[] Seams =
         [typeof(IKeyValueStore), .. typeof(IKeyValueStore).GetInterfaces(), typeof(IReplicatedLog)];
 
@@ -49,7 +52,8 @@ public sealed class ConformanceTests
 
     [Fact]
     public void Every_store_log_and_invoker_has_a_row() => Assert.Equal(
-        Handles.SelectMany(row => new[] { row.Store, row.Log, row.Invoker }).OfType<string>().Distinct().Order(),
+        Handles.SelectMany(row => new[] { row.Store, row.Log, row.Invoker }).OfType<string>().Union(ReadOnlyHandles)
+            .Order(),
         ProductClasses().Where(type => IsHandle(type) || IsInvoker(type)).Select(type => type.Name).Order());
 
     [Fact]

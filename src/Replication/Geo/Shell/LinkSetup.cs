@@ -105,7 +105,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
                 + "try again.");
         }
 
-        if (!link.PeerAllowsIndexes && replica.Head!.Indexes.Any(index => index.IsLive))
+        if (!link.PeerAllowsIndexes && replica.Head?.Indexes.Any(index => index.IsLive) == true)
         {
             throw new LinkException(
                 LinkError.Incompatible,

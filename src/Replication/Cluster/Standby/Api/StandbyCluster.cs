@@ -52,6 +52,15 @@ public sealed class StandbyCluster
             throw StandbyChecks.NoPeer();
         }
 
+        // A cluster hears of a finished copy only with the next report of the other one.
+        for (int polls = 0; polls < 20 && status.Groups.Any(MayBeCopied); polls++)
+        {
+            await Task.Delay(250, cancellationToken).ConfigureAwait(false);
+            status = await GetStatusAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        static bool MayBeCopied(GroupCopy group) => group.State is CopyState.Copying or CopyState.Unknown;
+
         foreach (GroupCopy group in status.Groups.Where(group => group.State != CopyState.Excluded))
         {
             yield return group.State == CopyState.Copied
