@@ -6,7 +6,6 @@ namespace EventSourcing;
 
 internal sealed record Order(string Item, int Quantity);
 
-// snippet: handler
 internal sealed class TotalsProjection(IKeyValueStore store) : ILogHandler
 {
     public async ValueTask HandleAsync(LogRecord record, CancellationToken cancellationToken)
@@ -23,4 +22,3 @@ internal sealed class TotalsProjection(IKeyValueStore store) : ILogHandler
         (await store.CommitAsync(transaction, cancellationToken: cancellationToken)).EnsureCommitted();
     }
 }
-// end

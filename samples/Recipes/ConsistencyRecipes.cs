@@ -8,7 +8,6 @@ public static class ConsistencyRecipes
     public static async Task<StorePosition> ReadFeedAsync(
         IKeyValueStore store, StorePosition position, TextWriter output)
     {
-        // snippet: feed
         ChangeQuery orders = new(KeyRange.Prefix("orders/"));
         ChangeBatch batch;
         do
@@ -22,29 +21,24 @@ public static class ConsistencyRecipes
             position = batch.Position; // save it to continue later
         }
         while (batch.HasMore);
-        // end
         return position;
     }
 
     public static async Task WriteDurablyAsync(IKeyValueStore store)
     {
-        // snippet: durability
         await store.PutAsync("invoices/1", "paid", durability: WriteDurability.All);
 
         IKeyValueStore everywhere = store.WithDurability(WriteDurability.All);
         await everywhere.PutJsonAsync("orders/1", new Order("tea", 2));
-        // end
     }
 
     public static async Task<bool> WriteTentativelyAsync(IKeyValueStore store, CancellationToken cancellationToken)
     {
-        // snippet: tentative
         TentativeWrite write = await store.WriteTentativeAsync(
             new KeyValueTransaction().Then(TxnOperation.Increment("clicks")), cancellationToken);
 
         TentativeOutcome outcome = await store.WaitForOutcomeAsync(write, cancellationToken);
         bool counted = outcome.State == TentativeState.Committed;
-        // end
         return counted;
     }
 

@@ -17,7 +17,6 @@ public static class LeaseRecipes
 
     public static async Task LeadAsync(IKeyValueStore store, Func<CancellationToken, Task> lead, CancellationToken stop)
     {
-        // snippet: election
         while (!stop.IsCancellationRequested)
         {
             await using var leadership = await store.CampaignAsync("scheduler", "web-1:8080", cancellationToken: stop);
@@ -37,6 +36,5 @@ public static class LeaseRecipes
                 await Task.Delay(TimeSpan.FromSeconds(1), stop);
             }
         }
-        // end
     }
 }

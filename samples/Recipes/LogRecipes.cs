@@ -9,7 +9,6 @@ public static class LogRecipes
 {
     public static async Task UseAsync(IReplicatedLog log, TextWriter output)
     {
-        // snippet: usage
         long position = await log.AppendJsonAsync(new Order("tea", 2));
 
         await foreach (var record in log.ReadAsync(from: position))
@@ -18,7 +17,6 @@ public static class LogRecipes
         }
 
         (await log.TrimAsync(before: position)).EnsureCommitted();
-        // end
     }
 
     public static async Task ConsumeAsync(

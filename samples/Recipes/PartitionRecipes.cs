@@ -9,21 +9,18 @@ public static class PartitionRecipes
 {
     public static async Task<string?> ReadOwnWriteAsync(PartitionedStore shop)
     {
-        // snippet: session
         PartitionedStore session = shop.WithSession();
         await session.PutStringAsync("carts/7", "book");
         string token = session.GetSessionToken().ToString();
 
         // In another process:
         string? cart = await shop.WithSession(PartitionedPosition.Parse(token)).GetStringAsync("carts/7");
-        // end
         return cart;
     }
 
     public static async Task WatchAsync(
         PartitionedStore shop, string? saved, Func<string, Task> saveAsync, CancellationToken stop)
     {
-        // snippet: watch
         PartitionedPosition? after = saved is null ? null : PartitionedPosition.Parse(saved);
         await foreach (var batch in shop.WatchAsync(KeyRange.Prefix("users/"), after, cancellationToken: stop))
         {
@@ -34,7 +31,6 @@ public static class PartitionRecipes
 
             await saveAsync(batch.Position.ToString()); // Also for a batch without changes.
         }
-        // end
     }
 
     public static async Task ConsumeAsync(ReplicationClient client, CancellationToken stop)

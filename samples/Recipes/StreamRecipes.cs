@@ -17,13 +17,11 @@ public static class StreamRecipes
         bool isAppended = result.Outcome == WriteOutcome.Committed;
         // end
 
-        // snippet: seek
         LogCursor start = await log.SeekAsync(LogStart.At(DateTimeOffset.UtcNow.AddHours(-1)));
         await foreach (LogRecord record in log.ReadAfterAsync(start))
         {
             output.WriteLine($"{record.Headers.GetValueOrDefault("order")}: {record.ReadString()}");
         }
-        // end
 
         // snippet: retention
         await log.SetRetentionAsync(

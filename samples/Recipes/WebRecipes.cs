@@ -8,7 +8,6 @@ internal static class WebRecipes
 {
     public static WebApplication WithSessions(WebApplicationBuilder builder)
     {
-        // snippet: sessions
         builder.Services.AddReplicationSessions(builder.Configuration.GetSection("Sessions"));
 
         var app = builder.Build();
@@ -16,7 +15,6 @@ internal static class WebRecipes
         app.MapPut("/orders/{id}", (string id, Order order, IKeyValueStore store) => store.PutJsonAsync(id, order));
         app.MapGet("/orders/{id}", async (string id, IKeyValueStore store) =>
             await store.GetJsonAsync<Order>(id) is { } order ? Results.Ok(order) : Results.NotFound());
-        // end
         return app;
     }
 }

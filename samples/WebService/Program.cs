@@ -16,13 +16,11 @@ builder.Services.AddJsonCollection(store: "orders", prefix: "orders/", ShopJson.
     .HasUniqueIndex<Order>("coupon", order => order.Coupon, ignoreCase: true);
 // end
 
-// snippet: carts
 builder.Services.AddJsonCollection<Cart>(store: "orders", prefix: "carts/", new JsonCollectionOptions
 {
     ExpiresAfter = TimeSpan.FromMinutes(30),
     SerializerOptions = ShopJson.Default.Options,
 });
-// end
 
 node.AddPrimaryHealthCheck();
 builder.Services.AddProblemDetails()
@@ -125,7 +123,6 @@ static IResult Found(HttpResponse http, JsonItem<Order> item)
     return Results.Ok(item.Value);
 }
 
-// snippet: status
 static IResult Written(HttpResponse http, JsonWriteResult<Order> result) =>
     !result.Succeeded ? Refused(result.Status) : result.Item is { } item ? Found(http, item) : Results.NoContent();
 
@@ -136,9 +133,7 @@ static IResult Refused(JsonWriteStatus status, string? reason = null) => status 
     JsonWriteStatus.ETagMismatch => Results.Problem("The order has changed.", statusCode: 412),
     _ => Results.Problem(reason, statusCode: 404),
 };
-// end
 
-// snippet: order
 internal sealed record Order(
     string Item, int Quantity, string? Customer = null, string? Coupon = null, bool Shipped = false);
 
@@ -149,4 +144,3 @@ internal sealed record Cart(string Item, int Quantity, string Customer);
 [JsonSerializable(typeof(JsonItem<Cart>))]
 [JsonSerializable(typeof(IAsyncEnumerable<IReadOnlyDictionary<string, string>>))]
 internal sealed partial class ShopJson : JsonSerializerContext;
-// end

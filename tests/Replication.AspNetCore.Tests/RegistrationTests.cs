@@ -23,9 +23,7 @@ public sealed class RegistrationTests : Applications
             Array.ForEach(stores.Split(", "), name => client.AddKeyValueStore(name));
             if (hasDefault)
             {
-                // snippet: default
                 services.AddSingleton(provider => provider.GetRequiredKeyedService<IKeyValueStore>("orders"));
-                // end
             }
         });
 

@@ -95,9 +95,7 @@ public sealed class SingleNodeTests : Applications
     [Fact]
     public async Task In_memory_stores_are_independent()
     {
-        // snippet: memory
         await using var store = await LocalStore.CreateInMemoryAsync();
-        // end
         await using var other = await LocalStore.CreateInMemoryAsync();
 
         (await store.CompareAndSetAsync("a"u8.ToArray(), (byte[]?)null, "1"u8.ToArray())).EnsureCommitted();

@@ -35,7 +35,6 @@ public sealed class StoreSourceTests : IAsyncLifetime
         using StringWriter output = new();
         await europe.PutAsync("42", "paid");
 
-        // snippet: federation
         await using FederatedReader reader = new(options =>
         {
             options.Region = "eu";
@@ -53,7 +52,6 @@ public sealed class StoreSourceTests : IAsyncLifetime
         {
             output.WriteLine($"{page.Items.Count} orders from {page.Coverage}");
         }
-        // end
 
         Assert.Equal("paid", Text(order.Value));
         Assert.Matches("(?s)^7 orders.*'eu' at BoundedStaleness.*'us-copy' at BoundedStaleness", $"{output}");

@@ -22,14 +22,12 @@ public sealed class SqliteSourceTests : IDisposable
     [Fact]
     public async Task Text_keys_conform_under_a_collation_that_ignores_case()
     {
-        // snippet: suite
         FederatedSourceSuite suite = new(async () =>
         {
             await ExecuteAsync("DROP TABLE IF EXISTS items; CREATE TABLE items (k TEXT COLLATE NOCASE, v TEXT)");
             return new SourceUnderTest(Source(), write: WriteAsync, fail: () => ExecuteAsync("DROP TABLE items"));
         });
         await suite.RunAllAsync();
-        // end
     }
 
     [Theory]
