@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Harness.Disasters;
 using Harness.Operations;
 using Harness.Runs;
 using Harness.Workloads;
@@ -76,6 +77,7 @@ internal sealed class BugSearch(string repository, int runsMax, string directory
 
     private static string ProgramOf(TestOptions options) => Path.GetFileName(
         options.Workload == OperationsRun.Workload ? "Replication.Cli.dll"
+        : options.Workload == DisastersRun.Workload ? ShopPrograms.Assembly
         : DeploymentTable.Workloads.Contains(options.Workload) ? KvNodeProgram.Assembly : WorkloadTable.Make(
             options.Workload, new WorkloadSettings(options.Level, IsSound: true, options.Driver)).Program.Assembly);
 }

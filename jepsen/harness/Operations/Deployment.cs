@@ -33,6 +33,14 @@ internal sealed class Deployment
     /// <summary>Gets or sets the number of backups that were restored and compared.</summary>
     public int Restores { get; set; }
 
+    /// <summary>Selects the findings about a standby that has one node, and copies only some stores.</summary>
+    public static bool IsIntended(Site site, Finding finding) => finding.Kind switch
+    {
+        "no-fault-tolerance" => site.Name == StandbyName,
+        "unprotected-group" => !finding.Groups.Select(Names.StoreOf).Intersect(Names.Linked).Any(),
+        _ => false,
+    };
+
     /// <summary>Makes a name for a store, region or cluster that the run has not used.</summary>
     public string NewName(string prefix) => $"{prefix}{++_names}";
 }

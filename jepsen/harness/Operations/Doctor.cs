@@ -12,6 +12,9 @@ internal sealed partial class Doctor(Shell shell, Secrets secrets, Losses losses
     private const string Check = "doctor";
     private const int MaxCommands = 30;
 
+    /// <summary>Gets the test for a finding that the run causes on purpose, and that stays.</summary>
+    public Func<Site, Finding, bool> IsIntended { get; init; } = Deployment.IsIntended;
+
     /// <summary>Gets the number of faults that the doctor has named.</summary>
     public int Named { get; private set; }
 
@@ -73,6 +76,26 @@ internal sealed partial class Doctor(Shell shell, Secrets secrets, Losses losses
         Cured += tried.Count;
     }
 
+    /// <summary>Waits for a finding that leaves a choice, and runs its command that starts with some words.</summary>
+    public async Task ChooseAsync(Site site, string kind, string words)
+    {
+        Finding finding = await Eventually.GetAsync(Check, async () =>
+        {
+            Report report = await ExamineAsync(site, comparesData: false);
+            return (Array.Find(report.Findings, each => each.Kind == kind),
+                $"The doctor does not name {kind} in {site.Name}. It says: {report}");
+        });
+        string command = finding.Choice(words)
+            ?? throw new ViolationException(Check, $"The doctor does not print `replication {words}` for {finding}");
+        shell.Comment($"{kind}: {finding.Remedy}");
+        await RunAsync(site, $"{WithBackups(command)} --json", finding);
+        await Eventually.HoldsAsync(Check, async () =>
+            Array.Find((await ExamineAsync(site, comparesData: false)).Findings, each => each.Kind == kind) is { } left
+                ? $"`replication {command}` did not cure this finding in {site.Name}: {left}"
+                : null);
+        (Named, Cured) = (Named + 1, Cured + 1);
+    }
+
     // A cluster may need several nodes, but each one must change what the doctor says. A new node may need a command
     // that has run before, such as a rebalance.
     private static string KeyOf(Finding finding, Site site) =>
@@ -85,14 +108,16 @@ internal sealed partial class Doctor(Shell shell, Secrets secrets, Losses losses
         shell.Comment($"{finding.Kind}: {finding.Remedy}");
         foreach (string printed in finding.Commands())
         {
-            string command = printed.Replace("LOCATION", Names.Backups, StringComparison.Ordinal)
-                + (printed.StartsWith("backup ", StringComparison.Ordinal) ? secrets.KeyOption : "");
+            string command = WithBackups(printed);
             command = Address().IsMatch(command) ? Address().Replace(command, await provide!()) : command;
             await RunAsync(site, $"{command} --json", finding);
         }
 
         await site.UpdateEndpointsAsync();
     }
+
+    private string WithBackups(string command) => command.Replace("LOCATION", Names.Backups, StringComparison.Ordinal)
+        + (command.StartsWith("backup ", StringComparison.Ordinal) ? secrets.KeyOption : "");
 
     private async Task RunAsync(Site site, string command, Finding finding)
     {
@@ -128,15 +153,8 @@ internal sealed partial class Doctor(Shell shell, Secrets secrets, Losses losses
             return new([], [], $"Exit code {result.ExitCode}: {result.Error.Trim()}");
         }
 
-        // The standby has one node on purpose, and copies only some stores.
-        bool isStandby = site.Name == Deployment.StandbyName;
         return new(
-            [
-                .. json.GetProperty("findings").EnumerateArray().Select(Finding.Of)
-                    .Where(finding => !isStandby || finding.Kind != "no-fault-tolerance")
-                    .Where(finding => finding.Kind != "unprotected-group"
-                        || finding.Groups.Select(Names.StoreOf).Intersect(Names.Linked).Any()),
-            ],
+            [.. json.GetProperty("findings").EnumerateArray().Select(Finding.Of).Where(f => !IsIntended(site, f))],
             [.. json.GetProperty("skipped").EnumerateArray().Where(each => !each.GetProperty("expected").GetBoolean())],
             "");
     }

@@ -29,6 +29,19 @@ internal static class Eventually
     public static Task HoldsAsync(string check, Func<string?> objection) =>
         HoldsAsync(check, () => Task.FromResult(objection()));
 
+    /// <summary>Repeats a read until it gives a value instead of a problem.</summary>
+    public static async Task<T> GetAsync<T>(string check, Func<Task<(T? Value, string Problem)>> read)
+        where T : class
+    {
+        T? value = null;
+        await HoldsAsync(check, async () =>
+        {
+            (value, string problem) = await read();
+            return value is null ? problem : null;
+        });
+        return value!;
+    }
+
     private static async Task<string?> AskAsync(Func<Task<string?>> objection)
     {
         try

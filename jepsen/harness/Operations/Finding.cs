@@ -7,7 +7,7 @@ namespace Harness.Operations;
 internal sealed partial record Finding(string Kind, int[] Nodes, string[] Groups, string Evidence, string Remedy)
 {
     private static readonly string[] ReadOnly =
-        ["status", "doctor", "link status", "node list", "backup list", "rebalance --status"];
+        ["status", "doctor", "link status", "standby status", "node list", "backup list", "rebalance --status"];
 
     public static Finding Of(JsonElement json) => json.Deserialize<Finding>(JsonSerializerOptions.Web)!;
 
@@ -25,6 +25,10 @@ internal sealed partial record Finding(string Kind, int[] Nodes, string[] Groups
 
         string Fill(string store) => string.Join(' ', words.Select(word => Shell.Quote(word == "NAME" ? store : word)));
     }
+
+    /// <summary>Gets the remedy's command that starts with some words; null if it has none.</summary>
+    public string? Choice(string words) => Quoted().Matches(Remedy).Select(match => match.Groups[1].Value)
+        .FirstOrDefault(each => each.StartsWith(words, StringComparison.Ordinal));
 
     public override string ToString() =>
         $"{Kind} (nodes [{string.Join(',', Nodes)}], groups [{string.Join(',', Groups)}]): {Evidence} {Remedy}";

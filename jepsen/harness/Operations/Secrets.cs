@@ -16,6 +16,9 @@ internal sealed class Secrets(Shell shell, IReadOnlyList<Guid> clusters, bool ha
 
     public bool IsEncrypted { get; private set; }
 
+    /// <summary>Gets whether the nodes of one cluster may operate the others, as a pair's must.</summary>
+    public bool NodesAreAdmins { get; init; }
+
     public string Scheme => hasTls ? "https" : "http";
 
     /// <summary>Gets the option for commands that read or write backups, with a leading space.</summary>
@@ -32,6 +35,7 @@ internal sealed class Secrets(Shell shell, IReadOnlyList<Guid> clusters, bool ha
         await TrustAsync(_authority);
         await InstallAsync();
         await CreateKeyAsync();
+        string admins = NodesAreAdmins ? "operators, nodes" : "operators";
         await shell.RunAsync($$"""
             install_file policy.yaml <<'END'
             version: 1
@@ -40,7 +44,7 @@ internal sealed class Secrets(Shell shell, IReadOnlyList<Guid> clusters, bool ha
               nodes: [{{Certificates("node/*")}}]
               application: [{certificate: client}, {subject: monitor}]
             rules:
-              - {principals: [operators], stores: ["*"], allow: [read, write, admin]}
+              - {principals: [{{admins}}], stores: ["*"], allow: [read, write, admin]}
               - {principals: [nodes, application], stores: ["*"], allow: [read, write]}
             END
             """);

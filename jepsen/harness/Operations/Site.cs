@@ -13,22 +13,23 @@ namespace Harness.Operations;
 /// <param name="secrets">Its certificates, policy and key.</param>
 internal sealed class Site(string name, Guid id, Shell shell, Secrets secrets)
 {
-    private readonly List<Machine> _machines = [];
     private readonly Dictionary<string, string> _variables = [];
+    private volatile Machine[] _machines = [];
     private int _made;
 
     public string Name { get; } = name;
 
     public Guid Id { get; } = id;
 
-    /// <summary>Gets the machines that belong to the cluster, or are about to.</summary>
+    /// <summary>Gets the machines that belong to the cluster, or are about to. Any thread may read them.
+    /// </summary>
     public IReadOnlyList<Machine> Machines => _machines;
 
     /// <summary>Gets whether each machine has a file system of its own, which can fill up.</summary>
     public bool HasDisks { get; init; }
 
-    /// <summary>Gets the options of all nodes, other than those of the release.</summary>
-    public string Options { get; init; } = "";
+    /// <summary>Gets or sets the options of all nodes, other than those of the release.</summary>
+    public string Options { get; set; } = "";
 
     /// <summary>Gets or sets what a node runs from its next start.</summary>
     public Release Release { get; set; } = new();
@@ -42,7 +43,19 @@ internal sealed class Site(string name, Guid id, Shell shell, Secrets secrets)
     {
         foreach (string region in regions)
         {
-            (await AddMachineAsync(region)).Id = _machines.Count;
+            await AddMachineAsync(region);
+        }
+
+        await BootstrapAsync();
+        await AwaitReadyAsync(_machines);
+    }
+
+    /// <summary>Starts a new cluster on the machines, which must be empty.</summary>
+    public async Task BootstrapAsync()
+    {
+        foreach ((int index, Machine machine) in _machines.Index())
+        {
+            machine.Id = index + 1;
         }
 
         string members = string.Join(',', _machines.Select(each => $"{each.Id}={UriOf(each)},region={each.Region}"));
@@ -55,7 +68,6 @@ internal sealed class Site(string name, Guid id, Shell shell, Secrets secrets)
 
         await UpdateEndpointsAsync();
         await ToolAsync("bootstrap");
-        await AwaitReadyAsync(_machines);
     }
 
     /// <summary>Sets up a machine, without starting its node.</summary>
@@ -63,7 +75,7 @@ internal sealed class Site(string name, Guid id, Shell shell, Secrets secrets)
     {
         Machine machine = new($"node-{Name}-{++_made}", region) { Port = port ?? FreePorts.TakeRange(1) };
         await shell.RunAsync($"{(HasDisks ? "disk" : "mkdir")} {machine.Name}");
-        _machines.Add(machine);
+        _machines = [.. _machines, machine];
         return machine;
     }
 
@@ -107,7 +119,7 @@ internal sealed class Site(string name, Guid id, Shell shell, Secrets secrets)
     /// <summary>Gives up machines whose nodes no longer run.</summary>
     public async Task ForgetAsync(IReadOnlyCollection<Machine> machines)
     {
-        _machines.RemoveAll(machines.Contains);
+        _machines = [.. _machines.Except(machines)];
         await UpdateEndpointsAsync();
     }
 
@@ -139,7 +151,7 @@ internal sealed class Site(string name, Guid id, Shell shell, Secrets secrets)
     public ReplicationClientOptions ClientOptions(string holder)
     {
         ReplicationClientOptions options = new() { CertificateFiles = secrets.FilesOf(Id, holder) };
-        _machines.ForEach(machine => options.Endpoints.Add(new(UriOf(machine))));
+        Array.ForEach(_machines, machine => options.Endpoints.Add(new(UriOf(machine))));
         return options;
     }
 

@@ -3,7 +3,7 @@ mounts=()
 
 replication() { timeout 180 "${current[@]}" "$@"; }
 
-# start MACHINE current|previous OPTION...: returns when the node serves, or waits to be added.
+# start MACHINE PROGRAM OPTION...: returns when the node serves, or waits to be added.
 start() {
     local machine=$1 seen
     local -n program=$2
@@ -12,6 +12,7 @@ start() {
     seen=$(wc -l < "$machine.log")
     "${program[@]}" run --data-directory "$machine/data" "$@" >> "$machine.log" 2>&1 < /dev/null &
     pid[$machine]=$!
+    echo $! > "$machine.pid"
     for _ in {1..900}; do
         tail -n "+$((seen + 1))" "$machine.log" | grep -qE '^\{"event":"(ready|waiting)"' && return
         running "$machine" || return
@@ -93,6 +94,34 @@ interrupt() {
     kill -KILL "$tool" 2> /dev/null
     echo "No node wrote $file." >&2
     return 1
+}
+
+# cut_short SECONDS replication ARGUMENT...: kills the tool after that time, and then has the exit code 137.
+cut_short() { timeout --foreground -s KILL "$1" "${current[@]}" "${@:3}"; }
+
+# image MACHINE...: copies their data as of one moment, as a snapshot of their disks does.
+image() {
+    local machine ids=() code=0
+    for machine; do ids+=("${pid[$machine]}"); done
+    kill -STOP "${ids[@]}" || return
+
+    # A thread that is in a system call stops only afterwards.
+    for machine; do
+        while grep -qE '^State:\s+[RSD]' "/proc/${pid[$machine]}/task/"*/status; do sleep 0.01; done
+    done
+    for machine; do
+        rm -rf "$machine.image" && cp -a --sparse=always "$machine/data" "$machine.image" || code=1
+    done
+    kill -CONT "${ids[@]}"
+    return "$code"
+}
+
+# revert MACHINE...: puts their images back.
+revert() {
+    local machine
+    for machine; do
+        rm -r "$machine/data" && mv "$machine.image" "$machine/data" || return
+    done
 }
 
 reload() { kill -HUP "${pid[@]}"; }

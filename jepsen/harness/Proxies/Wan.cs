@@ -51,6 +51,15 @@ internal sealed class Wan(IReadOnlyList<string> regions) : IAsyncDisposable
 
     public void Isolate(string region) => Cut((from, to) => from == region || to == region);
 
+    /// <summary>Delays everything to and from a region, until it is set to zero.</summary>
+    public void Slow(string region, TimeSpan delay)
+    {
+        foreach (var link in _links.Where(link => link.Key.From == region || link.Key.To == region))
+        {
+            link.Value.Delay = delay;
+        }
+    }
+
     /// <summary>Resets all connections, which drops the bytes that a cut has held.</summary>
     public void Reset() => _proxies.ForEach(proxy => proxy.Break());
 

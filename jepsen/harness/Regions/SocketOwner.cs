@@ -10,7 +10,12 @@ internal static class SocketOwner
     private static readonly string[] Tables = ["/proc/net/tcp", "/proc/net/tcp6"];
 
     /// <summary>Gets the caller's region; null if the caller has exited or closed the connection.</summary>
-    public static Region? Find(Socket accepted, IEnumerable<Region> regions)
+    public static Region? Find(Socket accepted, IEnumerable<Region> regions) => Find(
+        accepted, regions, each => each.Driver.Nodes.Where(each.Driver.IsRunning).Select(each.Driver.ProcessIdOf));
+
+    /// <summary>Gets the owner of the calling process; null if that has exited or closed the connection.</summary>
+    public static T? Find<T>(Socket accepted, IEnumerable<T> owners, Func<T, IEnumerable<int>> processesOf)
+        where T : class
     {
         try
         {
@@ -24,8 +29,8 @@ internal static class SocketOwner
                         && row[2].EndsWith(to, StringComparison.Ordinal))
                     .Select(row => $"socket:[{row[9]}]"),
             ];
-            return regions.FirstOrDefault(region => region.Driver.Nodes.Where(region.Driver.IsRunning)
-                .SelectMany(node => Directory.GetFileSystemEntries($"/proc/{region.Driver.ProcessIdOf(node)}/fd"))
+            return owners.FirstOrDefault(owner => processesOf(owner)
+                .SelectMany(process => Directory.GetFileSystemEntries($"/proc/{process}/fd"))
                 .Any(descriptor => sockets.Contains(new FileInfo(descriptor).LinkTarget)));
         }
         catch (Exception error) when (

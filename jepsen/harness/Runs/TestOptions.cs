@@ -3,8 +3,6 @@ using System.CommandLine.Parsing;
 using System.Globalization;
 using Harness.Drivers;
 using Harness.Nemeses;
-using Harness.Operations;
-using Harness.Operations.Steps;
 using Harness.Workloads;
 using Replication.Tooling;
 
@@ -62,7 +60,7 @@ internal sealed record TestOptions
 
     /// <summary>Gets the command that makes this run again.</summary>
     public string Command => "dotnet run -c Release --project jepsen/harness -- test "
-        + (Workload == OperationsRun.Workload
+        + (SequenceWorkload.Find(Workload) is not null
             ? $"--workload {Workload} --nemesis {NemesisText} --seed {Seed}" : LoadArguments)
         + $"{(Program is null ? "" : " --program ")}{Program}";
 
@@ -92,9 +90,9 @@ internal sealed record TestOptions
         Symbols.Number("--witnesses", "The last nodes vote without data; fewer than half of the votes.", 0, 4, 0),
         Symbols.Number("--learners", "The last nodes before the witnesses have no vote.", 0, 8, 0),
         Symbols.Choice("--workload", "What clients do.",
-            [.. WorkloadTable.Names, .. DeploymentTable.Workloads, OperationsRun.Workload], Defaults.Workload),
-        Symbols.Number("--steps", "Steps that the operations workload draws, unless --nemesis lists them in order: "
-            + $"{string.Join(", ", StepTable.Names)}.", 1, 100, 10),
+            [.. WorkloadTable.Names, .. DeploymentTable.Workloads, .. SequenceWorkload.Names], Defaults.Workload),
+        Symbols.Number("--steps", "Steps that a sequence draws, unless --nemesis lists them in order. "
+            + SequenceWorkload.StepsHelp, 1, 100, 10),
         Symbols.Flag("--arbiter", "Gives the link of the geo workload an arbiter in a third region."),
         Symbols.Choice("--level", "Read level; not for counter, lease or watch. consistent-prefix must fail the check.",
             ReadLevels.Names, Defaults.Level),
@@ -132,14 +130,15 @@ internal sealed record TestOptions
     public static TestOptions From(ParseResult line)
     {
         string workload = line.GetRequiredValue<string>("--workload");
-        if (workload == OperationsRun.Workload)
+        if (SequenceWorkload.Find(workload) is { } sequence)
         {
-            return OfOperations(line);
+            return OfSequence(line, sequence);
         }
 
         if (!IsOmitted("--steps"))
         {
-            throw new FormatException($"--steps needs --workload {OperationsRun.Workload}, not {workload}.");
+            throw new FormatException(
+                $"--steps needs --workload {string.Join(" or ", SequenceWorkload.Names)}, not {workload}.");
         }
 
         IReadOnlyList<string>? own = DeploymentTable.NemesesOf(workload);
@@ -171,7 +170,7 @@ internal sealed record TestOptions
         bool IsOmitted(string name) => line.GetResult(name) is not { Tokens.Count: > 0 };
     }
 
-    private static TestOptions OfOperations(ParseResult line)
+    private static TestOptions OfSequence(ParseResult line, SequenceWorkload workload)
     {
         string[] given = [.. line.CommandResult.Children.OfType<OptionResult>()
             .Where(option => !option.Implicit).Select(option => option.Option.Name)];
@@ -179,16 +178,16 @@ internal sealed record TestOptions
         string[] known = ["--workload", isListed ? "--nemesis" : "--steps", "--seed", "--program", "--output"];
         ulong seed = (ulong?)line.GetValue<int?>("--seed") ?? Defaults.Seed;
         IReadOnlyList<string> steps = isListed
-            ? ParseNemeses(line.GetRequiredValue<string>("--nemesis"), StepTable.Names)
-            : StepTable.Draw(seed, line.GetValue<int>("--steps"), Environment.IsPrivilegedProcess);
+            ? ParseNemeses(line.GetRequiredValue<string>("--nemesis"), workload.Steps)
+            : workload.Draw(seed, line.GetValue<int>("--steps"), Environment.IsPrivilegedProcess);
         string? problem = given.Except(known).FirstOrDefault() is { } other
             ? $"takes only {string.Join(", ", known[1..])}. Omit {other}"
-            : StepTable.ProblemOf(steps, seed);
+            : workload.ProblemOf(steps, seed);
         return problem is not null
-            ? throw new FormatException($"The workload {OperationsRun.Workload} {problem}.")
+            ? throw new FormatException($"The workload {workload.Name} {problem}.")
             : new()
             {
-                Workload = OperationsRun.Workload,
+                Workload = workload.Name,
                 Nemeses = steps,
                 Seed = seed,
                 Program = line.GetValue<string>("--program") is { } program ? Path.GetFullPath(program) : null,

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using Harness.Drivers;
 using Harness.Histories;
 using Harness.Nemeses;
-using Harness.Operations;
 using Harness.Snapshots;
 using Harness.Workloads;
 using KvProcesses.Workloads;
@@ -26,9 +25,9 @@ internal sealed class TestRun(TestOptions options, string directory, Action<stri
     public async Task<TestResult> RunAsync(CancellationToken interrupted = default)
     {
         say(options.Command);
-        if (options.Workload == OperationsRun.Workload)
+        if (SequenceWorkload.Find(options.Workload) is { } sequence)
         {
-            return await new OperationsRun(options, directory, say).RunAsync(interrupted).ConfigureAwait(false);
+            return await sequence.Create(options, directory, say).RunAsync(interrupted).ConfigureAwait(false);
         }
 
         using Recorder recorder = new(Path.Combine(directory, "history.jsonl"));

@@ -114,7 +114,8 @@ internal static class StandbyRules
         "This standby has stopped copying, because the primary lacks some of its writes, or cannot prove that it has "
             + "them. It may have the only copy.",
         "Choose which history to keep. To follow the primary, run 'replication standby failback', which moves those "
-            + "writes into reports. To keep them, run 'replication standby update --exclude NAME', or fail over.")
+            + "writes into reports. To keep them, run 'replication standby failover --force', which makes this "
+            + "cluster the primary, or stop copying these groups with 'replication standby update --exclude NAME'.")
     { Groups = groups };
 
     private static Finding? Unprotected(Copy[] copies) => copies is [] ? null : new(

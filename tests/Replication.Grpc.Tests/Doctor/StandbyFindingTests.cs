@@ -82,7 +82,9 @@ public sealed class StandbyFindingTests : TwoSiteTest
         await East.Client.CreateStoreAsync("extra");
         await East.Client.KeyValueStore("extra").PutAsync("k", "new");
 
-        Assert.Equal(["extra"], (await ExpectAsync(West, StoppedStandby)).Only(StoppedStandby).Groups);
+        Finding stopped = (await ExpectAsync(West, StoppedStandby)).Only(StoppedStandby);
+        Assert.Equal(["extra"], stopped.Groups);
+        Assert.Contains("'replication standby failover --force'", stopped.Remedy, StringComparison.Ordinal);
         await West.Client.Standby.FailbackAsync();
         await ExpectAsync(West);
     }

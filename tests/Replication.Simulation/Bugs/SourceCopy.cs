@@ -107,10 +107,13 @@ internal sealed partial class SourceCopy : IDisposable
     private void CopyTool()
     {
         string target = ToolDirectory;
-        Directory.CreateDirectory(target);
-        foreach (string path in Directory.EnumerateFiles(_soundTool))
+
+        // Native libraries lie in subfolders.
+        foreach (string path in Directory.EnumerateFiles(_soundTool, "*", SearchOption.AllDirectories))
         {
-            File.Copy(path, Path.Combine(target, Path.GetFileName(path)), overwrite: true);
+            string copy = Path.Combine(target, Path.GetRelativePath(_soundTool, path));
+            Directory.CreateDirectory(Path.GetDirectoryName(copy)!);
+            File.Copy(path, copy, overwrite: true);
         }
     }
 

@@ -47,7 +47,7 @@ internal sealed class Writer(string group, CallRecorder recorder, Incidents inci
             : $"'{group}' acknowledges no write. {incidents.Latest($"the writer of '{group}'")}");
     }
 
-    private static HistoryEventType TypeOf(WriteOutcome outcome) => outcome switch
+    public static HistoryEventType TypeOf(WriteOutcome outcome) => outcome switch
     {
         WriteOutcome.Committed => HistoryEventType.Ok,
         WriteOutcome.Indeterminate => HistoryEventType.Info,

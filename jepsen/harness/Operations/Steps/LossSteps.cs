@@ -6,7 +6,7 @@ namespace Harness.Operations.Steps;
 /// <summary>Steps that lose machines. The operator repairs the cluster only with the doctor's commands.</summary>
 internal static class LossSteps
 {
-    private static readonly string[] OfLostNodes =
+    public static readonly string[] OfLostNodes =
     [
         "unfinished-recovery", "unreachable-node", "no-leader", "no-catalog-quorum", "no-fault-tolerance",
         "under-replicated", .. GrowthSteps.Unbalanced,

@@ -47,12 +47,15 @@ internal static class StepTable
     public static bool NeedsLink(string step) => step is "pause-link" or "switchover" or "failover";
 
     /// <summary>Draws a sequence. One in three starts on the previous release.</summary>
-    public static IReadOnlyList<string> Draw(ulong seed, int count, bool isRoot)
+    public static IReadOnlyList<string> Draw(ulong seed, int count, bool isRoot) => Draw(Names, seed, count, isRoot);
+
+    /// <summary>Draws a sequence from any steps.</summary>
+    public static IReadOnlyList<string> Draw(IEnumerable<string> steps, ulong seed, int count, bool isRoot)
     {
         SplitMix64 random = new(SplitMix64.Mix(seed));
         string[] possible =
         [
-            .. Names.Where(step => step switch
+            .. steps.Where(step => step switch
             {
                 Upgrade => false,
                 FillDisk => isRoot,
