@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Replication.Errors;
+using Replication.Grpc;
 using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests.Standby;
@@ -81,6 +82,26 @@ public sealed class DeploymentTests : Regions
         Assert.False(await IsAsync(east, "primary"));
         Assert.Equal("1", await Store(east).GetStringAsync("a", ReadConsistency.Eventual));
         Assert.Equal(["east seeds"], Seen);
+    }
+
+    [Fact]
+    public async Task A_cluster_behind_other_addresses_recognizes_its_id()
+    {
+        Options = node =>
+        {
+            var standby = node.Host.Standby;
+            standby.Clusters.Clear();
+            standby.Primary = $"{NodeSettingKeys.ClusterIdOf(East)}";
+            foreach (string region in new[] { East, West })
+            {
+                standby.Clusters[$"{NodeSettingKeys.ClusterIdOf(region)}"] =
+                    $"http://localhost:{AddressOf(region).Port}";
+            }
+        };
+
+        (WebApplication east, _) = await StartBothAsync();
+
+        await UntilAsync(() => IsAsync(east, "primary"));
     }
 
     [Theory]

@@ -8,7 +8,7 @@ namespace Replication.Hosting;
 public sealed class StandbyOptions
 {
     /// <summary>Gets the two clusters by name, each with its addresses, separated by commas. A node's own cluster has
-    /// its cluster's name, or lists its address.</summary>
+    /// its cluster's name or id, or lists its address.</summary>
     public IDictionary<string, string> Clusters { get; } = new Dictionary<string, string>(StringComparer.Ordinal);
 
     /// <summary>Gets or sets the name of the cluster that is the primary at first.</summary>

@@ -62,14 +62,16 @@ internal sealed class HostStandby
         }
 
         Uri[] members = [.. definition.Directory.Members.Select(member => member.Address)];
-        string? own = options.Clusters.Keys.FirstOrDefault(name => name == definition.Options.ClusterName)
+        string? own = options.Clusters.Keys.FirstOrDefault(name => name == definition.Options.ClusterName
+                || (Guid.TryParse(name, out Guid id) && id == definition.Options.ClusterId))
             ?? options.Clusters.Keys.FirstOrDefault(name => options.AddressOf(name).Endpoints.Intersect(members).Any());
         if (own is null)
         {
             return _node.Record is { Pair: not 0 } || definition.Directory.Founders.Count == 0 ? null
                 : throw new ArgumentException(
                     $"Standby:Clusters names {string.Join(" and ", options.Clusters.Keys)}, but neither is this "
-                    + $"cluster's name or lists one of its addresses ({string.Join(", ", members.AsEnumerable())}).",
+                    + "cluster's name or id, or lists one of its addresses "
+                    + $"({string.Join(", ", members.AsEnumerable())}).",
                     nameof(definition));
         }
 
