@@ -182,6 +182,22 @@ public sealed class RoleTests : RegionsTest
     }
 
     [Fact]
+    public async Task A_GeoAcked_write_is_refused_like_any_other_until_the_standby_has_joined()
+    {
+        East.Define = Configure;
+        await East.StartAsync();
+        CommitOptions geoAcked = new() { Durability = WriteDurability.GeoAcked() };
+        byte[] key = [1];
+        await Assert.ThrowsAsync<NotPrimaryException>(async () => await East.Store().PutAsync(key, key, geoAcked));
+
+        await PassesAsync(() => East.Standby.ConfirmFirstStartAsync());
+        await East.Store().PutAsync("k", "1");
+        KeyValueWriteResult result = await East.Store().PutAsync(key, key, geoAcked);
+
+        Assert.Equal((WriteOutcome.Rejected, RejectReason.CopyRuleUnmet), (result.Outcome, result.Reason));
+    }
+
+    [Fact]
     public async Task A_successor_fences_its_predecessor_after_the_pair_was_deleted()
     {
         await PairAsync();

@@ -180,31 +180,39 @@ internal sealed class LinkedGroup
             + (problem ?? "the link is paused or behind."), RejectReason.NoQuorum, NodeId.None);
     }
 
-    /// <summary>Finds the link that a GeoAcked write names; null if there is none and the write falls back.</summary>
-    /// <exception cref="ArgumentException">There is none. Any name but the standby's may be a mistake.</exception>
+    /// <summary>Finds the link that a GeoAcked write names; null if it is the standby's, and may yet be created.
+    /// </summary>
+    /// <exception cref="ArgumentException">There is none, so the name may be a mistake.</exception>
     public async ValueTask<Link?> FindAsync(string name, bool hasFallback, CancellationToken cancellationToken)
     {
         Link? link = Find(_replica.State, name)
             ?? Find(await _replica.CatchUpAsync(cancellationToken).ConfigureAwait(false), name);
-        if (link is null && name == Link.ManagedName && !hasFallback
-            && _replica.Environment.Cluster.Role is { Role: GeoRole.Primary, Peer: not null } cluster
-            && !cluster.Excluded.Contains(PartitionName.StoreOf(_replica.Group.Name)))
+        if (link is not null || (hasFallback && name == Link.ManagedName))
+        {
+            return link;
+        }
+
+        if (name != Link.ManagedName || _replica.Environment.Cluster.Role is not { } cluster
+            || cluster.Excluded.Contains(PartitionName.StoreOf(_replica.Group.Name)))
+        {
+            throw new ArgumentException($"'{_replica.Group.Name}' has no link '{name}' to acknowledge the write.");
+        }
+
+        if (cluster is { Role: GeoRole.Primary, Peer: not null })
         {
             // A new store gets its link in a moment.
             await _replica.WaitAsync(
                 () => _replica.State.ManagedLink is not null, _replica.Environment.WriteTimeout, cancellationToken)
                 .ConfigureAwait(false);
-            link = _replica.State.ManagedLink;
         }
 
-        return link is not null || (hasFallback && name == Link.ManagedName)
-            ? link
-            : throw new ArgumentException($"'{_replica.Group.Name}' has no link '{name}' to acknowledge the write.");
+        return _replica.State.ManagedLink
+            ?? (_replica.Guard.IsActive(_replica.State, _replica.Group.Now) ? null : throw Refusal());
     }
 
     /// <summary>Tells whether a write must not be proposed, because it could not reach its durability.</summary>
     public ValueTask<bool> RejectsAsync(Link? link, bool hasFallback) =>
-        link is null || hasFallback ? new(false) : WaitsOf(link).Full.RefusesToCopyAsync(link);
+        link is null || hasFallback ? new(!hasFallback) : WaitsOf(link).Full.RefusesToCopyAsync(link);
 
     /// <summary>Waits for the other cluster's copy of a committed write. Never throws.</summary>
     /// <returns>True if it has one, false if the write falls back, and null if its outcome is unknown.</returns>
