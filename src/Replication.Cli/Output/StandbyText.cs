@@ -33,7 +33,7 @@ internal static class StandbyText
         .. GroupNames.ByReason(
             from copy in status.Groups
             where LacksCopy(copy) || (copy.State == CopyState.Copied && copy.Problem is not null)
-            select (LabelOf(copy.State), copy.Name, copy.Problem ?? "")),
+            select (LabelOf(copy, status.Role), copy.Name, copy.Problem ?? "")),
         .. status.UnprotectedOutboxes.GroupBy(
             outbox => PartitionName.StoreOf(outbox.Log), outbox => outbox.Store,
             (log, stores) => $"Unprotected outbox: a failover can separate the writes of {GroupNames.Join(stores)} "
@@ -113,10 +113,11 @@ internal static class StandbyText
     private static string Counts(IEnumerable<GroupCopy> groups) => string.Join(
         ", ", groups.CountBy(group => group.State).OrderBy(n => n.Key).Select(n => $"{n.Value} {NameOf(n.Key)}"));
 
-    private static string LabelOf(CopyState state) => state switch
+    private static string LabelOf(GroupCopy copy, GeoRole? role) => copy.State switch
     {
         CopyState.Copied => "Held up",
         CopyState.Copying => "No complete copy yet",
+        CopyState.Unprotected when role == GeoRole.Standby && copy.Revision > 0 => "Has data, but is not being copied",
         CopyState.Unprotected => "No copy",
         _ => "No known copy",
     };

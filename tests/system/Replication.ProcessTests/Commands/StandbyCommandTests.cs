@@ -35,12 +35,14 @@ public sealed class StandbyCommandTests : ToolTestBase
             .. PartitionName.GroupsOf("events", 3).Append("audit")
                 .Select(name => new GroupCopy(name, GroupKind.ReplicatedLog, CopyState.Copying)),
             new("cache", GroupKind.KeyValueStore, CopyState.Excluded),
+            new("stock", GroupKind.KeyValueStore, CopyState.Unprotected) { Revision = 9, Problem = "It has stopped." },
         ];
 
         Assert.Equal(
             [
                 "No copy: orders (partitions 0-2, 7, 198-199 of 200). 'orders' is denied.",
                 "No complete copy yet: events, audit.",
+                "Has data, but is not being copied: stock. It has stopped.",
             ],
             StandbyText.Findings(new(Guid.Empty, GeoRole.Standby, 1, groups)));
     }
