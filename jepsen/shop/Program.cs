@@ -4,7 +4,8 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
 using ShopService;
 
-WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
+// Reloading would watch the working directory, which has the data of every node.
+WebApplicationBuilder builder = WebApplication.CreateSlimBuilder(["--hostBuilder:reloadConfigOnChange=false"]);
 var settings = ShopSettings.Parse(args);
 builder.Configuration.AddInMemoryCollection(settings.Node);
 builder.WebHost.UseUrls($"http://{settings.Http}");

@@ -93,7 +93,7 @@ internal sealed class DisastersRun(TestOptions options, string directory, Action
             ArbiterRoute = network.Connect(east, west, arbiter, secrets.Scheme),
             Doctor = new(shell, secrets, new())
             {
-                IsIntended = (site, finding) => finding.Kind == "no-fault-tolerance"
+                IsIntended = (site, finding) => finding.Kind is "no-fault-tolerance" or "under-replicated"
                     && (site == arbiter || (site == west.Site && west.Ports.Count == 1)),
             },
             Customers = new([east, west], new(recorder), Random.Next()),

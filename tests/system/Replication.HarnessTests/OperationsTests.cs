@@ -23,6 +23,19 @@ public sealed class OperationsTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public async Task A_service_loses_its_region_fails_back_and_gets_a_report_of_its_lost_orders()
+    {
+        TestOptions options =
+            TestOptions.Parse(["--workload", "disasters", "--nemesis", "lose-primary", "--seed", "1"]);
+
+        TestResult result =
+            await ShortRun.AssertVerdictAsync(new(options, "valid", InCi: true), options.Command, output);
+
+        Assert.Matches(
+            @" [1-9]\d* were lost and reported", result.Verdicts.Single(each => each.Check == "orders").Verdict.Reason);
+    }
+
+    [Fact]
     [Trait("Size", "Full")]
     public async Task Every_client_of_the_soak_test_works_and_every_series_is_measured()
     {
