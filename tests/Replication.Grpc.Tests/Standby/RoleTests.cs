@@ -186,13 +186,14 @@ public sealed class RoleTests : RegionsTest
     {
         East.Define = Configure;
         await East.StartAsync();
-        CommitOptions geoAcked = new() { Durability = WriteDurability.GeoAcked() };
-        byte[] key = [1];
-        await Assert.ThrowsAsync<NotPrimaryException>(async () => await East.Store().PutAsync(key, key, geoAcked));
+        async Task<KeyValueWriteResult> PutAsync() => await East.Store().CommitBatchAsync(
+            new KeyValueBatch().Put("k"u8.ToArray(), "2"u8.ToArray()),
+            new() { Durability = WriteDurability.GeoAcked() });
+        await Assert.ThrowsAsync<NotPrimaryException>(PutAsync);
 
         await PassesAsync(() => East.Standby.ConfirmFirstStartAsync());
         await East.Store().PutAsync("k", "1");
-        KeyValueWriteResult result = await East.Store().PutAsync(key, key, geoAcked);
+        KeyValueWriteResult result = await PutAsync();
 
         Assert.Equal((WriteOutcome.Rejected, RejectReason.CopyRuleUnmet), (result.Outcome, result.Reason));
     }
