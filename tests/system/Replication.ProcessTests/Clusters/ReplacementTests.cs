@@ -58,11 +58,10 @@ public sealed class ReplacementTests : IDisposable
 
         await using NodeProcess wiped = await NewNode.StartAsync(cluster, lost, _directory.Path);
         string address = wiped.Address.GetLeftPart(UriPartial.Authority);
-        ProgramResult result = await NewNode.MembersAsync(
-            cluster, "--add", $"{lost}={address}", "--change-timeout", "5s");
+        ProgramResult result = await NewNode.MembersAsync(cluster, "--add", $"{lost}={address}");
 
         Assert.Equal(9, result.ExitCode);
-        Assert.Contains("run the same command again", result.Error, StringComparison.Ordinal);
+        Assert.Contains($"The handshake with node {lost}", result.Error, StringComparison.Ordinal);
         await wiped.Log.WaitForAsync("but was known with directory");
         using NodeApi api = new(lost, wiped.Address, ClusterClient.Group);
         Assert.Equal(0, (await api.TryViewAsync())!.AppliedIndex);
