@@ -8,6 +8,7 @@ using Replication.Grpc;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Partitioning;
+using Replication.Primitives;
 
 namespace Harness.Soak;
 
@@ -46,9 +47,10 @@ internal sealed class Visitors(Site site, IReadOnlyList<Uri> etcdPorts)
                 await visit(client, leave.Token);
             }
             catch (Exception error) when (leave.IsCancellationRequested
-                && error is OperationCanceledException or RpcException { StatusCode: StatusCode.Cancelled })
+                && error is OperationCanceledException or RpcException { StatusCode: StatusCode.Cancelled }
+                    or WriteFailedException { Outcome: WriteOutcome.Indeterminate })
             {
-                // The visit is over.
+                // The visit is over. A write that is cancelled after it was sent has an unknown outcome.
             }
         }
     }
