@@ -59,11 +59,17 @@ public sealed class OverloadTests(ITestOutputHelper output) : IDisposable
         }
     }
 
+    // The logs grow to megabytes, so reading them before each of thousands of calls would starve the client.
     private static Task<string?> UntilAsync(NodeCluster nodes, Func<Task<string?>> findProblem) => ForAsync(
-        () =>
+        async () =>
         {
-            AssertAlive(nodes);
-            return findProblem();
+            string? problem = await findProblem();
+            if (problem is not null)
+            {
+                AssertAlive(nodes);
+            }
+
+            return problem;
         },
         problem => problem is null);
 
