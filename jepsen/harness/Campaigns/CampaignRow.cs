@@ -64,7 +64,9 @@ internal sealed record CampaignRow
         Begin(directory, run, commit) with
         {
             Verdict = result.Verdict.Validity.ToString().ToLowerInvariant(),
-            Reason = result.Verdict.Validity == Validity.Valid ? "" : result.Verdict.Reason,
+            Reason = run.Expect == "invalid" && result.OtherFailure is { } other
+                ? $"The control does not count, because of the check '{other.Check}': {other.Verdict.Reason}"
+                : result.Verdict.Validity == Validity.Valid ? "" : result.Verdict.Reason,
             Ok = result.History.Operations.Count(operation => operation.Outcome == HistoryEventType.Ok),
             Unknown = result.History.Operations.Count(operation => operation.Outcome == HistoryEventType.Info),
             Faults = new SortedDictionary<string, int>(

@@ -55,6 +55,11 @@ internal static class CampaignVerb
             string name = string.Create(CultureInfo.InvariantCulture, $"{rows.Count + 1:d3}-{run.Options.Workload}");
             rows.Add(await RunOneAsync(run, directory, name, commit, interrupted).ConfigureAwait(false));
             Console.WriteLine($"{rows[^1].Verdict}, {rows[^1].Expect} expected: {rows[^1].Directory}");
+            if (!rows[^1].IsExpected && rows[^1].Reason.Length > 0)
+            {
+                Console.WriteLine(rows[^1].Reason.Split('\n')[0]);
+            }
+
             CampaignSummary.Write(rows, plan, directory, part);
         }
 

@@ -32,9 +32,12 @@ internal sealed record TestResult
 
     /// <summary>Gets whether what clients saw was wrong, and the cluster well otherwise: what a control must come
     /// to.</summary>
-    public bool IsFoundOut => Verdicts[0].Verdict.Validity == Validity.Invalid
-        && Verdicts.Skip(1).All(named => named.Verdict.Validity == Validity.Valid
-            || (named.Verdict.Validity == Validity.Unknown && !OfTheCluster.Contains(named.Check)));
+    public bool IsFoundOut => Verdicts[0].Verdict.Validity == Validity.Invalid && OtherFailure is null;
+
+    /// <summary>Gets the first failed check, other than the workload's, that a control must pass too.</summary>
+    public NamedVerdict? OtherFailure => Verdicts.Skip(1).FirstOrDefault(named =>
+        named.Verdict.Validity == Validity.Invalid
+        || (named.Verdict.Validity == Validity.Unknown && OfTheCluster.Contains(named.Check)));
 
     /// <summary>Gets how the process ends: 0 valid, 1 invalid, 2 unknown.</summary>
     public int ExitCode => Verdict.Validity switch

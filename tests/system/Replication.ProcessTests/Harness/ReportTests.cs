@@ -1,5 +1,6 @@
 using System.IO.Compression;
 using System.Text.Json;
+using Harness.Campaigns;
 using Harness.Nemeses;
 using Harness.Report;
 using Harness.Runs;
@@ -51,6 +52,21 @@ public sealed class ReportTests
         {
             Verdicts = [new NamedVerdict("set", Verdict.Valid("why")), new NamedVerdict(check, other)],
         }).IsFoundOut);
+    }
+
+    [Fact]
+    public void A_campaign_says_why_an_invalid_control_does_not_count()
+    {
+        TestResult found = Result();
+        PlannedRun control = new(found.Options, "invalid", InCi: false);
+        NamedVerdict recovery = new("recovery", Verdict.Invalid("No leader."));
+        TestResult spoiled = found with { Verdicts = [.. found.Verdicts, recovery] };
+
+        CampaignRow row = CampaignRow.Of("001-set", control, spoiled, "commit");
+
+        Assert.False(row.IsExpected);
+        Assert.Equal("The control does not count, because of the check 'recovery': No leader.", row.Reason);
+        Assert.Equal(found.Verdict.Reason, CampaignRow.Of("001-set", control, found, "commit").Reason);
     }
 
     private static JsonElement Texts(string page)
