@@ -10,6 +10,8 @@ namespace QuickStart;
 /// back.</summary>
 internal sealed class MainJob(QuickStartOptions options, Display display, string directory)
 {
+    // Under an emulator, a node needs 15 s or more of processor time to start, and shares the cores with the load.
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan LoadTimeout = TimeSpan.FromMinutes(30);
     private readonly WriteLedger _ledger = new(options.Records);
@@ -21,7 +23,7 @@ internal sealed class MainJob(QuickStartOptions options, Display display, string
     {
         display.Say($"Starting three nodes in {directory}");
         await using NodeCluster cluster = await NodeCluster.InitializeAsync(
-            new NodeClusterOptions { Directory = directory, Options = options.NodeOptions });
+            new() { Directory = directory, Options = options.NodeOptions, StartTimeout = StartTimeout });
         await cluster.StartAllAsync();
         using ClusterClient client = new(cluster);
         int leader = await client.WaitForLeaderAsync(LeaderTimeout);

@@ -132,6 +132,7 @@ public sealed class NodeCluster : ILinkableCluster
         Listen = Addresses[nodeId],
         Assembly = _options.Assembly,
         StartProcess = _options.StartProcess,
+        StartTimeout = _options.StartTimeout,
         Wrapper = _options.Wrapper,
         Options = [.. _options.Options, .. _options.OptionsOf(nodeId)],
     };

@@ -28,6 +28,9 @@ public sealed record NodeClusterOptions
     /// <summary>Gets what starts a node's process on this machine.</summary>
     public Func<ProcessStartInfo, Process> StartProcess { get; init; } = KvNodeProgram.Start;
 
+    /// <summary>Gets how long each node may take until it is ready.</summary>
+    public TimeSpan StartTimeout { get; init; } = NodeLaunch.DefaultStartTimeout;
+
     /// <summary>Gets the address at which the others reach a node, from the one at which it listens.</summary>
     public Func<Uri, Uri> Advertise { get; init; } = static address => address;
 

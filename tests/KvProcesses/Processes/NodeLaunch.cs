@@ -5,6 +5,8 @@ namespace KvProcesses.Processes;
 /// <summary>What a node process is started with.</summary>
 public sealed record NodeLaunch
 {
+    internal static readonly TimeSpan DefaultStartTimeout = TimeSpan.FromSeconds(60);
+
     /// <summary>Gets the node.</summary>
     public required int NodeId { get; init; }
 
@@ -37,7 +39,7 @@ public sealed record NodeLaunch
     public string Assembly { get; init; } = KvNodeProgram.Assembly;
 
     /// <summary>Gets how long the node may take until it is ready.</summary>
-    public TimeSpan StartTimeout { get; init; } = TimeSpan.FromSeconds(60);
+    public TimeSpan StartTimeout { get; init; } = DefaultStartTimeout;
 
     internal IEnumerable<string> RunArguments()
     {
