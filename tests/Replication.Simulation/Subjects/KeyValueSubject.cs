@@ -109,6 +109,13 @@ internal sealed class KeyValueSubject : SimulationSubject
         return [.. snapshot.Scan(default, default).Select(record => record.Key.ToArray())];
     }
 
+    /// <summary>Tells whether that store must read its disk to look a key up.</summary>
+    public static bool NeedsDisk(SimulatedNode node, byte[] key)
+    {
+        using IKeyValueSnapshot snapshot = ((Replica)node.Process!.Replicas[0].Subject).Engine.CaptureSnapshot();
+        return snapshot.NeedsDisk(key);
+    }
+
     private static ulong DigestOf(EngineSnapshot state, KeySpace space)
     {
         StateHash hash = default;

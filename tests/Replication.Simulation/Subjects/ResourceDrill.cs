@@ -18,6 +18,7 @@ internal sealed class ResourceDrill(SimulatedCluster cluster)
     private const long ReserveBytes = DrillSettings.ReserveBytes;
     private const long RoomyBytes = 1L << 40;
     private const int KeyIndexBytesMax = 128;
+    private const int MinCacheBytesForFilters = 8 << 10;
     private readonly byte[] _value = new byte[6_000];
 
     private SimulatedGroup Group => cluster.Groups[0];
@@ -48,13 +49,16 @@ internal sealed class ResourceDrill(SimulatedCluster cluster)
         AwaitReports();
         long quota = cluster.Config.IndexBytesMax;
         RejectReason reason = RejectReason.None;
+        bool mayPass = false;
         for (int key = 0; reason == RejectReason.None && IndexBytes < quota + KeyIndexBytesMax; key++)
         {
+            mayPass = LeaderLacksFilter(key);
             reason = Put(key);
         }
 
+        bool hasPassed = mayPass && reason == RejectReason.None;
         Expect(Rule, $"a new key at {IndexBytes} of {quota} bytes", reason,
-            IndexBytes < quota ? RejectReason.None : RejectReason.MemoryFull);
+            IndexBytes < quota || hasPassed ? RejectReason.None : RejectReason.MemoryFull);
         if (Group.Leader is { } leader && cluster.Config.IndexBytesMaxOf(leader.Number) > quota)
         {
             cluster.Probes.Reached(Probe.QuotaOfFollowerEnforced);
@@ -65,6 +69,11 @@ internal sealed class ResourceDrill(SimulatedCluster cluster)
         Expect(Rule, "a delete at the quota", Write(deletes), RejectReason.None);
         Expect(Rule, "a new key after deletes", Put(0), RejectReason.None);
     }
+
+    // A leader admits a key that it cannot look up in memory, and relies on caching the table's filter for the next
+    // one. A real cache has at least 16 MiB, but a simulated one may be too small for any filter.
+    private bool LeaderLacksFilter(int key) => cluster.Config.ValueCacheBytesMax < MinCacheBytesForFilters
+        && Group.Leader is { } leader && KeyValueSubject.NeedsDisk(leader, Key(key));
 
     private void DeleteOnFullDisks()
     {
