@@ -71,7 +71,7 @@ internal sealed class ResourceDrill(SimulatedCluster cluster)
     }
 
     // A leader admits a key that it cannot look up in memory, and relies on caching the table's filter for the next
-    // one. A real cache has at least 16 MiB, but a simulated one may be too small for any filter.
+    // one. A real cache has megabytes, but a simulated one may be too small for any filter.
     private bool LeaderLacksFilter(int key) => cluster.Config.ValueCacheBytesMax < MinCacheBytesForFilters
         && Group.Leader is { } leader && KeyValueSubject.NeedsDisk(leader, Key(key));
 
