@@ -1,4 +1,5 @@
 using Replication.Backup;
+using Replication.Backup.Pruning;
 using Replication.Diagnostics;
 using Replication.Geo;
 using Replication.Grpc.Doctor;
@@ -138,6 +139,7 @@ public sealed class StandbyBackupTests : IAsyncLifetime, IDisposable
         int before = (await BackupArchive.ListAsync(Storage)).Max(backup => (int?)backup.Number) ?? 0;
         await Wait.PassesAsync(async () =>
         {
+            await RemoveLeftoversAsync();
             var location = await Backup.Format.BackupLocation.OpenAsync(Storage, default);
             var all = await location.ReadBeforeAsync(int.MaxValue).ToListAsync();
             Assert.True(location.LastNumber > before + 3, primary[1].BackupStatus!.Error);
@@ -148,6 +150,20 @@ public sealed class StandbyBackupTests : IAsyncLifetime, IDisposable
             Assert.All(all, backup => Assert.True(
                 backup.ScheduledBy == primary.Id ? backup.Number > before : backup.Number < location.LastNumber - 3));
         });
+    }
+
+    // A change of the primary can interrupt a backup or its deletion. What is left looks like a running backup, so
+    // pruning keeps it and its neighbors for a day, which this test cannot wait for.
+    private async Task RemoveLeftoversAsync()
+    {
+        BackupInventory inventory = await BackupInventory.OpenAsync(Storage, default);
+        await foreach (BackupEntry entry in inventory.ReadAsync())
+        {
+            if (entry.State == BackupState.Incomplete && entry.Number < inventory.Location.LastNumber - 3)
+            {
+                await inventory.DeleteAsync(entry.Number);
+            }
+        }
     }
 
     private async Task ExpectRestoreAsync(string value)
