@@ -25,19 +25,32 @@ internal sealed class PeerContacts
         if (_entries.TryGetValue(key, out Entry? old))
         {
             PeerContact known = contact.Address.Length > 0 ? contact : old.Contact;
-            _entries[key] = new(known, old.First, now, old.DeclaresUsLost || declaresUsLost);
+            _entries[key] = new(known, now, old.DeclaresUsLost || declaresUsLost, old.RivalSince);
         }
         else if (_entries.Count < MaxNodes)
         {
-            _entries[key] = new(contact, now, now, declaresUsLost);
+            _entries[key] = new(contact, now, declaresUsLost);
         }
     }
 
-    public void Expire(TimeSpan now)
+    /// <summary>Forgets old contacts, and notes which nodes are rivals now.</summary>
+    /// <param name="now">The agent's clock.</param>
+    /// <param name="givenUp">The nodes that finished recoveries have given up.</param>
+    public void Update(TimeSpan now, IReadOnlySet<NodeId> givenUp)
     {
-        foreach (Entry entry in _entries.Values.Where(each => now - each.Last > Lifetime).ToArray())
+        foreach (((NodeId, bool) key, Entry entry) in _entries.ToArray())
         {
-            _entries.Remove((entry.Contact.Node, entry.Contact.IsOtherIncarnation));
+            if (now - entry.Last > Lifetime)
+            {
+                _entries.Remove(key);
+            }
+            else
+            {
+                // A contact from before a node was given up does not show that it still runs.
+                bool isRival =
+                    entry.DeclaresUsLost || entry.Contact.IsOtherIncarnation || givenUp.Contains(entry.Contact.Node);
+                _entries[key] = entry with { RivalSince = isRival ? entry.RivalSince ?? now : null };
+            }
         }
     }
 
@@ -45,14 +58,10 @@ internal sealed class PeerContacts
     public bool HasRunSince(NodeId node, TimeSpan time) => _entries.GetValueOrDefault((node, false))?.Last > time;
 
     /// <summary>Lists the nodes that keep running with another history under this cluster's id.</summary>
-    /// <param name="givenUp">The nodes that finished recoveries have given up.</param>
-    public IEnumerable<PeerContact> ListRivals(IReadOnlySet<NodeId> givenUp) =>
-        from entry in _entries.Values
-        where entry.Last - entry.First >= Persistence
-            && (entry.DeclaresUsLost || entry.Contact.IsOtherIncarnation || givenUp.Contains(entry.Contact.Node))
-        select entry.Contact;
+    public IEnumerable<PeerContact> ListRivals() =>
+        _entries.Values.Where(entry => entry.Last - entry.RivalSince >= Persistence).Select(entry => entry.Contact);
 
-    private sealed record Entry(PeerContact Contact, TimeSpan First, TimeSpan Last, bool DeclaresUsLost);
+    private sealed record Entry(PeerContact Contact, TimeSpan Last, bool DeclaresUsLost, TimeSpan? RivalSince = null);
 }
 
 /// <summary>What a node's recent contacts mean. Immutable.</summary>

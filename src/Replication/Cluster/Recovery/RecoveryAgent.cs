@@ -114,9 +114,9 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
         }
 
         FollowRecord();
-        Contacts.Expire(Clock);
+        Contacts.Update(Clock, GivenUp);
         _report = new(
-            [.. Named.Where(each => Contacts.HasRunSince(each, TimeSpan.MinValue))], [.. Contacts.ListRivals(GivenUp)]);
+            [.. Named.Where(each => Contacts.HasRunSince(each, TimeSpan.MinValue))], [.. Contacts.ListRivals()]);
         _run?.Step();
         _run = _run is { HasEnded: false } ? _run : null;
         HandleOwn();
