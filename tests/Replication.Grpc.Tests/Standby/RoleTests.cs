@@ -94,16 +94,20 @@ public sealed class RoleTests : RegionsTest
         await East.StopAsync();
 
         // The standby hears of the store, and the primary is lost before it sends any of it.
-        StandbyRecord record = West.Host.StandbyAgent.Record!;
-        StandbyRecord heard = record with
+        // The standby's own agent may change the record first.
+        await UntilAsync(() =>
         {
-            Version = record.Version + 1,
-            Excluded = [],
-            ExclusionsVersion = record.ExclusionsVersion + 1,
-            Awaited = [new("slow", GroupKind.KeyValueStore)],
-        };
-        byte[] json = JsonSerializer.SerializeToUtf8Bytes(heard, StandbyJson.Default.StandbyRecord);
-        Assert.True(await West.Host.Placement.ProposeAsync(new SetStandby(heard.Version, json), default));
+            StandbyRecord record = West.Host.StandbyAgent.Record!;
+            StandbyRecord heard = record with
+            {
+                Version = record.Version + 1,
+                Excluded = [],
+                ExclusionsVersion = record.ExclusionsVersion + 1,
+                Awaited = [new("slow", GroupKind.KeyValueStore)],
+            };
+            byte[] json = JsonSerializer.SerializeToUtf8Bytes(heard, StandbyJson.Default.StandbyRecord);
+            return West.Host.Placement.ProposeAsync(new SetStandby(heard.Version, json), default);
+        });
         ClusterPromotion promotion = await West.Standby.FailoverAsync();
 
         Assert.Equal(["slow"], promotion.Unavailable);
