@@ -3,7 +3,7 @@
 # Usage: outbox-takeover.sh [ROUNDS [FIRST_PORT]]. Build samples/WebService and src/Replication.Cli in Release first.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
-cli=$root/src/Replication.Cli/bin/Release/net10.0/Replication.Cli.dll
+cli=$root/src/Replication.Cli/bin/Release/net11.0/Replication.Cli.dll
 rounds=${1:-10} port=${2:-27100} work=$(mktemp -d) pids=()
 trap 'kill -9 "${pids[@]}" 2>/dev/null; wait 2>/dev/null; rm -rf "$work"' EXIT
 
@@ -17,7 +17,7 @@ has_event() { [[ $(curl -fs "$(web "$1")/events") == *"\"orders/$2\""* ]]; }
 retry() { for _ in {1..1500}; do "$@" && return; sleep 0.02; done; echo "Timed out: $*" >&2; exit 1; }
 
 start() {
-    dotnet "$root/samples/WebService/bin/Release/net10.0/WebService.dll" --contentRoot="$work" --urls="$(web "$1")" \
+    dotnet "$root/samples/WebService/bin/Release/net11.0/WebService.dll" --contentRoot="$work" --urls="$(web "$1")" \
         --Logging:LogLevel:Microsoft=Warning --Replication:ClusterName=shop --Replication:NodeId="$1" \
         --Replication:Members="1=$(node 1),2=$(node 2),3=$(node 3)" --Replication:DataDirectory="data$1" \
         > >(grep --line-buffered 'relays the outbox' | while read -r _; do echo "$1" >"$work/relay"; done) &

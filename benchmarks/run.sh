@@ -22,7 +22,7 @@ build=(-c Release --disable-build-servers --verbosity quiet)
 
 run() {
     dotnet build "benchmarks/Replication.$1" "${build[@]}"
-    exec dotnet "benchmarks/Replication.$1/bin/Release/net10.0/Replication.$1.dll" "${@:2}"
+    exec dotnet "benchmarks/Replication.$1/bin/Release/net11.0/Replication.$1.dll" "${@:2}"
 }
 
 release=10761f4c
@@ -31,7 +31,8 @@ baseline=$PWD/artifacts/native-$release
 build_baseline() (
     source=$(mktemp -d)
     trap 'rm -rf "$source"' EXIT
-    git archive $release | tar -x -C "$source"
+    git archive $release | tar -x -C "$source" --exclude=global.json
+    # The baseline keeps the runtime that it was released for.
     dotnet publish "$source/src/Replication.Cli" "${build[@]}" -r linux-x64 -p:Native=true -o "$baseline"
 )
 

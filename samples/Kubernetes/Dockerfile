@@ -1,6 +1,6 @@
 # The base image needs a shell, OpenSSL, and a C library at least as new as the SDK image's.
-ARG SDK_IMAGE=mcr.microsoft.com/dotnet/sdk:10.0-aot
-ARG BASE_IMAGE=mcr.microsoft.com/dotnet/runtime-deps:10.0
+ARG SDK_IMAGE=mcr.microsoft.com/dotnet/sdk:11.0-aot
+ARG BASE_IMAGE=mcr.microsoft.com/dotnet/runtime-deps:11.0
 
 FROM ${BASE_IMAGE} AS runtime
 ENV PATH=/app:${PATH}

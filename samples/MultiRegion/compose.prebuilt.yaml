@@ -2,7 +2,7 @@
 services:
   wan:
     build:
-      context: bin/${CONFIGURATION:-Release}/net10.0
+      context: bin/${CONFIGURATION:-Release}/net11.0
       dockerfile: Dockerfile
       target: prebuilt
       args:

@@ -1,5 +1,6 @@
 using System.Reflection;
 using Aspire.Hosting.ApplicationModel;
+using Aspire.Hosting.Dotnet;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
@@ -57,20 +58,21 @@ public static class ReplicationBuilderExtensions
 
     /// <summary>Adds three instances of a project as one cluster, and founds it. Each has the endpoint <c>http</c>.
     /// </summary>
-    /// <typeparam name="TProject">A project that passes its section <c>Replication</c> to <c>AddReplicationNode</c>.
-    /// Its launch profiles are not used, because the instances cannot share their ports.</typeparam>
     /// <param name="builder">The app host.</param>
     /// <param name="name">The name of the resource, the cluster and its connection string.</param>
+    /// <param name="path">A project that passes its section <c>Replication</c> to <c>AddReplicationNode</c>, absolute
+    /// or relative to the app host's project. Its launch profiles are not used, because the instances cannot share
+    /// their ports.</param>
     /// <param name="configureNode">Changes each instance, which it gets with its id from 1.</param>
     /// <returns>The cluster. Its data is deleted when the app host stops.</returns>
     /// <exception cref="DistributedApplicationException">The app host is in publish mode.</exception>
-    public static IResourceBuilder<ReplicatedProjectResource> AddReplicatedProject<TProject>(
-        this IDistributedApplicationBuilder builder, [ResourceName] string name,
-        Action<IResourceBuilder<ProjectResource>, int>? configureNode = null)
-        where TProject : IProjectMetadata, new()
+    public static IResourceBuilder<ReplicatedProjectResource> AddReplicatedProject(
+        this IDistributedApplicationBuilder builder, [ResourceName] string name, string path,
+        Action<IResourceBuilder<DotnetProjectResource>, int>? configureNode = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
+        ArgumentException.ThrowIfNullOrWhiteSpace(path);
         if (builder.ExecutionContext.IsPublishMode)
         {
             throw new DistributedApplicationException(
@@ -79,7 +81,7 @@ public static class ReplicationBuilderExtensions
         }
 
         return builder.AddResource(new ReplicatedProjectResource(name)).WithNodes(configureNode, node => builder
-            .AddProject<TProject>(node, launchProfileName: null)
+            .AddDotnetProject(node, path, options => options.ExcludeLaunchProfile = true)
             .WithEndpoint("http", endpoint => endpoint.UriScheme = "http")
             .WithEnvironment("DOTNET_ENVIRONMENT", builder.Environment.EnvironmentName));
     }

@@ -190,7 +190,7 @@ internal sealed class ConnectionPool : IAsyncDisposable
         {
             // A clone has the data source's password and certificates.
             NpgsqlConnectionStringBuilder unpooled =
-                new(doubted.Source.ConnectionString) { Pooling = false, Multiplexing = false, Enlist = false };
+                new(doubted.Source.ConnectionString) { Pooling = false, Enlist = false };
             using NpgsqlConnection pooled = doubted.Source.CreateConnection();
             NpgsqlConnection fresh =
                 await pooled.CloneWithAsync(unpooled.ConnectionString, _stop.Token).ConfigureAwait(false);

@@ -11,11 +11,8 @@ internal sealed class PreparedGets
     // A collision only costs one get that is not prepared.
     private readonly int[] _direct = new int[1024];
 
-    /// <summary>Returns null for connections that are the application's, or that cannot prepare.</summary>
-    public static PreparedGets? For(string? connectionString) =>
-        string.IsNullOrEmpty(connectionString) || new NpgsqlConnectionStringBuilder(connectionString).Multiplexing
-            ? null
-            : new();
+    /// <summary>Returns null for connections that are the application's.</summary>
+    public static PreparedGets? For(string? connectionString) => string.IsNullOrEmpty(connectionString) ? null : new();
 
     // A cached plan locks every partition. Under row-level security, as behind a view, it can outlast a user's rights.
     public bool Suits(NpgsqlConnection connection, TableShape shape) =>

@@ -35,6 +35,8 @@ internal sealed class SharedPool
         NpgsqlConnectionStringBuilder settings;
         try
         {
+            connectionString = WithoutMultiplexing(connectionString);
+
             // Only a data source validates the combination of settings.
             NpgsqlDataSource.Create(connectionString).Dispose();
             settings = new(connectionString);
@@ -74,6 +76,17 @@ internal sealed class SharedPool
             pool._sources += isSampler ? 0 : 1;
             return new(pool, isSampler);
         }
+    }
+
+    // Release 0.4 accepted these settings, which Npgsql 11 no longer knows.
+    private static string WithoutMultiplexing(string connectionString)
+    {
+        DbConnectionStringBuilder given = new() { ConnectionString = connectionString };
+        int count = given.Count;
+        given.Remove("Multiplexing");
+        given.Remove("Write Coalescing Buffer Threshold Bytes");
+        given.Remove("WriteCoalescingBufferThresholdBytes");
+        return given.Count == count ? connectionString : given.ConnectionString;
     }
 
     /// <summary>Gives a source its share, so that reads of a locked table cannot occupy the whole pool.</summary>

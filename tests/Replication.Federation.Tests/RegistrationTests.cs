@@ -127,16 +127,16 @@ public sealed class RegistrationTests : IAsyncLifetime
     public async Task Invalid_configuration_fails_the_start_and_names_the_key(string from, string to, string message)
     {
         await using ServiceProvider provider = Build(Settings.Replace(from, to));
-        Action start = () => provider.GetRequiredService<IStartupValidator>().Validate();
-        Assert.Contains(message, Assert.Throws<InvalidOperationException>(start).Message);
+        Task Start() => provider.GetRequiredService<IAsyncStartupValidator>().ValidateAsync();
+        Assert.Contains(message, (await Assert.ThrowsAsync<InvalidOperationException>(Start)).Message);
     }
 
     [Fact]
     public async Task A_collection_outside_every_mount_is_refused()
     {
         await using ServiceProvider provider = Build(Settings.Replace("products/", "goods/"));
-        string message =
-            Assert.Throws<ArgumentException>(provider.GetRequiredService<IStartupValidator>().Validate).Message;
+        Task Start() => provider.GetRequiredService<IAsyncStartupValidator>().ValidateAsync();
+        string message = (await Assert.ThrowsAsync<ArgumentException>(Start)).Message;
         Assert.Contains("prefix 'products/'", message);
         Assert.Contains("'catalog/', 'goods/', 'needed/', 'optional/'", message);
 

@@ -21,8 +21,8 @@ public sealed class VerbsTests
     [InlineData("determinism --seeds 0", "--seeds is \"0\": expected a whole number")]
     [InlineData("determinism --seeds 1 --compare", "Required argument missing for option: '--compare'")]
     [InlineData("find --seeds 0", "--seeds is \"0\": expected a whole number")]
-    [InlineData("seeds", "Required argument missing for command: 'seeds'")]
-    [InlineData("check", "Required argument missing for command: 'check'")]
+    [InlineData("seeds", "Required argument 'file' missing for command: 'seeds'")]
+    [InlineData("check", "Required argument 'file' missing for command: 'check'")]
     public void A_line_that_means_nothing_runs_nothing(string line, string answer)
     {
         (int exitCode, string output) = Run(line);

@@ -25,7 +25,7 @@ if [[ ! -f $work/mutated/Replication.dll ]]; then
 fi
 
 cd "$work"
-cp -R "$root/tests/Replication.Tests/bin/Debug/net10.0/." tests
+cp -R "$root/tests/Replication.Tests/bin/Debug/net11.0/." tests
 cp mutated/Replication.{dll,pdb} tests
 
 # A mutant may allocate without end, or overflow the stack.

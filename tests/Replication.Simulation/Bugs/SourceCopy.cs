@@ -102,7 +102,7 @@ internal sealed partial class SourceCopy : IDisposable
     }
 
     private string OutputOf(string project) =>
-        Path.Combine(_root, Sources, Path.GetDirectoryName(project)!, "bin", "Release", "net10.0");
+        Path.Combine(_root, Sources, Path.GetDirectoryName(project)!, "bin", "Release", "net11.0");
 
     private void CopyTool()
     {

@@ -25,7 +25,7 @@ public sealed class ModelTests
     public void A_replicated_project_refuses_to_be_published() => Assert.Contains(
         "'orders' cannot be published",
         Assert.Throws<DistributedApplicationException>(
-            () => Create("--operation=publish").AddReplicatedProject<WebService>("orders")).Message);
+            () => Create("--operation=publish").AddReplicatedProject("orders", "../WebService")).Message);
 
     [Fact]
     public void An_app_host_without_the_tool_is_told_what_to_reference() => Assert.Contains(
@@ -79,10 +79,5 @@ public sealed class ModelTests
         builder.AddReplicationClient("my-db");
         using IHost host = builder.Build();
         return host.Services.GetRequiredService<IOptions<ReplicationClientOptions>>().Value;
-    }
-
-    private sealed class WebService : IProjectMetadata
-    {
-        public string ProjectPath => Path.Combine(Tool.RepositoryRoot, "samples/WebService/WebService.csproj");
     }
 }

@@ -9,14 +9,14 @@ public sealed class PackagedAppHost : IAsyncLifetime, IDisposable
 
     public string Folder => _feed.At("my shop/Shop.AppHost");
 
-    public string Assembly => $"{Folder}/bin/Debug/net10.0/Shop.AppHost.dll";
+    public string Assembly => $"{Folder}/bin/Debug/net11.0/Shop.AppHost.dll";
 
     public async Task InitializeAsync()
     {
         await _feed.PackAsync(["Replication.Raft", "Replication", "Replication.Client", "Replication.Aspire.Hosting"]);
         string sample = File.ReadLines($"{Tool.RepositoryRoot}/samples/WebService.AppHost/WebService.AppHost.csproj")
             .First();
-        Write("Shop.AppHost", "AppHost.cs.txt", sample, "Replication.Aspire.Hosting", "../Api/Api.csproj");
+        Write("Shop.AppHost", "AppHost.cs.txt", sample, "Replication.Aspire.Hosting");
         Write("Api", "Api.cs.txt", """<Project Sdk="Microsoft.NET.Sdk.Web">""", "Replication.Client");
         File.WriteAllText(
             Path.Combine(Directory.CreateDirectory(_feed.At("my shop/Api/Properties")).FullName, "launchSettings.json"),
@@ -29,7 +29,7 @@ public sealed class PackagedAppHost : IAsyncLifetime, IDisposable
 
     public void Dispose() => _feed.Dispose();
 
-    private void Write(string name, string source, string head, string package, string? project = null)
+    private void Write(string name, string source, string head, string package)
     {
         string folder = Directory.CreateDirectory(_feed.At($"my shop/{name}")).FullName;
         File.Copy($"{Tool.RepositoryRoot}/tests/system/Replication.AspireTests/{source}", $"{folder}/Program.cs");
@@ -37,13 +37,12 @@ public sealed class PackagedAppHost : IAsyncLifetime, IDisposable
             {head}
               <PropertyGroup>
                 <OutputType>Exe</OutputType>
-                <TargetFramework>net10.0</TargetFramework>
+                <TargetFramework>net11.0</TargetFramework>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <RestoreAdditionalProjectSources>{_feed.At("feed")}</RestoreAdditionalProjectSources>
               </PropertyGroup>
               <ItemGroup>
                 <PackageReference Include="{package}" Version="{_feed.Version}" />
-                {(project is null ? "" : $"""<ProjectReference Include="{project}" />""")}
               </ItemGroup>
             </Project>
             """);

@@ -16,7 +16,7 @@ public sealed class SampleTests
         string sample = Path.Combine(Tool.RepositoryRoot, "samples/WebService.AppHost");
         await ScratchProject.DotnetAsync(
             "build", sample, "-c", RepositoryBuild.Configuration, "--no-dependencies", "-nodeReuse:false");
-        string assembly = $"{sample}/bin/{RepositoryBuild.Configuration}/net10.0/WebService.AppHost.dll";
+        string assembly = $"{sample}/bin/{RepositoryBuild.Configuration}/net11.0/WebService.AppHost.dll";
         using TemporaryDirectory data = new("aspire-sample");
 
         await using (AppHostRun run = new())

@@ -16,6 +16,6 @@ internal static class RepositoryBuild
                 .AssertSuccess();
         }
 
-        return Path.Combine(project, "bin", Configuration, "net10.0", $"{Path.GetFileName(folder)}.dll");
+        return Path.Combine(project, "bin", Configuration, "net11.0", $"{Path.GetFileName(folder)}.dll");
     }
 }

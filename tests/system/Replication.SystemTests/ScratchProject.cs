@@ -18,7 +18,7 @@ internal static class ScratchProject
         File.WriteAllText(Path.Combine(folder, $"{Path.GetFileName(folder)}.csproj"), $"""
             <Project Sdk="Microsoft.NET.Sdk">
               <PropertyGroup>
-                <TargetFramework>net10.0</TargetFramework>
+                <TargetFramework>net11.0</TargetFramework>
                 <Nullable>enable</Nullable>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <NuGetAudit>false</NuGetAudit>
@@ -34,7 +34,7 @@ internal static class ScratchProject
     public static async Task<string> BuildAsync(string folder)
     {
         await DotnetAsync("build", folder, "-c", "Debug", "-m:1", "-nodeReuse:false");
-        return Path.Combine(folder, "bin/Debug/net10.0", $"{Path.GetFileName(folder)}.dll");
+        return Path.Combine(folder, "bin/Debug/net11.0", $"{Path.GetFileName(folder)}.dll");
     }
 
     /// <summary>Runs a command that must succeed, and returns the lines of its output.</summary>

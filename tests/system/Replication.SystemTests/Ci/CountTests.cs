@@ -5,15 +5,15 @@ public sealed class CountTests
 {
     private const string Good =
         "Passed!  - Failed:     0, Passed:     4, Skipped:     1, Total:     5, Duration: 30 ms - A.Tests.dll "
-            + "(net10.0)\n";
+            + "(net11.0)\n";
 
     private const string Bad =
         "Failed!  - Failed:     2, Passed:     3, Skipped:     0, Total:     5, Duration: 30 ms - B.Tests.dll "
-            + "(net10.0)\n";
+            + "(net11.0)\n";
 
     private const string AllSkipped =
         "Skipped! - Failed:     0, Passed:     0, Skipped:     2, Total:     2, Duration: 30 ms - B.Tests.dll "
-            + "(net10.0)\n";
+            + "(net11.0)\n";
 
     [Theory]
     [InlineData(Good, 0, "A.Tests", "4 0")]

@@ -58,6 +58,15 @@ public sealed class PostgreSqlSourceTests(PostgreSqlServer server)
     }
 
     [Fact]
+    public async Task The_multiplexing_settings_of_older_drivers_are_ignored()
+    {
+        await CreateAsync("(k text PRIMARY KEY, v text); INSERT INTO t VALUES ('a', '1')");
+        await using PostgreSqlSource source = Source(options =>
+            options.ConnectionString += ";multiplexing=true;Write Coalescing Buffer Threshold Bytes=500");
+        Assert.Equal("1", await source.GetStringAsync("a"));
+    }
+
+    [Fact]
     public async Task Wrong_mappings_are_errors_that_quote_no_data()
     {
         await CreateAsync("(k, v) AS VALUES ('secret', 1), ('secret', 2); CREATE VIEW w AS SELECT k, k::int v FROM t");

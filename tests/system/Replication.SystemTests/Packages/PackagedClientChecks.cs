@@ -20,7 +20,7 @@ internal static class PackagedClientChecks
         Assert.Equal(["read hello", "watched goodbye", "locked", "free"], lines);
 
         string worker = await BuildAsync(
-            "Worker", """<PackageReference Include="Microsoft.Extensions.Hosting" Version="10.0.0" />""");
+            "Worker", """<PackageReference Include="Microsoft.Extensions.Hosting" Version="11.0.1" />""");
         lines = await ScratchProject.DotnetAsync(worker, $"--Replication:Endpoints={endpoint}");
         Assert.Contains("read goodbye", lines);
 
