@@ -36,6 +36,7 @@ internal static class ColumnNames
             return;
         }
 
+        declared = declared.Unwrap(json).Shape;
         JsonShape shape = declared.DerivedFor(json) ?? declared;
         if (shape.Kind != JsonTypeInfoKind.Object || json.ValueKind != JsonValueKind.Object)
         {

@@ -27,6 +27,7 @@ internal sealed class JsonContract
     private readonly JsonTypeInfo _writer;
     private readonly Lazy<JsonTypeInfo> _reader;
     private readonly bool _hasDoubts;
+    private readonly bool _hasUnions;
     private readonly bool _needsRespelling;
 
     public JsonContract(JsonTypeInfo info, JsonModel model)
@@ -39,6 +40,7 @@ internal sealed class JsonContract
         (_writer, Shape) = (info, model.ShapeOf(info.Type));
         _reader = new(() => model.ReaderOf(info.Type) ?? info);
         _hasDoubts = Shape.Reaches(shape => shape.Members.Any(member => member.Doubt != Doubt.None));
+        _hasUnions = Shape.Reaches(shape => shape.Kind == JsonTypeInfoKind.Union);
         bool readsEitherCasing = model.Options.PropertyNameCaseInsensitive
             && (model.Options.PropertyNamingPolicy ?? JsonNamingPolicy.CamelCase) == JsonNamingPolicy.CamelCase;
         _needsRespelling = !readsEitherCasing && Shape.Reaches(shape => shape.Members.Length > 0);
@@ -60,6 +62,11 @@ internal sealed class JsonContract
     {
         byte[] json = Serialize(value);
         byte[] complete = DerivedMembers.Complete(json, value, Shape, use);
+        if (use != ValueUse.Message && _hasUnions)
+        {
+            CheckCases(json);
+        }
+
         if (use != ValueUse.Message && _hasDoubts && TryRewrite(json, out _) is { } after
             && RoundTrip.FindLoss(Shape, json, after, () => Serialize(value), false, false) is { } member)
         {
@@ -147,6 +154,7 @@ internal sealed class JsonContract
 
     private static void Respell(JsonElement json, JsonShape declared, JsonEdits edits)
     {
+        declared = declared.Unwrap(json).Shape;
         JsonShape shape = declared.DerivedFor(json) ?? declared;
         if (shape.Kind != JsonTypeInfoKind.Object || json.ValueKind != JsonValueKind.Object)
         {
@@ -173,6 +181,22 @@ internal sealed class JsonContract
             {
                 Respell(property.Value, member.Shape, edits);
             }
+        }
+    }
+
+    // The serializer writes any case of a union, even one that it cannot tell from another when it reads.
+    private void CheckCases(byte[] json)
+    {
+        try
+        {
+            Deserialize(json);
+        }
+        catch (JsonException error)
+        {
+            throw new NotSupportedException(
+                $"The {_writer.Type.Name} could not be read back. If the cases of a union look alike, give it a "
+                + $"classifier with [JsonUnion]. {error.Message}",
+                error);
         }
     }
 

@@ -97,6 +97,10 @@ internal sealed class JsonModel
     private JsonShape Describe(Type type) => InfoOf(type) switch
     {
         { Kind: not JsonTypeInfoKind.None } when Nullable.GetUnderlyingType(type) is { } inner => ShapeOf(inner),
+
+        // The serializer's metadata for a nullable union has no kind.
+        { } info when Nullable.GetUnderlyingType(type) is { } inner && InfoOf(inner)?.Kind == JsonTypeInfoKind.Union
+            && info.Converter.GetType().Assembly == typeof(JsonSerializer).Assembly => ShapeOf(inner),
         { Kind: JsonTypeInfoKind.Object, ElementType: not null } => Opaque,
         var info => new(this, type, info),
     };

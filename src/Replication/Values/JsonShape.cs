@@ -106,7 +106,7 @@ internal sealed class JsonShape
         Info?.PolymorphismOptions?.DerivedTypes ?? Array.Empty<JsonDerivedType>();
 
     private IEnumerable<JsonShape> Parts => Members.Select(member => member.Shape).Append(Element)
-        .Concat(DerivedTypes.Select(derived => Model.ShapeOf(derived.DerivedType)));
+        .Concat(DerivedTypes.Select(derived => Model.ShapeOf(derived.DerivedType))).Concat(this.Cases);
 
     /// <summary>Finds the member that the serializer reads a name into.</summary>
     public ShapeMember? FindExactly(string name) => _names.Value.GetValueOrDefault(name);
@@ -280,7 +280,7 @@ internal sealed class JsonShape
 
     private bool CanBeCreated(int depth) => Kind switch
     {
-        JsonTypeInfoKind.None => true,
+        JsonTypeInfoKind.None or JsonTypeInfoKind.Union => true,
         _ when Info!.PolymorphismOptions is not null => true,
         JsonTypeInfoKind.Object => Info.CreateObject is not null || (!Type.IsAbstract
             && Info.Properties.Count(property => property.AssociatedParameter is not null) is > 0 and int bound
@@ -292,5 +292,22 @@ internal sealed class JsonShape
 }
 
 /// <summary>A member, entry or element of a JSON value, with the object that it was written from, if known.</summary>
-internal readonly record struct JsonPart(
-    string Name, JsonElement Json, JsonShape Shape, ShapeMember? Member, object? Instance);
+/// <remarks>For a union, the shape and the instance are those of its case.</remarks>
+internal readonly record struct JsonPart
+{
+    public JsonPart(string name, JsonElement json, JsonShape shape, ShapeMember? member, object? instance)
+    {
+        (Name, Json, Member) = (name, json, member);
+        (Shape, Instance) = shape.Unwrap(json, instance);
+    }
+
+    public string Name { get; }
+
+    public JsonElement Json { get; init; }
+
+    public JsonShape Shape { get; }
+
+    public ShapeMember? Member { get; init; }
+
+    public object? Instance { get; }
+}

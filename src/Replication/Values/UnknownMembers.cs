@@ -22,6 +22,7 @@ internal sealed class UnknownMembers
     /// <summary>Gets whether a value may have unknown members. This is all that an ordinary update costs.</summary>
     public static bool MayBeIn(JsonElement json, JsonShape declared)
     {
+        declared = declared.Unwrap(json).Shape;
         if (!json.IsContainer() || declared.Kind == JsonTypeInfoKind.None)
         {
             return json.IsContainer() && !declared.IsVerbatim;
