@@ -1,3 +1,4 @@
+using Aspire.Hosting;
 using Replication.SystemTests.Packages;
 
 namespace Replication.AspireTests;
@@ -14,10 +15,11 @@ public sealed class PackagedAppHost : IAsyncLifetime, IDisposable
     public async Task InitializeAsync()
     {
         await _feed.PackAsync(["Replication.Raft", "Replication", "Replication.Client", "Replication.Aspire.Hosting"]);
-        string sample = File.ReadLines($"{Tool.RepositoryRoot}/samples/WebService.AppHost/WebService.AppHost.csproj")
-            .First();
-        Write("Shop.AppHost", "AppHost.cs.txt", sample, "Replication.Aspire.Hosting");
-        Write("Api", "Api.cs.txt", """<Project Sdk="Microsoft.NET.Sdk.Web">""", "Replication.Client");
+        string aspire = typeof(DistributedApplication).Assembly.GetName().Version!.ToString(3);
+        Write(
+            "Shop.AppHost", "AppHost.cs.txt", "Microsoft.NET.Sdk", "Replication.Aspire.Hosting",
+            $"""<PackageReference Include="Aspire.Hosting.AppHost" Version="{aspire}" />""");
+        Write("Api", "Api.cs.txt", "Microsoft.NET.Sdk.Web", "Replication.Client");
         File.WriteAllText(
             Path.Combine(Directory.CreateDirectory(_feed.At("my shop/Api/Properties")).FullName, "launchSettings.json"),
             """{ "profiles": { "http": { "commandName": "Project", "applicationUrl": "http://localhost:5000" } } }""");
@@ -29,12 +31,12 @@ public sealed class PackagedAppHost : IAsyncLifetime, IDisposable
 
     public void Dispose() => _feed.Dispose();
 
-    private void Write(string name, string source, string head, string package)
+    private void Write(string name, string source, string sdk, string package, string items = "")
     {
         string folder = Directory.CreateDirectory(_feed.At($"my shop/{name}")).FullName;
         File.Copy($"{Tool.RepositoryRoot}/tests/system/Replication.AspireTests/{source}", $"{folder}/Program.cs");
         File.WriteAllText($"{folder}/{name}.csproj", $"""
-            {head}
+            <Project Sdk="{sdk}">
               <PropertyGroup>
                 <OutputType>Exe</OutputType>
                 <TargetFramework>net11.0</TargetFramework>
@@ -43,6 +45,7 @@ public sealed class PackagedAppHost : IAsyncLifetime, IDisposable
               </PropertyGroup>
               <ItemGroup>
                 <PackageReference Include="{package}" Version="{_feed.Version}" />
+                {items}
               </ItemGroup>
             </Project>
             """);
