@@ -46,7 +46,8 @@ internal sealed class Display(TextWriter output, bool isTerminal)
     /// <summary>Shows progress several times a second until a task ends, then hands on how it ended.</summary>
     public async Task WatchAsync(Task task, Func<string> progress)
     {
-        while (await Task.WhenAny(task, Task.Delay(isTerminal ? 250 : 1000)) != task)
+        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(isTerminal ? 250 : 1000));
+        while (await Task.WhenAny(task, timer.WaitForNextTickAsync().AsTask()) != task)
         {
             Progress(progress());
         }

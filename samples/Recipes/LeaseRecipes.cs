@@ -32,7 +32,7 @@ public static class LeaseRecipes
             catch (Replication.Errors.ReplicationException error)
             {
                 // An outage can fail a call before the leadership is lost.
-                await Console.Error.WriteLineAsync(error.Message);
+                await Console.Error.WriteLineAsync(error.Message, stop);
                 await Task.Delay(TimeSpan.FromSeconds(1), stop);
             }
         }

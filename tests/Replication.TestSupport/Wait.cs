@@ -33,6 +33,14 @@ public static class Wait
     /// <inheritdoc cref="UntilAsync(string, Func{bool})"/>
     public static Task UntilAsync(string what, Func<Task<bool>> condition) => UntilAsync(condition, null, what);
 
+    /// <summary>Gives a task some time, and returns whether it has ended. It does not throw its exception.</summary>
+    public static async Task<bool> EndsWithinAsync(Task task, int milliseconds)
+    {
+        await task.WaitAsync(TimeSpan.FromMilliseconds(milliseconds))
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        return task.IsCompleted;
+    }
+
     /// <summary>Repeats a costly read, such as a command, until its result is accepted.</summary>
     public static async Task<T> ForAsync<T>(
         Func<Task<T>> read, Func<T, bool> accepts, [CallerArgumentExpression(nameof(accepts))] string what = "")

@@ -24,7 +24,7 @@ internal sealed class Pulse
     {
         while (!_end.Task.IsCompleted)
         {
-            await Task.WhenAny(Task.Delay(beat()), _end.Task).ConfigureAwait(false);
+            await _end.Task.WaitAsync(beat()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 }

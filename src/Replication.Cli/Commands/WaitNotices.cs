@@ -26,7 +26,7 @@ internal static class WaitNotices
     public static async Task WatchAsync(Task work, Func<Task<string[]>> describe)
     {
         HashSet<string> shown = [];
-        for (TimeSpan pause = FirstDelay; await Task.WhenAny(work, Task.Delay(pause)) != work; pause = Interval)
+        for (TimeSpan pause = FirstDelay; !await work.EndsWithinAsync(pause); pause = Interval)
         {
             Task<string[]> described = describe();
 

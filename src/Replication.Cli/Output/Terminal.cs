@@ -29,7 +29,7 @@ internal static class Terminal
     /// </summary>
     public static async Task WithProgressAsync(string description, Task work)
     {
-        if (Tool.IsKvNode || Console.IsErrorRedirected || await Task.WhenAny(work, Task.Delay(500)) == work)
+        if (Tool.IsKvNode || Console.IsErrorRedirected || await work.EndsWithinAsync(TimeSpan.FromSeconds(0.5)))
         {
             await work;
             return;

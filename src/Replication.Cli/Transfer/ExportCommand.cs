@@ -53,7 +53,8 @@ internal static class ExportCommand
 
             await using Stream output = Console.OpenStandardOutput();
             await OutputPipe.WhileOpenAsync(
-                async stop => await Console.Error.WriteLineAsync(Describe(await ExportAsync(output, stop))));
+                async stop => await Console.Error.WriteLineAsync(
+                    Describe(await ExportAsync(output, stop)), CancellationToken.None));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -22,7 +22,7 @@ public sealed partial class PrivateStateTests : StoredJson
         {
             "default" => Items<Account>(),
             "generated" => Items(Generated.Default.Account),
-            _ => Items((JsonTypeInfo<Account>)options.GetTypeInfo(typeof(Account))),
+            _ => Items(options.GetTypeInfo<Account>()),
         };
 
         await accounts.AddAsync("1", new Account().Deposit(100));

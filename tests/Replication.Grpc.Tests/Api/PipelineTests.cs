@@ -120,7 +120,7 @@ public class PipelineTests
 
         PipelinedAnswer last = await pipeline.Answers.ReadAsync().AsTask().WaitAsync(Patience);
         Assert.Equal(new PipelinedAnswer { Begun = 0 }, last);
-        Assert.NotSame(serving, await Task.WhenAny(serving, Task.Delay(50)));
+        Assert.False(await EndsWithinAsync(serving, 50));
         if (client == "resets")
         {
             pipeline.Calls.Complete(new IOException("reset"));

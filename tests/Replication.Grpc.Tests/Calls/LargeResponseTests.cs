@@ -48,7 +48,7 @@ public sealed class LargeResponseTests
             Assert.Equal(rest, await client.ReadAsync(rest));
 
             Task<int> end = client.ReadAsync();
-            bool endedEarly = await Task.WhenAny(end, Task.Delay(100)) == end;
+            bool endedEarly = await EndsWithinAsync(end, 100);
             gate.Open.Set();
 
             Assert.False(endedEarly, "The response ended while Kestrel was processing the client's frames.");

@@ -92,7 +92,7 @@ public sealed class EtcdPortTests
         });
 
         Task<PutResponse> put = cluster.Kv(2).PutAsync(new() { Key = Bytes("k") }).ResponseAsync;
-        await Task.WhenAny(put, Task.Delay(300));
+        await EndsWithinAsync(put, 300);
         await Wait.UntilAsync(async () =>
         {
             await Record.ExceptionAsync(() => cluster.Nodes[1].TransferLeadershipAsync("kv", new(2)));

@@ -57,7 +57,7 @@ public sealed class UnfinishedNodeChangeTests
         // With three nodes, both learners are to vote.
         Task refused = RefusedAsync(
             ClusterError.Refused, "3 is to vote in 'kv'", () => cluster[1].Cluster.AddNodeAsync(_members[2]));
-        while (await Task.WhenAny(refused, Task.Delay(250)) != refused)
+        while (!await EndsWithinAsync(refused, 250))
         {
             clock.Skip(TimeSpan.FromMinutes(3));
         }
@@ -93,7 +93,7 @@ public sealed class UnfinishedNodeChangeTests
         Assert.Equal("(1 2:Learner 3:Learner)", MembersOf(cluster));
 
         Task blocked = RefusedAsync(ClusterError.Blocked, "'kv': ", () => cluster[1].Cluster.AddNodeAsync(_members[2]));
-        while (await Task.WhenAny(blocked, Task.Delay(1000)) != blocked)
+        while (!await EndsWithinAsync(blocked, 1000))
         {
             clock.Skip(TimeSpan.FromSeconds(20));
         }

@@ -184,7 +184,7 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
 
         await Assert.ThrowsAsync<GroupRemovedException>(() => first.KeyValueStore(group).GetStringAsync("k"));
         Task write = first.KeyValueStore(group).PutAsync("k", "held");
-        await Task.WhenAny(write, Task.Delay(500));
+        await EndsWithinAsync(write, 500);
         Assert.False(write.IsCompletedSuccessfully);
 
         await cluster.StartNodeAsync(2, await RestoreAsync(2, options));

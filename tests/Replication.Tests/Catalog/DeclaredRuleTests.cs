@@ -87,9 +87,8 @@ public sealed class DeclaredRuleTests
         async Task WriteAsync() => await next.KeyValueStore(Added).PutStringAsync("1", "paid");
         Task write = WriteAsync();
         await UntilAsync(async () => await next.KeyValueStore(Added).GetStringAsync("1") is not null);
-        await Task.WhenAny(write, Task.Delay(200));
 
-        Assert.False(write.IsCompleted);
+        Assert.False(await EndsWithinAsync(write, 200));
         await cluster.StartNodeAsync(3);
         await write;
     }

@@ -164,7 +164,7 @@ public sealed class GroupLogTests
             offset => addresses[baseIndex + offset])];
         long needed = log.FirstNeeded(new LogIndex(baseIndex + 1 + first));
         Assert.Equal(places.Min(), log.LowestAddress(long.MaxValue));
-        Assert.InRange(needed, 0, places[first..].Min());
+        Assert.InRange(needed, 0, places.Skip(first).Min());
         return needed == 0;
     }
 

@@ -1,4 +1,3 @@
-using System.Net.Http.Json;
 using Harness.Operations;
 
 namespace Harness.Disasters.Clients;

@@ -81,7 +81,7 @@ internal static class DoctorCommand
         // The sample is no wait for a node.
         async Task<Diagnosis> WatchAsync(Task<Diagnosis> work)
         {
-            await Task.WhenAny(work, Task.Delay(options.Sample));
+            await work.EndsWithinAsync(options.Sample);
             await context.Client.WatchAsync(work);
             return await work;
         }

@@ -198,7 +198,7 @@ internal static class ScalingCommands
     // The change keeps waiting, because the outage may be short.
     private static async Task WarnWithoutMajorityAsync(ClientContext context, Task change)
     {
-        if (await Task.WhenAny(change, Task.Delay(TimeSpan.FromSeconds(1))) == change)
+        if (await change.EndsWithinAsync(TimeSpan.FromSeconds(1)))
         {
             return;
         }

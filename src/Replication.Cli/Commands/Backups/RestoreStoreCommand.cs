@@ -90,7 +90,8 @@ internal static class RestoreStoreCommand
             {
                 await Console.Error.WriteLineAsync(
                     "The restore may be unfinished. Repeat the command to continue it, or run 'replication store "
-                    + $"delete {name}'.");
+                    + $"delete {name}'.",
+                    CancellationToken.None);
             }
         }
     }

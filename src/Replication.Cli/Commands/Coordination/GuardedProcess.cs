@@ -62,7 +62,8 @@ internal static class GuardedProcess
             {
                 await Console.Error.WriteLineAsync(
                     $"The program has ended. The lock is held until its children end: {string.Join(", ", running)}. "
-                    + "If they are meant to outlive it, use --ignore-children.");
+                    + "If they are meant to outlive it, use --ignore-children.",
+                    CancellationToken.None);
             }
 
             await Task.Delay(OrphanInterval, lost);

@@ -140,7 +140,8 @@ internal static class LogReadCommand
         if (exists && start is not null)
         {
             await Console.Error.WriteLineAsync(
-                $"Consumer '{name}' continues from its stored position. To move it, use 'log consumer reset'.");
+                $"Consumer '{name}' continues from its stored position. To move it, use 'log consumer reset'.",
+                CancellationToken.None);
         }
 
         try

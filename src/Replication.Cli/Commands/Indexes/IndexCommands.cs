@@ -70,7 +70,8 @@ internal static class IndexCommands
                 {
                     if (left-- == 0)
                     {
-                        await Console.Error.WriteLineAsync("There are more such items. Raise --limit to list them.");
+                        await Console.Error.WriteLineAsync(
+                            "There are more such items. Raise --limit to list them.", CancellationToken.None);
                         return;
                     }
 

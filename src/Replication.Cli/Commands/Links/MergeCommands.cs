@@ -87,7 +87,8 @@ internal static class MergeCommands
         {
             if (id > last + 1)
             {
-                await Console.Error.WriteLineAsync($"Conflicts {last + 1} to {id - 1} are no longer kept.");
+                await Console.Error.WriteLineAsync(
+                    $"Conflicts {last + 1} to {id - 1} are no longer kept.", CancellationToken.None);
             }
 
             last = id;
@@ -103,7 +104,7 @@ internal static class MergeCommands
 
         if (last == 0)
         {
-            await Console.Error.WriteLineAsync("This cluster has logged no conflicts.");
+            await Console.Error.WriteLineAsync("This cluster has logged no conflicts.", CancellationToken.None);
         }
     }
 

@@ -56,7 +56,8 @@ internal static class AuditCommand
         {
             if (AuditEvent.FromJson(record.Value.Span) is not { } entry)
             {
-                await Console.Error.WriteLineAsync($"Record {record.Position} is not a known audit event; skipped.");
+                await Console.Error.WriteLineAsync(
+                    $"Record {record.Position} is not a known audit event; skipped.", CancellationToken.None);
                 continue;
             }
 
@@ -100,7 +101,8 @@ internal static class AuditCommand
                 catch (LogTrimmedException e)
                 {
                     from = e.FirstPosition;
-                    await Console.Error.WriteLineAsync($"Records {e.Position} to {from - 1} were trimmed.");
+                    await Console.Error.WriteLineAsync(
+                        $"Records {e.Position} to {from - 1} were trimmed.", CancellationToken.None);
                     break;
                 }
 

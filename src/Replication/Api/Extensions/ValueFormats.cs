@@ -24,7 +24,7 @@ internal static class ValueFormats
     public static string Decode(ReadOnlyMemory<byte> bytes) => StrictUtf8.GetString(bytes.Span);
 
     [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
-    public static JsonTypeInfo<T> Json<T>() => (JsonTypeInfo<T>)JsonFields.Options.GetTypeInfo(typeof(T));
+    public static JsonTypeInfo<T> Json<T>() => JsonFields.Options.GetTypeInfo<T>();
 
     /// <summary>Gets the metadata of the options, or of the default ones. Without a resolver it uses reflection, unless
     /// the application has turned that off.</summary>
@@ -51,7 +51,7 @@ internal static class ValueFormats
         static JsonTypeInfo<T> Resolve(JsonSerializerOptions copy)
         {
             copy.MakeReadOnly();
-            return (JsonTypeInfo<T>)copy.GetTypeInfo(typeof(T));
+            return copy.GetTypeInfo<T>();
         }
     }
 }

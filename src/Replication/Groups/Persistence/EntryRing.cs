@@ -85,12 +85,12 @@ internal sealed class EntryRing
     private static long Vacate(Span<LogEntry> slots)
     {
         long bytes = 0;
-        foreach (ref LogEntry slot in slots)
+        foreach (ref readonly LogEntry slot in slots)
         {
             bytes += SizeOf(slot);
-            slot = default;
         }
 
+        slots.Clear();
         return bytes;
     }
 

@@ -101,7 +101,7 @@ public sealed class ReplacementTests : IDisposable
     {
         ProgramResult result = await NewNode.MembersAsync(cluster, change);
         Assert.True(result.ExitCode == 0, result.Error);
-        JsonElement group = JsonDocument.Parse(result.Output).RootElement;
+        JsonElement group = JsonElement.Parse(result.Output);
         Assert.Equal("kv", group.GetProperty("group").GetString());
         Assert.False(group.GetProperty("changing").GetBoolean());
         JsonElement[] members = [.. group.GetProperty("members").EnumerateArray()];

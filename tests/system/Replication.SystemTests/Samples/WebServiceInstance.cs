@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Net.Http.Json;
 using KvProcesses.Processes;
 
 namespace Replication.SystemTests.Samples;
