@@ -11,7 +11,7 @@ public sealed partial class SourceGuardTests
         AssertNoMatch(
             Repository.CSharpFiles.Where(p => p.StartsWith("src/", StringComparison.Ordinal)),
             FrameworkFlush(),
-            "On Linux the framework ignores fsync errors. Use IFile.Sync.");
+            "On Linux the framework ignores some fsync errors. Use IFile.Sync.");
         Assert.Matches(FrameworkFlush(), "RandomAccess.FlushToDisk(handle);");
         Assert.Matches(FrameworkFlush(), "stream.Flush(true);");
         Assert.Matches(FrameworkFlush(), "stream.Flush(flushToDisk: true);");

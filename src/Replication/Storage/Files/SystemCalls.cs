@@ -4,8 +4,8 @@ using Microsoft.Win32.SafeHandles;
 namespace Replication.Storage.Files;
 
 /// <summary>
-/// The system calls that the framework hides or whose errors it swallows: its own flush reports success after a failed
-/// fsync.
+/// The system calls that the framework hides or whose errors it swallows: its own flush reports success after an fsync
+/// that failed with EROFS or EINVAL.
 /// </summary>
 internal static partial class SystemCalls
 {

@@ -1,6 +1,6 @@
 namespace Replication.SystemTests.Flush;
 
-/// <summary>Why this project calls fdatasync itself: the framework's flush hides the error on Linux.</summary>
+/// <summary>Why this project calls fdatasync itself: the framework's flush hides some errors on Linux.</summary>
 public sealed class FrameworkFlushTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("replication-flush-").FullName;
@@ -8,8 +8,8 @@ public sealed class FrameworkFlushTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Theory]
-    [InlineData("EIO", 5)]
-    [InlineData("ENOSPC", 28)]
+    [InlineData("EROFS", 30)]
+    [InlineData("EINVAL", 22)]
     public async Task The_framework_reports_success_where_the_system_call_failed(string error, int errno)
     {
         string trace = Path.Combine(_directory, "trace");
