@@ -15,7 +15,7 @@ public sealed class CatalogCommandTests : ToolTestBase
         await Task.WhenAll(
             FailAsync(2, "Start with a letter or digit", "store", "create", "my store"),
             FailAsync(2, "store or log is expected", "store", "create", "a", "--kind", "queue"),
-            FailAsync(2, "argument missing", "store", "create"),
+            FailAsync(2, "argument 'NAME' missing", "store", "create"),
             FailAsync(9, "already exists", "store", "create", "events"),
             FailAsync(2, "16 hexadecimal digits", "store", "delete", "invoices", "--id", "7", "--yes"),
             FailAsync(2, "Add --yes", "store", "delete", "invoices"),
