@@ -28,6 +28,7 @@ internal sealed class JsonContract
     private readonly Lazy<JsonTypeInfo> _reader;
     private readonly bool _hasDoubts;
     private readonly bool _hasUnions;
+    private readonly bool _lacksDiscriminator;
     private readonly bool _needsRespelling;
 
     public JsonContract(JsonTypeInfo info, JsonModel model)
@@ -41,6 +42,7 @@ internal sealed class JsonContract
         _reader = new(() => model.ReaderOf(info.Type) ?? info);
         _hasDoubts = Shape.Reaches(shape => shape.Members.Any(member => member.Doubt != Doubt.None));
         _hasUnions = Shape.Reaches(shape => shape.Kind == JsonTypeInfoKind.Union);
+        _lacksDiscriminator = Shape.Reaches(shape => shape.LacksDiscriminator);
         bool readsEitherCasing = model.Options.PropertyNameCaseInsensitive
             && (model.Options.PropertyNamingPolicy ?? JsonNamingPolicy.CamelCase) == JsonNamingPolicy.CamelCase;
         _needsRespelling = !readsEitherCasing && Shape.Reaches(shape => shape.Members.Length > 0);
@@ -62,9 +64,17 @@ internal sealed class JsonContract
     {
         byte[] json = Serialize(value);
         byte[] complete = DerivedMembers.Complete(json, value, Shape, use);
-        if (use != ValueUse.Message && _hasUnions)
+
+        // A part with references cannot be read alone.
+        if (_hasUnions && !Shape.Model.PreservesReferences)
         {
-            CheckCases(json);
+            using JsonDocument document = Shape.Model.Parse(json);
+            UnionCases.Check(new("", document.RootElement, Shape, null, value));
+        }
+
+        if (_lacksDiscriminator && (use == ValueUse.Item || (use == ValueUse.Value && !Shape.Type.IsAbstract)))
+        {
+            CheckCanBeCreated(json);
         }
 
         if (use != ValueUse.Message && _hasDoubts && TryRewrite(json, out _) is { } after
@@ -184,19 +194,23 @@ internal sealed class JsonContract
         }
     }
 
-    // The serializer writes any case of a union, even one that it cannot tell from another when it reads.
-    private void CheckCases(byte[] json)
+    private void CheckCanBeCreated(byte[] json)
     {
         try
         {
             Deserialize(json);
         }
-        catch (JsonException error)
+        catch (NotSupportedException error)
         {
             throw new NotSupportedException(
-                $"The {_writer.Type.Name} could not be read back. If the cases of a union look alike, give it a "
-                + $"classifier with [JsonUnion]. {error.Message}",
+                $"The {_writer.Type.Name} could not be read back. An abstract type needs [JsonDerivedType] with a name "
+                + "for each derived type or, if it is closed, [JsonPolymorphic(InferClosedTypePolymorphism = true)]. "
+                + error.Message,
                 error);
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // It has another cause, which readers report.
         }
     }
 

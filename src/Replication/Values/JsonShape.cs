@@ -102,6 +102,10 @@ internal sealed class JsonShape
     /// <summary>Gets whether a value may be of a derived type.</summary>
     public bool IsOpen => Type == typeof(object) || (Kind == JsonTypeInfoKind.Object && !Type.IsSealed);
 
+    /// <summary>Gets whether the type is abstract, and the JSON of a value may not name its derived type.</summary>
+    public bool LacksDiscriminator => Kind == JsonTypeInfoKind.Object && Type.IsAbstract
+        && (DerivedTypes.Count == 0 || DerivedTypes.Any(derived => derived.TypeDiscriminator is null));
+
     private IList<JsonDerivedType> DerivedTypes =>
         Info?.PolymorphismOptions?.DerivedTypes ?? Array.Empty<JsonDerivedType>();
 
@@ -199,7 +203,8 @@ internal sealed class JsonShape
         {
             if (Find(property.Name) is { Get: { } get } member)
             {
-                bool isNested = property.Value.IsContainer() && instance is not null;
+                bool isNested = instance is not null
+                    && (property.Value.IsContainer() || member.Shape.Kind == JsonTypeInfoKind.Union);
                 yield return new(member.Name, property.Value, member.Shape, member, isNested ? get(instance!) : null);
             }
         }
@@ -297,13 +302,15 @@ internal readonly record struct JsonPart
 {
     public JsonPart(string name, JsonElement json, JsonShape shape, ShapeMember? member, object? instance)
     {
-        (Name, Json, Member) = (name, json, member);
+        (Name, Json, Member, Declared) = (name, json, member, shape);
         (Shape, Instance) = shape.Unwrap(json, instance);
     }
 
     public string Name { get; }
 
     public JsonElement Json { get; init; }
+
+    public JsonShape Declared { get; }
 
     public JsonShape Shape { get; }
 

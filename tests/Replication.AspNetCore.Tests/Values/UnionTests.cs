@@ -57,6 +57,19 @@ public sealed partial class UnionTests : StoredJson
             nameof(Ambiguous), () => Items<Ambiguous>().AddAsync("1", new Card("4")));
         await AssertRefusedAsync<NotSupportedException>(
             nameof(Ambiguous), () => Store.PutJsonAsync<Ambiguous[]>("c/1", [new Card("4")]));
+        Assert.Throws<NotSupportedException>(() => OutboxEvent.Create<Ambiguous>("events", new Card("4")));
+        await AssertRefusedAsync<NotSupportedException>(
+            "JsonNumberHandling.Strict", () => Items<Box<Code>>().AddAsync("1", new("a")));
+    }
+
+    [Fact]
+    public async Task A_case_that_would_come_back_as_another_is_refused()
+    {
+        await AssertRefusedAsync<NotSupportedException>(
+            "The Voucher in the union Payment would be read back as Card",
+            () => Items<Order>().AddAsync("1", new(7, null, [new Card("4"), new Voucher("4")])));
+        await AssertRefusedAsync<NotSupportedException>(
+            "The Int64 in the union Payment", () => Items<Order>().AddAsync("1", new(7L, null, [])));
     }
 
     [Fact]
@@ -66,6 +79,9 @@ public sealed partial class UnionTests : StoredJson
 
         Assert.Equal(Stored.Replace("1,", "2,"), await UpdateAsync<Shape>(Stored, _ => new Circle(2)));
         await AssertRefusedAsync<NotSupportedException>("Percent", () => Items<Gate>().AddAsync("2", new Ajar(5)));
+        await AssertRefusedAsync<NotSupportedException>(nameof(Gate), () => Items<Gate>().AddAsync("1", new Shut()));
+        await AssertRefusedAsync<NotSupportedException>(
+            nameof(Gate), () => Store.PutJsonAsync("c/1", new Box<Gate>(new Shut())));
     }
 
     internal record Card(string Number);
@@ -74,8 +90,14 @@ public sealed partial class UnionTests : StoredJson
 
     internal sealed record Transfer(string Iban);
 
+    internal sealed record Voucher(string Number);
+
+    internal sealed record Box<T>(T Content);
+
+    internal union Code(int, string);
+
     [JsonUnion(TypeClassifier = typeof(ByMember))]
-    internal union Payment(Card, Transfer, int);
+    internal union Payment(Card, Transfer, Voucher, int, long);
 
     internal union Ambiguous(Card, Transfer);
 
@@ -109,6 +131,8 @@ public sealed partial class UnionTests : StoredJson
     internal closed record Gate;
 
     internal sealed record Ajar(int Percent) : Gate;
+
+    internal sealed record Shut : Gate;
 
     internal sealed class ByMember : JsonTypeClassifierFactory<Payment>
     {
