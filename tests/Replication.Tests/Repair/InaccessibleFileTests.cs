@@ -11,6 +11,7 @@ public sealed class InaccessibleFileTests : RepairTest
     private const int TooManyOpenFiles = 24;
 
     private volatile Exception? _cause;
+    private volatile string? _onlyPath;
     private int _refusedChanges;
 
     [Theory]
@@ -58,6 +59,9 @@ public sealed class InaccessibleFileTests : RepairTest
     {
         ScrubInterval = TimeSpan.Zero;
         await StartWithColdCacheAsync();
+
+        // The same error in a background write would stop the node.
+        _onlyPath = ValueFile(1);
         _cause = new IOException("Input/output error.", 5);
 
         await Assert.ThrowsAsync<StorageCorruptedException>(async () => await StoreAt(1).GetAsync(Bytes("key")));
@@ -83,7 +87,7 @@ public sealed class InaccessibleFileTests : RepairTest
 
     private void Refuse(string path)
     {
-        if (_cause is { } cause)
+        if (_cause is { } cause && path == (_onlyPath ?? path))
         {
             throw new StorageFailedException($"Could not open {path}.", cause);
         }
