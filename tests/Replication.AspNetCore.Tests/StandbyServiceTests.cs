@@ -168,12 +168,17 @@ public sealed class StandbyServiceTests : Applications
     [Fact]
     public async Task A_standby_leaves_the_rotation_of_cookie_keys_to_the_primary()
     {
-        IHost[] sites = await StartBothAsync(AddCookies);
+        // The primary must not rotate by itself here, and the standby may have made a key before the link.
+        IHost[] sites = await Task.WhenAll(
+            StartSiteAsync(East, services =>
+                services.AddDataProtection().PersistKeysToReplication().DisableAutomaticKeyGeneration()),
+            StartSiteAsync(West, AddCookies));
+        await ReadyAsync(sites);
         DateTimeOffset now = DateTimeOffset.UtcNow;
         IKey due = sites[0].Services.GetRequiredService<IKeyManager>().CreateNewKey(now.AddDays(-89), now.AddDays(1));
-        await LinkAsync(Keys);
+        await LinkAsync(Keys, discards: true);
 
-        Assert.Equal(due.KeyId, KeyOf(Protector(sites[1]).Protect([1])));
+        await UntilAsync(() => KeyOf(Protector(sites[1]).Protect([1])) == due.KeyId);
         IKeyManager keys = sites[1].Services.GetRequiredService<IKeyManager>();
         Assert.Single(keys.GetAllKeys());
         Assert.Throws<NotPrimaryException>(() => keys.CreateNewKey(now, now.AddDays(90)));

@@ -62,16 +62,15 @@ public sealed class CatalogMemberTests
         await PutAsync(one, "b", "value");
 
         await UntilAsync(() => cluster.Hosts.All(host => host.Groups.SequenceEqual(["audit", "b", Store])));
-        Assert.Equal("(1 2 3:Witness 4:Learner)", $"{learner.Status("b").Raft.Membership}");
         Assert.Equal("value", await GetAsync(learner, "b"));
+        Assert.Equal("(1 2 3:Witness 4:Learner)", $"{learner.Status("b").Raft.Membership}");
         Assert.Equal("audit b* orders", await ListAsync(learner));
         var error = await Assert.ThrowsAsync<QuorumUnavailableException>(() => cluster.Node(3).CreateStoreAsync("c"));
         Assert.Equal(RejectReason.NotLeader, error.Reason);
 
         await ChangeAllAsync(one, new() { Voters = [Member(4)], Removed = [new(2)] });
         await CreateAsync(learner, "c");
-        await UntilAsync(() => one.Groups.Contains("c"));
-        Assert.Equal("(1 3:Witness 4)", $"{one.Status("c").Raft.Membership}");
+        await UntilAsync(() => one.Groups.Contains("c") && $"{one.Status("c").Raft.Membership}" == "(1 3:Witness 4)");
     }
 
     [Fact]
