@@ -186,13 +186,13 @@ internal static class RecordRules
         int[] blocking =
             [.. waiting.Where(id => holding.Contains(id) || (isSettled && survey.Find(id)?.Report?.Record is null))];
         bool hasRecord = RecordOf(survey) is not null;
-        string release = FormatLevels.RowOf(hasRecord ? Feature.HistorySegments : Feature.Record).Release;
+        string release = FormatLevels.ReleaseOf(hasRecord ? FormatLevels.Newest : ClusterLevel.Record);
         if (blocking.Length > 0 && !survey.Nodes.Any(node => node.Report?.Record is { IsUnsupported: true }))
         {
             yield return new(
                 FindingKind.UpgradePending, Severity.Warning,
                 $"The upgrade to release {release} waits for {Amounts.Nodes(blocking)}. Until then, " + (hasRecord
-                    ? "links cannot prove that a standby continues the same history."
+                    ? "the cluster keeps its old formats, and what needs the new ones stays off."
                     : "the cluster has no record of its nodes and groups."),
                 holding.Length > 0
                     ? $"To finish it, restart {Amounts.Nodes(holding)} without '--hold-upgrade true' and "

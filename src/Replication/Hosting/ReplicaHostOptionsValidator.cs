@@ -61,9 +61,9 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
         CheckEngine(options, failures);
         failures.AddRange(options.Backup.Problems());
         failures.AddRange(options.Standby.Problems());
-        if (options.Standby.IsEnabled && (options.HoldUpgrade || !options.StoreDefaults.EnableRevisions))
+        if (options.Standby.IsEnabled && !options.StoreDefaults.EnableRevisions)
         {
-            failures.Add("Standby needs the formats of release 0.5. Remove HoldUpgrade, and leave EnableRevisions on.");
+            failures.Add("Standby needs revisions. Leave EnableRevisions on.");
         }
 
         failures.AddRange(options.StoreDefaults.Problems(nameof(options.StoreDefaults)));

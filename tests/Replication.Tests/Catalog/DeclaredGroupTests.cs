@@ -169,8 +169,8 @@ public sealed class DeclaredGroupTests : IAsyncLifetime, IDisposable
 
         await _cluster.LeaderAsync(Added);
         await host.ReadBarrierAsync(Added);
-        Assert.Equal(GroupFormat.Segmented, host.FindGroup(Added)!.Gate!.Format);
-        Assert.Equal(GroupFormat.Segmented, host.FindGroup("created")!.Gate!.Format);
+        Assert.Equal(GroupFormat.Guarded, host.FindGroup(Added)!.Gate!.Format);
+        Assert.Equal(GroupFormat.Guarded, host.FindGroup("created")!.Gate!.Format);
     }
 
     [Fact]

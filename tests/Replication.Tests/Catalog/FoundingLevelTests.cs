@@ -21,7 +21,7 @@ public sealed class FoundingLevelTests
         await cluster.StartNodeAsync(1, Prepare(1, ClusterLevel.None));
         await cluster.StartNodeAsync(2, Prepare(2, ClusterLevel.None));
 
-        Assert.Equal(GroupFormat.Segmented, await WriteAsync(cluster));
+        Assert.Equal(GroupFormat.Guarded, await WriteAsync(cluster));
         await cluster.UntilRecordedAsync();
 
         ReplicaHost late = await cluster.StartNodeAsync(3, Prepare(3, ClusterLevel.None));
@@ -47,7 +47,7 @@ public sealed class FoundingLevelTests
         await cluster.StartNodeAsync(2, disks[1]);
 
         await cluster.UntilRecordedAsync();
-        Assert.Equal(GroupFormat.Segmented, await WriteAsync(cluster));
+        Assert.Equal(GroupFormat.Guarded, await WriteAsync(cluster));
     }
 
     [Fact]

@@ -28,6 +28,7 @@ public sealed class RecordFixtureTests : IDisposable
     [InlineData("stamps.zip")]
     [InlineData("10761f4c-record.zip")]
     [InlineData("format6.zip")]
+    [InlineData("format7.zip")]
     [InlineData(null)]
     public async Task A_directory_with_the_record_opens(string? fixture)
     {
@@ -39,7 +40,12 @@ public sealed class RecordFixtureTests : IDisposable
         }
 
         PhysicalFileSystem files = new(_root);
-        AssertFiles(files, fixture is null or "format6.zip" ? ClusterLevel.Standby : ClusterLevel.Record);
+        AssertFiles(files, fixture switch
+        {
+            null or "format7.zip" => ClusterLevel.Guarded,
+            "format6.zip" => ClusterLevel.Standby,
+            _ => ClusterLevel.Record,
+        });
 
         // It is only a copy, which must not stand in for the catalog's snapshot and log.
         files.Delete(SavedRecord.FileName);

@@ -39,15 +39,17 @@ public sealed class RecordedFormatTests : BackupTestBase
         GoldenFile.AssertEqual("Hosting", "format5.golden.txt", encoded.Select(bytes => Convert.ToHexString(bytes)));
     }
 
-    [Fact]
-    public void Format_6_keeps_its_bytes_and_its_segments()
+    [Theory]
+    [InlineData(GroupFormat.Segmented, (byte)StoreCommandKind.BeginSegment)]
+    [InlineData(GroupFormat.Guarded, (byte)StoreCommandKind.UpgradeToGuarded)]
+    public void A_later_format_keeps_its_bytes_and_its_segments(byte format, byte kind)
     {
         List<byte[]> encoded = [];
         foreach (bool isLog in (bool[])[false, true])
         {
             byte[] entry = isLog
-                ? new LogUpkeep(1, 7) { Format = GroupFormat.Segmented }.ToPayload()
-                : StoreCommand.Of(StoreCommandKind.BeginSegment, 7, 1, 64, 1000, 0, 1000, 6).ToPayload();
+                ? new LogUpkeep(1, 7) { Format = format }.ToPayload()
+                : StoreCommand.Of((StoreCommandKind)kind, 7, 1, 64, 1000, 0, 1000, 6).ToPayload();
             using TestReplica source = new(isLog), copy = new(isLog);
             source.Apply(1, entry);
             source.Apply(2, GateEntry(isLog, isRecorded: true));
@@ -56,29 +58,31 @@ public sealed class RecordedFormatTests : BackupTestBase
             copy.Restart();
 
             var head = (GroupHead)((IRevisionEngine)copy.Engine).PublishedMetadata!;
-            Assert.True(head is { Format: GroupFormat.Segmented, Segments: [.., { Id: > 0 }] });
+            Assert.Equal(format, head.Format);
+            Assert.True(head is { Segments: [.., { Id: > 0 }] });
             encoded.AddRange([entry, head.Encode()]);
         }
 
-        GoldenFile.AssertEqual("Hosting", "format6.golden.txt", encoded.Select(bytes => Convert.ToHexString(bytes)));
+        GoldenFile.AssertEqual(
+            "Hosting", $"format{format}.golden.txt", encoded.Select(bytes => Convert.ToHexString(bytes)));
     }
 
     [Fact]
     public void A_head_of_a_later_format_is_refused()
     {
         byte[] head = new StoreHead { ChunkBytes = 16, IsUpgraded = true, IsRecorded = true }.Encode();
-        head[Array.LastIndexOf(head, GroupFormat.Recorded)] = GroupFormat.Segmented + 1;
+        head[Array.LastIndexOf(head, GroupFormat.Recorded)] = GroupFormat.Guarded + 1;
 
         Assert.Throws<NewerFormatException>(() => StoreHead.Decode(head));
     }
 
     [Fact]
-    public async Task New_groups_start_in_format_6_and_restored_ones_wait_for_their_own_gate()
+    public async Task New_groups_start_in_format_7_and_restored_ones_wait_for_their_own_gate()
     {
         await using TestCluster cluster = await TestCluster.StartAsync(founders: [TestCluster.Member(1)]);
         Source = await cluster.LeaderAsync();
         await WriteAsync(Source);
-        Assert.Equal((6, 6), FormatsOf(Source));
+        Assert.Equal((7, 7), FormatsOf(Source));
         await BackUpAsync();
         await WriteAsync(Source);
         await BackUpAsync(incremental: true);
@@ -95,7 +99,7 @@ public sealed class RecordedFormatTests : BackupTestBase
         isHeld = false;
         await restored.StopNodeAsync(host);
         host = await restored.StartNodeAsync(1, disk);
-        await Wait.UntilAsync(() => FormatsOf(host) == (6, 6));
+        await Wait.UntilAsync(() => FormatsOf(host) == (7, 7));
     }
 
     [Fact]

@@ -21,6 +21,7 @@ public sealed class FormatLevelTests
     [InlineData("0.2", 5, 2, 2)]
     [InlineData("0.3", 6, 3, 4)]
     [InlineData("0.4", 7, 4, 5)]
+    [InlineData("0.5", 8, 5, 6)]
     public void Released_rows_keep_their_numbers(string release, int protocol, int level, int groupFormat)
     {
         Assert.Equal(protocol, FormatLevels.Rows.Last(row => row.Release == release).Protocol);

@@ -26,7 +26,7 @@ public sealed class PlacedCreationTests
             RetryAsync(() => host.CreateStoreAsync("a", GroupKind.KeyValueStore, new StoreLayout { Partitions = 4 }))));
 
         Assert.All(groups, group =>
-            Assert.Contains(cluster.HostsOf(group), host => host.FindGroup(group)!.Gate!.Format == 6));
+            Assert.Contains(cluster.HostsOf(group), host => host.FindGroup(group)!.Gate!.Format == 7));
         StoreInfo store = await cluster.CreatePlacedAsync("a", 3, 4);
         Assert.Equal([store, store], created);
         Assert.Equal((3, 4), (store.Replicas, store.Partitions));

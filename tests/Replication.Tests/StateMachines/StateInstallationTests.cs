@@ -127,8 +127,8 @@ public sealed class StateInstallationTests
     public void What_only_a_newer_release_can_read_is_refused_before_anything_is_changed()
     {
         byte[] state = StateOf(0);
-        state[8] = 7;
-        AssertRefused<NewerFormatException>(new TestReplica(), to => to.Receive(FileOf(state)), "format 7");
+        state[8] = 8;
+        AssertRefused<NewerFormatException>(new TestReplica(), to => to.Receive(FileOf(state)), "format 8");
         AssertRefused<NewerFormatException>(
             new TestReplica(), to => to.Receive(FileOf(StateOf(0), [2, 0xc4, 0, 0x90])), "attachment format 2");
     }

@@ -45,8 +45,9 @@ internal sealed class RollingUpgrade : SimulationActor
 
         _hasRecord = true;
 
-        // Some clusters stay at release 0.4, so that links join different levels.
-        ClusterLevel level = config.Seed / 12 % 4 == 3 && !needsNewest ? ClusterLevel.Record : FormatLevels.Newest;
+        // Some clusters stay at release 0.4 or 0.5, so that links join different levels.
+        ClusterLevel older = config.Seed / 48 % 2 == 0 ? ClusterLevel.Record : ClusterLevel.Standby;
+        ClusterLevel level = config.Seed / 12 % 4 == 3 && !needsNewest ? older : FormatLevels.Newest;
         return new() { Promised = level, Recorded = level };
     }
 
@@ -65,9 +66,9 @@ internal sealed class RollingUpgrade : SimulationActor
     /// <summary>Checks an applied entry that turns revisions on or upgrades the format.</summary>
     public void GateApplied(StoreCommandKind kind)
     {
-        if (kind is StoreCommandKind.UpgradeToRecorded or StoreCommandKind.BeginSegment && !_hasRecord)
+        if (kind is >= StoreCommandKind.UpgradeToRecorded and <= StoreCommandKind.UpgradeToGuarded && !_hasRecord)
         {
-            _cluster.Violate(Rule, "the store has format 5 or 6, but the cluster has no record");
+            _cluster.Violate(Rule, "the store has format 5 or later, but the cluster has no record");
         }
 
         // A node that was removed for a while need not have agreed.

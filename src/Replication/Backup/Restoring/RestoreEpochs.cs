@@ -47,6 +47,7 @@ internal static class RestoreEpochs
         // The new cluster may hold the upgrade. Otherwise its own gate moves the group again.
         head?.IsRecorded = false;
         head?.IsSegmented = false;
+        head?.IsGuarded = false;
         head?.LearnEpoch(floors.Of(name) - 1);
         if (head is { IsUpgraded: false, HighestEpoch: HistoryIds.LastEpoch })
         {

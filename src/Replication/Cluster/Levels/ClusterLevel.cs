@@ -21,4 +21,7 @@ internal enum ClusterLevel : byte
 
     /// <summary>Release 0.5: histories have an identity.</summary>
     Standby = 5,
+
+    /// <summary>Release 0.6: entries apply with safer defaults.</summary>
+    Guarded = 6,
 }

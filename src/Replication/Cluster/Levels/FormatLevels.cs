@@ -35,6 +35,9 @@ internal static class FormatLevels
             Feature.RecoveryCancel, Feature.HistorySegments, Feature.LinkRecords, Feature.DisposableKeys,
             Feature.StandbyClusters, Feature.Indexes, Feature.PayloadFiles,
         ]),
+        new(Protocol: 9, "0.6", ClusterLevel.Guarded, GroupFormat.Guarded,
+        [
+        ]),
     ];
 
     private static readonly FormatLevel[] ByFeature =

@@ -15,4 +15,7 @@ internal static class GroupFormat
 
     /// <summary>The format of release 0.5, whose history has segments.</summary>
     public const byte Segmented = 6;
+
+    /// <summary>The format of release 0.6.</summary>
+    public const byte Guarded = 7;
 }

@@ -15,6 +15,7 @@ internal static class PlacementFields
     private const byte Version = 1;
     public const byte RecordVersion = 2;
     private const byte StandbyVersion = 3;
+    private const byte GuardedVersion = 4;
 
     public delegate void Writer<in T>(ref MessagePackWriter writer, T value);
 
@@ -30,8 +31,13 @@ internal static class PlacementFields
     {
         ArrayBufferWriter<byte> buffer = new();
         MessagePackWriter writer = new(buffer);
-        writer.Write(
-            level < ClusterLevel.Record ? Version : level == ClusterLevel.Record ? RecordVersion : StandbyVersion);
+        writer.Write(level switch
+        {
+            < ClusterLevel.Record => Version,
+            ClusterLevel.Record => RecordVersion,
+            ClusterLevel.Standby => StandbyVersion,
+            _ => GuardedVersion,
+        });
         write(ref writer, value);
         writer.Flush();
         return buffer.WrittenSpan.ToArray();
@@ -42,10 +48,10 @@ internal static class PlacementFields
     public static T Decode<T>(ReadOnlyMemory<byte> bytes, Reader<T> read)
     {
         StrictReader reader = new(bytes);
-        if (reader.ReadByte() is not (>= Version and <= StandbyVersion) and var version)
+        if (reader.ReadByte() is not (>= Version and <= GuardedVersion) and var version)
         {
             throw new NewerFormatException(
-                $"Placement data has format {version}; this release reads up to {StandbyVersion}. Upgrade this node.");
+                $"Placement data has format {version}; this release reads up to {GuardedVersion}. Upgrade this node.");
         }
 
         T value = read(ref reader);

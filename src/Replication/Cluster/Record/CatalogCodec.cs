@@ -18,6 +18,7 @@ internal static class CatalogCodec
     private const byte UpgradedVersion = 3;
     private const byte RecordVersion = 4;
     private const byte StandbyVersion = 5;
+    private const byte GuardedVersion = 6;
     private const int RecordFields = 13;
     private const int RestoredFields = 16;
     private const byte SyncTag = 1;
@@ -154,7 +155,8 @@ internal static class CatalogCodec
 
     // Release 0.2 can read everything but epochs and placement.
     private static byte VersionOf(IReadOnlyList<CatalogChange> changes) =>
-        changes.Any(change => change.Level >= ClusterLevel.Standby) ? StandbyVersion
+        changes.Any(change => change.Level >= ClusterLevel.Guarded) ? GuardedVersion
+        : changes.Any(change => change.Level >= ClusterLevel.Standby) ? StandbyVersion
         : changes.Any(change => change.NeedsRecord) ? RecordVersion
         : changes.Any(change => change.Group.Epoch > 0 || change.Replicas > 0) ? UpgradedVersion : Version;
 
@@ -162,9 +164,9 @@ internal static class CatalogCodec
     {
         StrictReader reader = new(bytes);
         byte version = reader.ReadByte();
-        return version is Version or (>= UpgradedVersion and <= StandbyVersion) ? reader
+        return version is Version or (>= UpgradedVersion and <= GuardedVersion) ? reader
             : throw new NewerFormatException(
-                $"Catalog data has format {version}; this release reads up to {StandbyVersion}. Upgrade this node.");
+                $"Catalog data has format {version}; this release reads up to {GuardedVersion}. Upgrade this node.");
     }
 
     private static void Write(ref MessagePackWriter writer, IReadOnlyList<CatalogChange> changes)

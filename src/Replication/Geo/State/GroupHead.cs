@@ -55,6 +55,9 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Gets or sets whether a recorded group has format 6. A restore clears it too.</summary>
     public bool IsSegmented { get; set; }
 
+    /// <summary>Gets or sets whether a segmented group has format 7. A restore clears it too.</summary>
+    public bool IsGuarded { get; set; }
+
     /// <summary>Gets or sets the indexes of a store, in the order of their slots.</summary>
     public StoreIndex[] Indexes { get; set; } = [];
 
@@ -106,7 +109,8 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Gets whether an import from etcd has the staging key space, which excludes links.</summary>
     public virtual bool IsImporting => false;
 
-    public int Format => IsRecorded ? (IsSegmented ? GroupFormat.Segmented : GroupFormat.Recorded)
+    public int Format => IsGuarded ? GroupFormat.Guarded
+        : IsRecorded ? (IsSegmented ? GroupFormat.Segmented : GroupFormat.Recorded)
         : IsUpgraded ? GroupFormat.Upgraded : Geo.Version == 0 ? GroupFormat.Revisions : GroupFormat.Links;
 
     public abstract byte[] Encode();
@@ -150,6 +154,7 @@ internal abstract record GroupHead : IEngineMetadata
         IsUpgraded |= format >= GroupFormat.Upgraded;
         IsRecorded |= format >= GroupFormat.Recorded;
         IsSegmented |= format >= GroupFormat.Segmented;
+        IsGuarded |= format >= GroupFormat.Guarded;
         Segments = IsSegmented && Segments is [] ? HistorySegments.Anonymous : Segments;
         if (IsPrimary && Segments is not [])
         {
@@ -280,9 +285,11 @@ internal abstract record GroupHead : IEngineMetadata
             {
                 LearnEpoch(epoch);
             }
-            else if (numbers is [FormatTag, GroupFormat.Recorded or GroupFormat.Segmented] && IsUpgraded)
+            else if (numbers is [FormatTag, >= GroupFormat.Recorded and <= GroupFormat.Guarded] && IsUpgraded)
             {
-                (IsRecorded, IsSegmented) = (true, numbers[1] == GroupFormat.Segmented);
+                IsRecorded = true;
+                IsSegmented = numbers[1] >= GroupFormat.Segmented;
+                IsGuarded = numbers[1] >= GroupFormat.Guarded;
             }
             else if (numbers is [SegmentsTag, long segmentTerm, long randomTerm, .. var pairs] && pairs.Length % 2 == 0)
             {

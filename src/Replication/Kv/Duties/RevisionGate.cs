@@ -35,6 +35,7 @@ internal sealed class RevisionGate(
         long[] limits = retention.LimitsFor(group, turn, historyBytes: 0).ToNumbers();
         StoreCommandKind kind = format switch
         {
+            GroupFormat.Guarded => StoreCommandKind.UpgradeToGuarded,
             GroupFormat.Segmented => StoreCommandKind.BeginSegment,
             GroupFormat.Recorded => StoreCommandKind.UpgradeToRecorded,
             GroupFormat.Upgraded => StoreCommandKind.Upgrade,

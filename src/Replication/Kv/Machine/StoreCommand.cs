@@ -75,6 +75,9 @@ internal enum StoreCommandKind : byte
     /// <summary>Like <see cref="Begin"/>, moves the store to format 6, and starts a segment of its history.</summary>
     BeginSegment = 30,
 
+    /// <summary>Like <see cref="BeginSegment"/>, and moves the store to format 7.</summary>
+    UpgradeToGuarded = 31,
+
     /// <summary>See <see cref="Importing.ImportRequest"/>.</summary>
     Import = 35,
 
@@ -117,6 +120,7 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
         StoreCommandKind.Upgrade => GroupFormat.Upgraded,
         StoreCommandKind.UpgradeToRecorded => GroupFormat.Recorded,
         StoreCommandKind.BeginSegment => GroupFormat.Segmented,
+        StoreCommandKind.UpgradeToGuarded => GroupFormat.Guarded,
         _ => 0,
     };
 
@@ -141,7 +145,7 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
     public static bool TryRead(ReadOnlyMemory<byte> bytes, out StoreCommand command)
     {
         command = default;
-        return bytes.Span is [Format or (>= GroupFormat.Upgraded and <= GroupFormat.Segmented), ..]
+        return bytes.Span is [Format or (>= GroupFormat.Upgraded and <= GroupFormat.Guarded), ..]
             && TryReadFields(bytes[1..], ref command);
     }
 

@@ -52,7 +52,7 @@ internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> 
 
     protected override byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format)
     {
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(format, GroupFormat.Segmented);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(format, GroupFormat.Guarded);
         return new LogUpkeep(IncarnationIn(group.Raft.CurrentTerm), entropy) { Format = format }.ToPayload();
     }
 

@@ -17,7 +17,7 @@ internal readonly record struct LogUpkeep(long Incarnation, long Random)
     public bool Upgrades => Format >= GroupFormat.Upgraded;
 
     public static LogUpkeep? TryRead(ReadOnlySpan<byte> command) =>
-        command is [>= GroupFormat.Links and <= GroupFormat.Segmented, Kind, .. { Length: NumberBytes } numbers]
+        command is [>= GroupFormat.Links and <= GroupFormat.Guarded, Kind, .. { Length: NumberBytes } numbers]
             ? new(LittleEndian.At(numbers, 0), LittleEndian.At(numbers, 1)) { Format = command[0] }
             : null;
 

@@ -9,7 +9,7 @@ namespace Replication.Storage.Identity;
 /// <param name="AcceptedBallot">The ballot of <paramref name="Accepted"/>; 0 for none.</param>
 /// <param name="Accepted">The proposed catalog group.</param>
 /// <remarks>The file holds, little-endian: incarnation (4), both ballots (8 each), and if a proposal was accepted its
-/// group id (8) and founders. Versions 2 and 3 start with the level and <see cref="IsFounding"/> (1 each).
+/// group id (8) and founders. Later versions start with the level and <see cref="IsFounding"/> (1 each).
 /// </remarks>
 internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupRecord? Accepted)
 {
@@ -17,6 +17,7 @@ internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupReco
     private const int FormatVersion = 1;
     private const int LevelVersion = 2;
     private const int StandbyVersion = 3;
+    private const int GuardedVersion = 4;
 
     public static CatalogVote None { get; } = new(0, 0, null);
 
@@ -35,7 +36,8 @@ internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupReco
             return None;
         }
 
-        byte[] content = AtomicFile.Read(files, FileName, out int version, FormatVersion, LevelVersion, StandbyVersion);
+        byte[] content = AtomicFile.Read(
+            files, FileName, out int version, FormatVersion, LevelVersion, StandbyVersion, GuardedVersion);
         using BinaryReader reader = new(new MemoryStream(content));
         CatalogVote vote = version == FormatVersion
             ? None
@@ -70,8 +72,13 @@ internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupReco
             writer.Write(MembershipCodec.Write(Accepted.Founders!));
         }
 
-        int version = Level == ClusterLevel.None ? FormatVersion
-            : Level < ClusterLevel.Standby ? LevelVersion : StandbyVersion;
+        int version = Level switch
+        {
+            ClusterLevel.None => FormatVersion,
+            < ClusterLevel.Standby => LevelVersion,
+            ClusterLevel.Standby => StandbyVersion,
+            _ => GuardedVersion,
+        };
         AtomicFile.Write(files, FileName, version, stream.ToArray());
     }
 }

@@ -22,7 +22,7 @@ internal enum KeyValueStateKind
 internal static class KeyValueStateForm
 {
     public const int Version = 1;
-    public const int NewestVersion = 6;
+    public const int NewestVersion = 7;
     public const int HeaderBytes = 24;
     public const int RecordHeadBytes = 24;
 
