@@ -64,7 +64,7 @@ internal sealed class VersionedKeys(int count)
         int version = Interlocked.Increment(ref _version);
         KeyValueBatch batch = new(keys.Length);
         Array.ForEach(keys, key => batch.Put(KeyOf(key), ValueOf(key, version)));
-        while ((await store.WriteAsync(batch, cancellationToken: stop)).Outcome != WriteOutcome.Committed)
+        while ((await store.TryWriteAsync(batch, cancellationToken: stop)).Outcome != WriteOutcome.Committed)
         {
             await Task.Delay(5, stop);
         }

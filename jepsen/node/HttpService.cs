@@ -39,7 +39,7 @@ internal static class HttpService
 
     private static async Task<IResult> AppendAsync(ReplicatedLog log, string value)
     {
-        LogAppendResult result = await log.AppendAsync(Encoding.UTF8.GetBytes(value));
+        LogAppendResult result = await log.TryAppendAsync(Encoding.UTF8.GetBytes(value));
         return Answer(result.Outcome, result.Reason, result.Position, null);
     }
 
@@ -61,7 +61,7 @@ internal static class HttpService
     private static async Task<IResult> ChangeAsync(
         ReplicatedStateMachine<StockMachine> stock, string name, long amount)
     {
-        StateMachineResult result = await stock.ProposeAsync(
+        StateMachineResult result = await stock.TryProposeAsync(
             Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{name} {amount}")));
         long? left = result.Result.IsEmpty ? null
             : long.Parse(Encoding.UTF8.GetString(result.Result.Span), CultureInfo.InvariantCulture);

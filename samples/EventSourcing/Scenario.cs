@@ -72,7 +72,7 @@ internal static class Scenario
         return isExact;
 
         async Task<LogAppendResult> AppendAsync(Order[] some) => (await Task.WhenAll(some.Select(async order =>
-            (await producer.AppendAsync(JsonSerializer.SerializeToUtf8Bytes(order))).EnsureCommitted())))[^1];
+            await producer.AppendAsync(JsonSerializer.SerializeToUtf8Bytes(order)))))[^1];
 
         async Task<long> NumberAsync(string key) =>
             long.Parse(await store.GetStringAsync(key) ?? "0", CultureInfo.InvariantCulture);

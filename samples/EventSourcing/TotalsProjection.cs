@@ -19,6 +19,6 @@ internal sealed class TotalsProjection(IKeyValueStore store) : ILogHandler
             .Else(
                 TxnOperation.Increment($"totals/{order.Item}", order.Quantity),
                 TxnOperation.Put("position", $"{record.Position:D19}"));
-        (await store.CommitAsync(transaction, cancellationToken: cancellationToken)).EnsureCommitted();
+        await store.CommitAsync(transaction, cancellationToken: cancellationToken);
     }
 }

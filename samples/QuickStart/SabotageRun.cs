@@ -31,7 +31,7 @@ internal sealed class SabotageRun(Sabotage way, ClusterClient client, int key, D
         ReadOnlyMemory<byte> name = StampedLoad.KeyName(key);
         if (way == Sabotage.Delete)
         {
-            KeyValueWriteResult delete = await CommitAsync(() => client.Store.DeleteAsync(name));
+            KeyValueWriteResult delete = await CommitAsync(() => client.Store.TryDeleteAsync(name));
             display.Say($"Sabotage: key {key} was deleted behind the verifier's back, at {delete.Id}");
         }
         else if (way == Sabotage.RollBack)
@@ -42,7 +42,7 @@ internal sealed class SabotageRun(Sabotage way, ClusterClient client, int key, D
                 throw new InvalidOperationException($"Key {key} was not overwritten by the load: nothing to set back.");
             }
 
-            KeyValueWriteResult put = await CommitAsync(() => client.Store.PutAsync(name, _first));
+            KeyValueWriteResult put = await CommitAsync(() => client.Store.TryPutAsync(name, _first));
             display.Say($"Sabotage: key {key} was set back to its first value behind the verifier's back, at {put.Id}");
         }
     }

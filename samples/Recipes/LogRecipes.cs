@@ -16,7 +16,7 @@ public static class LogRecipes
             output.WriteLine($"{record.Position}: {record.ReadJson<Order>()}");
         }
 
-        (await log.TrimAsync(before: position)).EnsureCommitted();
+        await log.TrimAsync(before: position);
     }
 
     public static async Task ConsumeAsync(
@@ -35,11 +35,11 @@ public static class LogRecipes
     {
         ClientSession session = await log.OpenSessionAsync(); // keep it for many writes
         RequestId request = session.Next();
-        LogAppendResult result = await log.AppendAsync(record, request);
+        LogAppendResult result = await log.TryAppendAsync(record, request);
         if (result.Outcome == WriteOutcome.Indeterminate)
         {
             // The same id cannot append twice. A rejected retry leaves the first attempt unknown.
-            LogAppendResult retry = await log.AppendAsync(record, request);
+            LogAppendResult retry = await log.TryAppendAsync(record, request);
             result = retry.Outcome == WriteOutcome.Committed ? retry : result;
         }
 

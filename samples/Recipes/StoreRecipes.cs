@@ -36,7 +36,5 @@ public static class StoreRecipes
                 .Put(key, JsonSerializer.SerializeToUtf8Bytes(visits + 1)));
         }
         while (result.Outcome == WriteOutcome.ConditionFailed);
-
-        result.EnsureCommitted();
     }
 }

@@ -66,7 +66,7 @@ internal sealed class Writers : IAsyncDisposable
         for (int number = 0; !_isStopping; number++)
         {
             (string key, Guid value) = ($"order/{writer}/{number}", Guid.NewGuid());
-            KeyValueWriteResult result = await _store.PutAsync(Encoding.UTF8.GetBytes(key), value.ToByteArray());
+            KeyValueWriteResult result = await _store.TryPutAsync(Encoding.UTF8.GetBytes(key), value.ToByteArray());
             if (result.Outcome == WriteOutcome.Committed)
             {
                 _acknowledged[key] = value;

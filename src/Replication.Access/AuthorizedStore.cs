@@ -78,48 +78,48 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
             .HoldHistoryAsync(holdId, revision, duration, cancellationToken);
 
     /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> PutAsync(
+    public ValueTask<KeyValueWriteResult> TryPutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request = default,
         CancellationToken cancellationToken = default) =>
         BatchFilter.Check(Check("Put"), new KeyValueOperation(KeyValueOperationKind.Put, key))
-            .ApplyAsync(store.PutAsync(key, value, principal.Translate(request), cancellationToken));
+            .ApplyAsync(store.TryPutAsync(key, value, principal.Translate(request), cancellationToken));
 
     /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> DeleteAsync(
+    public ValueTask<KeyValueWriteResult> TryDeleteAsync(
         ReadOnlyMemory<byte> key, RequestId request = default, CancellationToken cancellationToken = default) =>
         BatchFilter.Check(Check("Delete"), new KeyValueOperation(KeyValueOperationKind.Delete, key))
-            .ApplyAsync(store.DeleteAsync(key, principal.Translate(request), cancellationToken));
+            .ApplyAsync(store.TryDeleteAsync(key, principal.Translate(request), cancellationToken));
 
     /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> CompareAndSetAsync(
+    public ValueTask<KeyValueWriteResult> TryCompareAndSetAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value,
         RequestId request = default, CancellationToken cancellationToken = default) =>
-        WriteAsync(new KeyValueBatch(2).RequireValue(key, expected).Put(key, value), request, cancellationToken);
+        TryWriteAsync(new KeyValueBatch(2).RequireValue(key, expected).Put(key, value), request, cancellationToken);
 
     /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> AppendAsync(
+    public ValueTask<KeyValueWriteResult> TryAppendAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request = default,
         CancellationToken cancellationToken = default) =>
         BatchFilter.Check(Check("Append"), new KeyValueOperation(KeyValueOperationKind.Append, key))
-            .ApplyAsync(store.AppendAsync(key, suffix, principal.Translate(request), cancellationToken));
+            .ApplyAsync(store.TryAppendAsync(key, suffix, principal.Translate(request), cancellationToken));
 
     /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> WriteAsync(
+    public ValueTask<KeyValueWriteResult> TryWriteAsync(
         KeyValueBatch batch, RequestId request = default, CancellationToken cancellationToken = default) =>
-        CheckBatch(batch).ApplyAsync(store.WriteAsync(batch, InSession(request), cancellationToken));
+        CheckBatch(batch).ApplyAsync(store.TryWriteAsync(batch, InSession(request), cancellationToken));
 
     /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> CommitBatchAsync(
+    public ValueTask<KeyValueWriteResult> TryCommitBatchAsync(
         KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken = default) =>
-        CheckBatch(batch).ApplyAsync(store.CommitBatchAsync(batch, InSession(options), cancellationToken));
+        CheckBatch(batch).ApplyAsync(store.TryCommitBatchAsync(batch, InSession(options), cancellationToken));
 
     /// <inheritdoc/>
-    public ValueTask<TransactionResult> CommitAsync(
+    public ValueTask<TransactionResult> TryCommitAsync(
         KeyValueTransaction transaction, CommitOptions options = default,
         CancellationToken cancellationToken = default) =>
         TransactionFilter.Check(Check("Txn"), transaction) is { } filter
             ? filter.CommitAsync(store, InSession(options), cancellationToken)
-            : store.CommitAsync(transaction, InSession(options), cancellationToken);
+            : store.TryCommitAsync(transaction, InSession(options), cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<TentativeWrite> WriteTentativeAsync(

@@ -1,4 +1,3 @@
-using System.Numerics;
 using Replication.Access;
 using Replication.Errors;
 using Replication.Grpc.Api;
@@ -144,7 +143,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     /// <param name="cancellationToken">Ends the wait; the write may be executed nevertheless, and is then
     /// Indeterminate.</param>
     /// <returns>How it ended.</returns>
-    public ValueTask<KeyValueWriteResult> PutAsync(
+    public ValueTask<KeyValueWriteResult> TryPutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request = default,
             CancellationToken cancellationToken = default)
     {
@@ -162,9 +161,9 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     /// <summary>Removes a key.</summary>
     /// <param name="key">The key.</param>
     /// <param name="request">Makes retries exactly-once.</param>
-    /// <param name="cancellationToken">As for <see cref="PutAsync"/>.</param>
+    /// <param name="cancellationToken">As for <see cref="TryPutAsync"/>.</param>
     /// <returns>How it ended; committed also if the key was not there.</returns>
-    public ValueTask<KeyValueWriteResult> DeleteAsync(
+    public ValueTask<KeyValueWriteResult> TryDeleteAsync(
         ReadOnlyMemory<byte> key, RequestId request = default, CancellationToken cancellationToken = default)
     {
         DeleteRequest message = new()
@@ -182,9 +181,9 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     /// <param name="expected">The value it must hold; null demands that the key is not there.</param>
     /// <param name="value">Its new value.</param>
     /// <param name="request">Makes retries exactly-once.</param>
-    /// <param name="cancellationToken">As for <see cref="PutAsync"/>.</param>
+    /// <param name="cancellationToken">As for <see cref="TryPutAsync"/>.</param>
     /// <returns>How it ended.</returns>
-    public ValueTask<KeyValueWriteResult> CompareAndSetAsync(
+    public ValueTask<KeyValueWriteResult> TryCompareAndSetAsync(
         ReadOnlyMemory<byte> key,
         ReadOnlyMemory<byte>? expected,
         ReadOnlyMemory<byte> value,
@@ -199,7 +198,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
             Request = request.ToApi(),
             Acknowledgement = _acknowledgement.ToApi(),
         };
-        if (expected is { } demanded)
+        if (OptionalValue.Of(expected) is { } demanded)
         {
             message.Expected = ApiConversions.Copy(demanded);
         }
@@ -207,31 +206,13 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
         return WriteAsync(KeyValueMethods.CompareAndSet, message, cancellationToken);
     }
 
-    /// <summary>Sets a key if it holds the contents of an array.</summary>
-    /// <typeparam name="TByte">Always <see cref="byte"/>. The overload is generic so that only an argument typed as an
-    /// array selects it; a target-typed <c>new(...)</c> still selects the other overload.</typeparam>
-    /// <param name="key">The key.</param>
-    /// <param name="expected">The value it must hold. Null means absent; an empty array means an empty value.</param>
-    /// <param name="value">Its new value.</param>
-    /// <param name="request">Makes a retry exactly-once.</param>
-    /// <param name="cancellationToken">As for <see cref="PutAsync"/>.</param>
-    /// <returns>How it ended.</returns>
-    public ValueTask<KeyValueWriteResult> CompareAndSetAsync<TByte>(
-        ReadOnlyMemory<byte> key,
-        TByte[]? expected,
-        ReadOnlyMemory<byte> value,
-        RequestId request = default,
-        CancellationToken cancellationToken = default)
-        where TByte : struct, IBinaryInteger<byte> =>
-        CompareAndSetAsync(key, KeyValueChecks.ExpectedValueOf(expected), value, request, cancellationToken);
-
     /// <summary>Adds bytes at the end of a value; an absent key counts as empty.</summary>
     /// <param name="key">The key.</param>
     /// <param name="suffix">The bytes.</param>
     /// <param name="request">Makes retries exactly-once.</param>
-    /// <param name="cancellationToken">As for <see cref="PutAsync"/>.</param>
+    /// <param name="cancellationToken">As for <see cref="TryPutAsync"/>.</param>
     /// <returns>How it ended.</returns>
-    public ValueTask<KeyValueWriteResult> AppendAsync(
+    public ValueTask<KeyValueWriteResult> TryAppendAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request = default,
             CancellationToken cancellationToken = default)
     {
@@ -249,9 +230,9 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     /// <summary>Executes a batch as one.</summary>
     /// <param name="batch">The operations and conditions.</param>
     /// <param name="request">Makes retries exactly-once.</param>
-    /// <param name="cancellationToken">As for <see cref="PutAsync"/>.</param>
+    /// <param name="cancellationToken">As for <see cref="TryPutAsync"/>.</param>
     /// <returns>How it ended, with what its operations saw.</returns>
-    public ValueTask<KeyValueWriteResult> WriteAsync(
+    public ValueTask<KeyValueWriteResult> TryWriteAsync(
         KeyValueBatch batch, RequestId request = default, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(batch);
@@ -267,7 +248,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     }
 
     /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> CommitBatchAsync(
+    public ValueTask<KeyValueWriteResult> TryCommitBatchAsync(
         KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(batch);
@@ -280,11 +261,11 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
 
         // Older nodes support this much.
         RemoteKeyValueStore store = options.Durability.Rule is { } rule ? WithAcknowledgement(rule) : this;
-        return store.WriteAsync(batch, options.Request, cancellationToken);
+        return store.TryWriteAsync(batch, options.Request, cancellationToken);
     }
 
     /// <inheritdoc/>
-    public ValueTask<TransactionResult> CommitAsync(
+    public ValueTask<TransactionResult> TryCommitAsync(
         KeyValueTransaction transaction, CommitOptions options = default, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);

@@ -50,7 +50,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
     IReplicatedLog IReplicatedLog.WithDurability(WriteDurability durability) => WithDurability(durability);
 
     /// <inheritdoc/>
-    public ValueTask<LogAppendResult> AppendAsync(
+    public ValueTask<LogAppendResult> TryAppendAsync(
         ReadOnlyMemory<byte> record, RequestId request = default, CancellationToken cancellationToken = default)
     {
         // The node checks its own limit, but would not receive a message this large.
@@ -97,7 +97,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
         new RemoteLogReader(Name, _caller, ReaderPosition.After(cursor)).SubscribeAsync(cancellationToken);
 
     /// <inheritdoc/>
-    public ValueTask<LogAppendResult> TrimAsync(
+    public ValueTask<LogAppendResult> TryTrimAsync(
         long before, RequestId request = default, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(before, 1);
@@ -114,7 +114,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
     }
 
     /// <inheritdoc/>
-    public ValueTask<LogAppendResult> AppendBatchAsync(
+    public ValueTask<LogAppendResult> TryAppendBatchAsync(
         IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,
         CancellationToken cancellationToken = default)
     {

@@ -32,10 +32,16 @@ public sealed class RemoteStateMachine
     /// <param name="command">At most 2 MiB; copied before the call returns.</param>
     /// <param name="request">Makes retries exactly-once; see <see cref="OpenSessionAsync"/>.</param>
     /// <param name="cancellationToken">Ends the wait; the outcome is then Indeterminate.</param>
-    /// <returns>The outcome and the machine's result. The outcome is Indeterminate if the result does not fit into a
-    /// message of 33 MiB.</returns>
+    /// <returns>The machine's result. The outcome is Indeterminate if it does not fit into a message of 33 MiB.
+    /// </returns>
     /// <exception cref="ArgumentException">The command was refused, or no such machine is accessible.</exception>
-    public async ValueTask<StateMachineResult> ProposeAsync(
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    public ValueTask<StateMachineResult> ProposeAsync(
+        ReadOnlyMemory<byte> command, RequestId request = default, CancellationToken cancellationToken = default) =>
+        TryProposeAsync(command, request, cancellationToken).OrThrow();
+
+    /// <summary>Like <see cref="ProposeAsync"/>, but returns a rejected or unknown outcome.</summary>
+    public async ValueTask<StateMachineResult> TryProposeAsync(
         ReadOnlyMemory<byte> command, RequestId request = default, CancellationToken cancellationToken = default)
     {
         ReplicatedStateMachine<IRemotelyAccessible>.CheckCommand(command);

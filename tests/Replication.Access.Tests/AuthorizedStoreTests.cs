@@ -54,12 +54,13 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
         await Store.WriteAsync(new KeyValueBatch().Put(Bytes("drop/1"), Bytes("1")).Put(Bytes("drop/2"), Bytes("2")));
         Assert.Equal(2, (await Real.ReadRangeAsync(new(KeyRange.All))).Count);
 
-        await DeniedAsync(() => Store.PutAsync(Bytes("masked/1"), Bytes("{}")));
-        await DeniedAsync(() => Store.AppendAsync(Bytes("drop/1"), Bytes("0")));
-        await DeniedAsync(() => Store.CompareAndSetAsync(Bytes("drop/1"), null, Bytes("0")));
-        await DeniedAsync(() => Store.CommitAsync(Txn(TxnOperation.Increment("drop/1"))));
-        await DeniedAsync(() => Store.CommitAsync(Txn(TxnOperation.DeleteRange(KeyRange.Prefix("drop/")))));
-        await DeniedAsync(() => Store.CommitAsync(Txn(TxnOperation.Put("own/1", "")).Else(TxnOperation.Delete("x"))));
+        await DeniedAsync(() => Store.TryPutAsync(Bytes("masked/1"), Bytes("{}")));
+        await DeniedAsync(() => Store.TryAppendAsync(Bytes("drop/1"), Bytes("0")));
+        await DeniedAsync(() => Store.TryCompareAndSetAsync(Bytes("drop/1"), null, Bytes("0")));
+        await DeniedAsync(() => Store.TryCommitAsync(Txn(TxnOperation.Increment("drop/1"))));
+        await DeniedAsync(() => Store.TryCommitAsync(Txn(TxnOperation.DeleteRange(KeyRange.Prefix("drop/")))));
+        await DeniedAsync(
+            () => Store.TryCommitAsync(Txn(TxnOperation.Put("own/1", "")).Else(TxnOperation.Delete("x"))));
         Assert.False((await Store.WriteAsync(new KeyValueBatch().Delete(Bytes("drop/1")))).Operations[0].Found);
         Assert.Equal(0, (await Store.CommitAsync(Txn(TxnOperation.Delete("drop/2")))).Results[0].Count);
         Assert.Equal(0, (await Real.ReadRangeAsync(new(KeyRange.All))).Count);
@@ -75,8 +76,8 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
 
         Assert.Equal("""{"card":"","name":"a"}""", await reader.GetStringAsync("k"));
         await DeniedAsync(() => reader.CloseSessionAsync(session));
-        await DeniedAsync(() => reader.WriteAsync(new KeyValueBatch().Get(Bytes("k")), new(session.Id, 9, 8)));
-        await DeniedAsync(() => reader.CommitAsync(Txn(TxnOperation.Get("k")), new() { Request = new(1, 9, 8) }));
+        await DeniedAsync(() => reader.TryWriteAsync(new KeyValueBatch().Get(Bytes("k")), new(session.Id, 9, 8)));
+        await DeniedAsync(() => reader.TryCommitAsync(Txn(TxnOperation.Get("k")), new() { Request = new(1, 9, 8) }));
     }
 
     [Fact]
@@ -102,7 +103,7 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
         Assert.DoesNotContain("secret", (await DeniedAsync(() => Store.RevokeLeaseAsync(theirs))).Message);
         await DeniedAsync(() => Store.KeepAliveAsync(theirs));
         await DeniedAsync(() => Store.GetLeaseAsync(theirs));
-        await DeniedAsync(() => Store.CommitAsync(Txn(TxnOperation.Put("own/1", "1", leaseId: theirs))));
+        await DeniedAsync(() => Store.TryCommitAsync(Txn(TxnOperation.Put("own/1", "1", leaseId: theirs))));
         await DeniedAsync(() => Store.WriteTentativeAsync(Txn(TxnOperation.Put("own/1", "1", leaseId: theirs))));
 
         long own = (await Store.GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
@@ -137,8 +138,8 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
     public async Task Expiry_needs_rights_on_the_key_and_a_listing_on_all_keys()
     {
         DateTimeOffset due = new(2999, 1, 1, 0, 0, 0, TimeSpan.Zero);
-        await DeniedAsync(() => Store.CommitAsync(Txn(TxnOperation.ExpireAt("secret", due))));
-        await DeniedAsync(() => Store.CommitAsync(Txn(TxnOperation.PutUntil("secret", "", due))));
+        await DeniedAsync(() => Store.TryCommitAsync(Txn(TxnOperation.ExpireAt("secret", due))));
+        await DeniedAsync(() => Store.TryCommitAsync(Txn(TxnOperation.PutUntil("secret", "", due))));
         await DeniedAsync(() => Store.ListLeasesAsync());
 
         // The masked read makes the filter copy the transaction.

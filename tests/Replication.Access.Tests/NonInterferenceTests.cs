@@ -113,10 +113,10 @@ public sealed class NonInterferenceTests
             {
                 0 => async store => Text((await store.GetAsync(key)).Value),
                 1 => async store => Show(await store.ScanPageAsync(query.Range.From, query.Range.To, query.Limit)),
-                2 => async store => Show(await store.WriteAsync(batch)),
-                3 => async store => $"{(await store.CompareAndSetAsync(key, value, Bytes("{}"))).Outcome}",
-                4 => async store => $"{(await store.AppendAsync(key, Bytes(" "))).Outcome}",
-                < 9 => async store => Show(await store.CommitAsync(transaction)),
+                2 => async store => Show(await store.TryWriteAsync(batch)),
+                3 => async store => $"{(await store.TryCompareAndSetAsync(key, value, Bytes("{}"))).Outcome}",
+                4 => async store => $"{(await store.TryAppendAsync(key, Bytes(" "))).Outcome}",
+                < 9 => async store => Show(await store.TryCommitAsync(transaction)),
                 _ => async store => Show(await store.ReadRangeAsync(query)),
             };
         }

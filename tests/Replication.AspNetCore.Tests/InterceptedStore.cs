@@ -29,10 +29,10 @@ internal sealed class InterceptedStore(IKeyValueStore store) : DelegatingKeyValu
         return base.GetAsync(key, consistency, cancellationToken);
     }
 
-    public override async ValueTask<TransactionResult> CommitAsync(
+    public override async ValueTask<TransactionResult> TryCommitAsync(
         KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken)
     {
-        TransactionResult result = await base.CommitAsync(transaction, options, cancellationToken);
+        TransactionResult result = await base.TryCommitAsync(transaction, options, cancellationToken);
         return CommitResponsesToLose-- > 0 ? new() { Outcome = WriteOutcome.Indeterminate } : result;
     }
 

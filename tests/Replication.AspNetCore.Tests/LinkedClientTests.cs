@@ -18,7 +18,7 @@ public sealed class LinkedClientTests : Applications
             (services, section) => services.AddReplicationClient(section).AddKeyValueStore("orders"));
 
         KeyValueWriteResult put =
-            await Store(client).WithDurability(WriteDurability.GeoAcked("dr")).PutAsync(new byte[1], new byte[3]);
+            await Store(client).WithDurability(WriteDurability.GeoAcked("dr")).TryPutAsync(new byte[1], new byte[3]);
 
         Assert.Equal(WriteOutcome.Committed, put.Outcome);
         Assert.Equal(3, (await Store(sites[0]).GetAsync(new byte[1], ReadConsistency.Eventual)).Value.Length);

@@ -143,12 +143,12 @@ public sealed class LockQueueTests(SharedCluster.Nodes cluster)
 
     private sealed class UnstampedStore(IKeyValueStore store) : DelegatingKeyValueStore(store)
     {
-        public override ValueTask<TransactionResult> CommitAsync(
+        public override ValueTask<TransactionResult> TryCommitAsync(
             KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken)
         {
             TxnOperation put = transaction.ThenOperations.Single();
             put = TxnOperation.Put(put.Key, put.Value, leaseId: put.LeaseId);
-            return base.CommitAsync(new KeyValueTransaction().Then(put), options, cancellationToken);
+            return base.TryCommitAsync(new KeyValueTransaction().Then(put), options, cancellationToken);
         }
     }
 
@@ -175,7 +175,7 @@ public sealed class LockQueueTests(SharedCluster.Nodes cluster)
             RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken) =>
             HangAsync<KeyValuePage>(cancellationToken);
 
-        public override ValueTask<TransactionResult> CommitAsync(
+        public override ValueTask<TransactionResult> TryCommitAsync(
             KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken) =>
             HangAsync<TransactionResult>(cancellationToken);
 

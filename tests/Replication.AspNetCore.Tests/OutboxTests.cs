@@ -367,7 +367,7 @@ public sealed class OutboxTests : Applications
 
     private sealed class DiesAtCommit(IKeyValueStore store) : DelegatingKeyValueStore(store)
     {
-        public override ValueTask<TransactionResult> CommitAsync(
+        public override ValueTask<TransactionResult> TryCommitAsync(
             KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken) =>
             throw new ObjectDisposedException(Name);
     }

@@ -49,7 +49,7 @@ public sealed class SingleNodeTests : Applications
         CancellationToken leadership = await Node(app).WaitForLeadershipAsync("m").WaitAsync(Patience);
         CancellationToken stopping = app.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
 
-        await app.Services.GetRequiredService<ReplicatedStateMachine<ThrowingMachine>>().ProposeAsync(new byte[1]);
+        await app.Services.GetRequiredService<ReplicatedStateMachine<ThrowingMachine>>().TryProposeAsync(new byte[1]);
 
         await CancelledAsync(leadership);
         await (stops ? CancelledAsync(stopping) : Task.Delay(200, stopping));

@@ -79,12 +79,12 @@ public sealed class StreamLifetimeTests : Applications
     // Enqueued and appended records do not share a batch, so each takes a round trip.
     private static async Task<Task<LogAppendResult>> FillAsync(LogProducer producer)
     {
-        Task<LogAppendResult> last = producer.AppendAsync(new byte[1]).AsTask();
+        Task<LogAppendResult> last = producer.TryAppendAsync(new byte[1]).AsTask();
         await last;
         for (int i = 0; i < Records / 2; i++)
         {
             await producer.EnqueueAsync(new byte[1]);
-            last = producer.AppendAsync(new byte[1]).AsTask();
+            last = producer.TryAppendAsync(new byte[1]).AsTask();
         }
 
         return last;

@@ -22,7 +22,7 @@ internal sealed class ReplicationNode(ReplicaHost host) : IRaftNode
         }));
 
     public async ValueTask ProposeAsync(ReadOnlyMemory<byte> command) =>
-        (await _machine.ProposeAsync(command)).EnsureCommitted();
+        (await _machine.TryProposeAsync(command)).EnsureCommitted();
 
     private sealed class Machine(Total total) : IStateMachine
     {

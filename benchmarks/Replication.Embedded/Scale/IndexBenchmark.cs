@@ -117,7 +117,7 @@ internal static class IndexBenchmark
             {
                 int number = Random.Shared.Next(count);
                 byte[] item = Item(number, count, Interlocked.Increment(ref _version));
-                (await store.PutAsync(ScaleData.Key(number), item)).EnsureCommitted();
+                (await store.TryPutAsync(ScaleData.Key(number), item)).EnsureCommitted();
             }
 
             return done;

@@ -37,7 +37,7 @@ internal static class KeysBenchmark
                 puts.Put(Key(number), valueOf?.Invoke(number) ?? Value(number));
             }
 
-            while (await store.WriteAsync(puts, cancellationToken: token) is
+            while (await store.TryWriteAsync(puts, cancellationToken: token) is
                 { Outcome: not WriteOutcome.Committed } result)
             {
                 ScaleRun.Require(

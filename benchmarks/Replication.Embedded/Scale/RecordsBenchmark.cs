@@ -56,7 +56,7 @@ internal static class RecordsBenchmark
                 run.Token.ThrowIfCancellationRequested();
                 while (calls.Count < Math.Min(InFlight, count - appended))
                 {
-                    calls.Enqueue(log.AppendAsync(Value(appended + calls.Count + 1)).AsTask());
+                    calls.Enqueue(log.TryAppendAsync(Value(appended + calls.Count + 1)).AsTask());
                 }
 
                 LogAppendResult result = await calls.Dequeue();

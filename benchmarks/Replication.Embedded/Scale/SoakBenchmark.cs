@@ -62,8 +62,8 @@ internal sealed class SoakBenchmark(RemoteKeyValueStore store, int count, int ra
             int number = (Random.Shared.Next(count / Writers) * Writers) + writer;
             int version = Random.Shared.Next(5) == 0 ? -1 : write + 1;
             KeyValueWriteResult result = version < 0
-                ? await store.DeleteAsync(Key(number), cancellationToken: token)
-                : await store.PutAsync(Key(number), Value(number, version), cancellationToken: token);
+                ? await store.TryDeleteAsync(Key(number), cancellationToken: token)
+                : await store.TryPutAsync(Key(number), Value(number, version), cancellationToken: token);
             if (result.Outcome == WriteOutcome.Rejected)
             {
                 Interlocked.Increment(ref _rejected);

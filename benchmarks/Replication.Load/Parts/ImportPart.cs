@@ -56,7 +56,7 @@ internal static class ImportPart
                 batch.Put(Encoding.ASCII.GetBytes(Key(number)), Encoding.ASCII.GetBytes(Value(number)))))];
         Stopwatch clock = Stopwatch.StartNew();
         await Parallel.ForEachAsync(batches, new ParallelOptions { MaxDegreeOfParallelism = 4 },
-            async (batch, token) => (await store.WriteAsync(batch, cancellationToken: token)).EnsureCommitted());
+            async (batch, token) => (await store.TryWriteAsync(batch, cancellationToken: token)).EnsureCommitted());
         return clock.Elapsed;
     }
 

@@ -99,7 +99,8 @@ internal static class LargeRecordsPart
         {
             _appended += batches * batch.Length;
             return Parallel.ForAsync(0, batches, new ParallelOptions { MaxDegreeOfParallelism = InFlight },
-                async (_, token) => (await _log.AppendBatchAsync(batch, cancellationToken: token)).EnsureCommitted());
+                async (_, token) =>
+                    (await _log.TryAppendBatchAsync(batch, cancellationToken: token)).EnsureCommitted());
         }
 
         /// <summary>Gets what each node has sent to the disk, as Linux counts it.</summary>

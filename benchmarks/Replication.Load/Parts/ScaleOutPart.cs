@@ -31,7 +31,7 @@ internal sealed class ScaleOutPart(PartRun run, NodeCluster nodes, PartitionedSt
     }
 
     private static async Task PutAsync(IKeyValueStore partition, byte[] key) =>
-        (await partition.PutAsync(key, LoadKeys.RandomValue(ValueBytes))).EnsureCommitted();
+        (await partition.TryPutAsync(key, LoadKeys.RandomValue(ValueBytes))).EnsureCommitted();
 
     // A file may be deleted during the walk.
     private static double MebibytesIn(string folder) => new DirectoryInfo(folder)
@@ -69,7 +69,7 @@ internal sealed class ScaleOutPart(PartRun run, NodeCluster nodes, PartitionedSt
         {
             KeyValueBatch batch = new(keys.Length);
             Array.ForEach(keys, key => batch.Put(key, LoadKeys.RandomValue(ValueBytes)));
-            (await partition.Key.WriteAsync(batch)).EnsureCommitted();
+            (await partition.Key.TryWriteAsync(batch)).EnsureCommitted();
         }
     }));
 

@@ -35,14 +35,14 @@ internal sealed record CopiedData(string Name, string Label, int Count, bool IsL
             if (IsLog)
             {
                 LogMessage[] records = Array.ConvertAll(numbers, number => new LogMessage(ValueOf(number)));
-                (await client.ReplicatedLog(group).AppendBatchAsync(records, cancellationToken: token))
+                (await client.ReplicatedLog(group).TryAppendBatchAsync(records, cancellationToken: token))
                     .EnsureCommitted();
                 return;
             }
 
             KeyValueBatch batch = new(BatchSize);
             Array.ForEach(numbers, number => batch.Put(KeyOf(number), ValueOf(number)));
-            (await client.KeyValueStore(group).WriteAsync(batch, cancellationToken: token)).EnsureCommitted();
+            (await client.KeyValueStore(group).TryWriteAsync(batch, cancellationToken: token)).EnsureCommitted();
         });
 
     /// <summary>Checks that a standby has all items. Batches may have overtaken each other.</summary>

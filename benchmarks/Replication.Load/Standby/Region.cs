@@ -55,7 +55,7 @@ internal sealed class Region : IAsyncDisposable
     {
         try
         {
-            return (await store.PutAsync(Key, Value, cancellationToken: limit)).Outcome == WriteOutcome.Committed;
+            return (await store.TryPutAsync(Key, Value, cancellationToken: limit)).Outcome == WriteOutcome.Committed;
         }
         catch (Errors.ReplicationException)
         {

@@ -11,7 +11,7 @@ internal sealed class LogStream(IReplicatedLog log) : EventStream("replication")
 #pragma warning disable CA2012 // The pipeline awaits each result exactly once.
         await PipelineAsync(
             count,
-            record => ValueTask.FromResult(producer.AppendAsync(record)),
+            record => ValueTask.FromResult(producer.TryAppendAsync(record)),
             async result => (await result).EnsureCommitted());
 #pragma warning restore CA2012
     }

@@ -38,8 +38,9 @@ internal sealed class StoreClients : IClients
         {
             RemoteKeyValueStore store = _stores[client % _stores.Length];
             return _operation == StoreCall.Txn
-                ? (await store.CommitAsync(TransactionOf(key, value))).Succeeded
-                : (await store.PutAsync(key, value)).Outcome == WriteOutcome.Committed;
+                ? await store.TryCommitAsync(TransactionOf(key, value)) is var result
+                    && result.Outcome == WriteOutcome.Committed && result.Succeeded
+                : (await store.TryPutAsync(key, value)).Outcome == WriteOutcome.Committed;
         }
         catch (ReplicationException)
         {
@@ -57,7 +58,7 @@ internal sealed class StoreClients : IClients
 
         try
         {
-            return (await _stores[client % _stores.Length].WriteAsync(batch)).Outcome == WriteOutcome.Committed;
+            return (await _stores[client % _stores.Length].TryWriteAsync(batch)).Outcome == WriteOutcome.Committed;
         }
         catch (ReplicationException)
         {

@@ -151,8 +151,8 @@ internal sealed class FederationWorkload(
         string? value = client.Random.Next(0, 5) == 0 ? null : $"{key}={Interlocked.Increment(ref _writes)}";
         return client.WriteAsync(
             "write", FromText(key), FromText(value),
-            () => value is null ? StoreOf(owner).DeleteAsync(Keys.Bytes(key), default, token)
-                : StoreOf(owner).PutAsync(Keys.Bytes(key), Keys.Bytes(value), default, token),
+            () => value is null ? StoreOf(owner).TryDeleteAsync(Keys.Bytes(key), default, token)
+                : StoreOf(owner).TryPutAsync(Keys.Bytes(key), Keys.Bytes(value), default, token),
             result =>
             {
                 _session.Merge(result.SessionToken);

@@ -140,7 +140,7 @@ internal sealed class GeoWorkload(LinkedPair pair, bool forcesFailover) : IWorkl
         {
             try
             {
-                TransactionResult result = await client.Store.CommitAsync(
+                TransactionResult result = await client.Store.TryCommitAsync(
                     new KeyValueTransaction().Then(TxnOperation.Put(key, key)), options, token);
                 return new Receipt(
                     result.Outcome, GeoValues.Position(result.Position), result.Revision, result.Reason.ToString());

@@ -83,7 +83,7 @@ internal sealed class LinkedPair(Region first, Region second, Region? arbiter, W
         }
 
         LogAppendResult result = await region.Log.WithDurability(durability)
-            .AppendAsync(StreamValues.Message(StreamValues.Unrecorded).Value, default, token);
+            .TryAppendAsync(StreamValues.Message(StreamValues.Unrecorded).Value, default, token);
         if (result.Outcome != WriteOutcome.Committed)
         {
             throw new ReplicationException($"The probe of {region.Name} ended as {result.Outcome} ({result.Reason}).");

@@ -28,7 +28,7 @@ internal sealed class PartitionedRegisters(string name) : IRegisters
         WorkloadClient client, string key, long value, CancellationToken cancellationToken)
     {
         PartitionedStore store = await OpenAsync(client, cancellationToken);
-        return ReceiptOf(await store.PutAsync(Bytes(key), Bytes(value), cancellationToken), value);
+        return ReceiptOf(await store.TryPutAsync(Bytes(key), Bytes(value), cancellationToken), value);
     }
 
     public async Task<Receipt> CompareAndSetAsync(
@@ -37,7 +37,7 @@ internal sealed class PartitionedRegisters(string name) : IRegisters
         PartitionedStore store = await OpenAsync(client, cancellationToken);
         ReadOnlyMemory<byte>? before = expected.IsNull ? default(ReadOnlyMemory<byte>?) : Bytes(expected.Number);
         return ReceiptOf(
-            await store.CompareAndSetAsync(Bytes(key), before, Bytes(value), cancellationToken),
+            await store.TryCompareAndSetAsync(Bytes(key), before, Bytes(value), cancellationToken),
             HistoryValue.FromList(expected, value));
     }
 

@@ -116,7 +116,7 @@ internal sealed class BulkData : IDisposable
     {
         KeyValueBatch rows = Enumerable.Range(page * PageRows, PageRows)
             .Aggregate(new KeyValueBatch(), (batch, row) => batch.Put(KeyOf(row), ValueOf(row)));
-        return (await _store.WriteAsync(rows)).Outcome == WriteOutcome.Committed;
+        return (await _store.TryWriteAsync(rows)).Outcome == WriteOutcome.Committed;
     }
 
     private async Task<bool> ReadAsync(int page)

@@ -59,7 +59,7 @@ internal static class Ballast
     }
 
     private static async Task<WriteOutcome> PutAsync(RemoteKeyValueStore store, string name) =>
-        (await store.PutAsync(Keys.Bytes(name), Keys.Bytes(Piece)).ConfigureAwait(false)).Outcome;
+        (await store.TryPutAsync(Keys.Bytes(name), Keys.Bytes(Piece)).ConfigureAwait(false)).Outcome;
 
     private static async Task<WriteOutcome> AddAsync(ServiceClient service, string name) =>
         (await service.WriteAsync($"stock?name={name}{Piece}&amount=1", _ => default, CancellationToken.None)

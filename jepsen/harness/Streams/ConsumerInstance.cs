@@ -63,12 +63,13 @@ internal sealed class ConsumerInstance(IReplicatedLog log, CallRecorder calls, s
         long from, ReadConsistency consistency, CancellationToken cancellationToken) =>
         log.ReadAsync(from, consistency, cancellationToken);
 
-    public ValueTask<LogAppendResult> AppendAsync(
+    public ValueTask<LogAppendResult> TryAppendAsync(
         ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken) =>
-        log.AppendAsync(record, request, cancellationToken);
+        log.TryAppendAsync(record, request, cancellationToken);
 
-    public ValueTask<LogAppendResult> TrimAsync(long before, RequestId request, CancellationToken cancellationToken) =>
-        log.TrimAsync(before, request, cancellationToken);
+    public ValueTask<LogAppendResult> TryTrimAsync(
+        long before, RequestId request, CancellationToken cancellationToken) =>
+        log.TryTrimAsync(before, request, cancellationToken);
 
     public ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
         log.OpenSessionAsync(timeout, cancellationToken);

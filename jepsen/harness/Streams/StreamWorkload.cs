@@ -71,7 +71,7 @@ internal sealed class StreamWorkload(LinkedPair pair, bool forcesFailover) : IWo
         else if (client.Random.Next(0, 2) == 0 && await IsPrimaryAsync(region, cancellationToken))
         {
             await AppendAsync(default, client.Random.Next(2, 9), isGeoAcked: false, batch =>
-                region.Log!.AppendBatchAsync(batch, cancellationToken: cancellationToken));
+                region.Log!.TryAppendBatchAsync(batch, cancellationToken: cancellationToken));
         }
         else
         {
@@ -159,7 +159,7 @@ internal sealed class StreamWorkload(LinkedPair pair, bool forcesFailover) : IWo
         List<Task> appends = [];
         for (int left = client.Random.Next(1, 7); left > 0; left--)
         {
-            appends.Add(AppendAsync(client.Number, 1, isGeoAcked, batch => producer.AppendAsync(batch[0], token)));
+            appends.Add(AppendAsync(client.Number, 1, isGeoAcked, batch => producer.TryAppendAsync(batch[0], token)));
             await Task.Delay(client.Random.Next(0, 2), token);
         }
 

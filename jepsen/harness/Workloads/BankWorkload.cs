@@ -73,7 +73,7 @@ internal sealed class BankWorkload(ReadConsistency level, bool isWhole) : IWorkl
             [.. Enumerable.Repeat((HistoryValue)(long)Opening, Accounts)]);
         return client.WriteAsync(
             "open", BankOf(bank), balances,
-            () => client.Store.WriteAsync(batch, cancellationToken: cancellationToken), _ => balances);
+            () => client.Store.TryWriteAsync(batch, cancellationToken: cancellationToken), _ => balances);
     }
 
     private async Task<long[]?> ReadAsync(WorkloadClient client, long bank, CancellationToken cancellationToken)
@@ -105,10 +105,10 @@ internal sealed class BankWorkload(ReadConsistency level, bool isWhole) : IWorkl
             {
                 if (!isWhole)
                 {
-                    await client.Store.WriteAsync(debit, cancellationToken: cancellationToken).ConfigureAwait(false);
+                    await client.Store.TryWriteAsync(debit, cancellationToken: cancellationToken).ConfigureAwait(false);
                 }
 
-                return await client.Store.WriteAsync(credit, cancellationToken: cancellationToken)
+                return await client.Store.TryWriteAsync(credit, cancellationToken: cancellationToken)
                     .ConfigureAwait(false);
             },
             result => HistoryValue.FromBoolean(result.Outcome == WriteOutcome.Committed));

@@ -103,7 +103,7 @@ internal sealed class CounterWorkload(WorkloadSettings settings) : IWorkload
         WorkloadClient client, byte[] counter, CancellationToken token)
     {
         long before = Interlocked.Read(ref _term);
-        KeyValueWriteResult result = await client.Store.AppendAsync(counter, Bytes("+"), default, token);
+        KeyValueWriteResult result = await client.Store.TryAppendAsync(counter, Bytes("+"), default, token);
         if (result.Outcome == WriteOutcome.Committed && result.Id.Term.Value > before)
         {
             Interlocked.CompareExchange(ref _term, result.Id.Term.Value, before);
@@ -124,7 +124,8 @@ internal sealed class CounterWorkload(WorkloadSettings settings) : IWorkload
             limit.CancelAfter(attempt == 0 && client.Random.Next(0, 8) == 0 ? 1 : Timeout.Infinite);
             try
             {
-                KeyValueWriteResult result = await client.Store.AppendAsync(counter, Bytes("+"), request, limit.Token);
+                KeyValueWriteResult result =
+                    await client.Store.TryAppendAsync(counter, Bytes("+"), request, limit.Token);
                 if (result.Outcome == WriteOutcome.Committed)
                 {
                     session?.Complete(request);

@@ -33,14 +33,14 @@ internal static class EvictedWrite
         RemoteKeyValueStore store = victim.KeyValueStore(client.Store.Name);
 
         // This opens the connection for writes, and gives the client a recent log position.
-        await store.PutAsync(Bytes("flood"), counter, default, token);
+        await store.TryPutAsync(Bytes("flood"), counter, default, token);
         responses.Cut();
-        Task<KeyValueWriteResult> increment = store.AppendAsync(counter, Bytes("+"), default, token).AsTask();
+        Task<KeyValueWriteResult> increment = store.TryAppendAsync(counter, Bytes("+"), default, token).AsTask();
         KeyValueBatch batch = new KeyValueBatch().Put(Bytes("flood"), new byte[ValueBytes]).Get(Bytes("flood"));
         for (int flood = 0; flood < Floods; flood++)
         {
             await Task.WhenAll(Enumerable.Range(0, WritesPerFlood)
-                .Select(_ => client.Store.WriteAsync(batch, default, token).AsTask()));
+                .Select(_ => client.Store.TryWriteAsync(batch, default, token).AsTask()));
         }
 
         proxy.Break();

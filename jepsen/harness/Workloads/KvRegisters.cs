@@ -20,7 +20,7 @@ internal sealed class KvRegisters(ReadConsistency level) : IRegisters
     /// <inheritdoc/>
     public async Task<Receipt> WriteAsync(
         WorkloadClient client, string key, long value, CancellationToken cancellationToken) => Receipt.Of(
-            await client.Store.PutAsync(Bytes(key), Bytes(value), cancellationToken: cancellationToken)
+            await client.Store.TryPutAsync(Bytes(key), Bytes(value), cancellationToken: cancellationToken)
                 .ConfigureAwait(false),
             _ => value);
 
@@ -30,7 +30,7 @@ internal sealed class KvRegisters(ReadConsistency level) : IRegisters
     {
         ReadOnlyMemory<byte>? before = expected.IsNull ? default(ReadOnlyMemory<byte>?) : Bytes(expected.Number);
         KeyValueWriteResult result = await client.Store
-            .CompareAndSetAsync(Bytes(key), before, Bytes(value), cancellationToken: cancellationToken)
+            .TryCompareAndSetAsync(Bytes(key), before, Bytes(value), cancellationToken: cancellationToken)
             .ConfigureAwait(false);
         return Receipt.Of(result, r => r.Outcome == WriteOutcome.Committed
             ? HistoryValue.FromList(expected, value) : HistoryValue.FromBoolean(false));

@@ -79,7 +79,7 @@ internal sealed class ListAppendWorkload(ReadConsistency level) : IWorkload
 
         return client.WriteAsync(
             "txn", HistoryValue.Null, Form(steps, null),
-            () => client.Store.WriteAsync(batch, cancellationToken: cancellationToken),
+            () => client.Store.TryWriteAsync(batch, cancellationToken: cancellationToken),
             result => Form(steps, [.. result.Operations.Select(operation => operation.Value)]));
     }
 

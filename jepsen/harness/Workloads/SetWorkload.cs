@@ -29,7 +29,7 @@ internal sealed class SetWorkload(ReadConsistency level) : IWorkload
         string set = NameOf(element / ElementsPerSet);
         return client.WriteAsync(
             "add", HistoryValue.FromText(set), element,
-            () => client.Store.PutAsync(
+            () => client.Store.TryPutAsync(
                 Bytes(string.Create(CultureInfo.InvariantCulture, $"{set}-{element:d9}")), Bytes("1"),
                 cancellationToken: cancellationToken),
             _ => element);

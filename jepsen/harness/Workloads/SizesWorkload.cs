@@ -116,7 +116,8 @@ internal sealed class SizesWorkload(ReadConsistency level) : IWorkload
     private static Task WriteAsync(WorkloadClient client, int key, long value, CancellationToken cancellationToken) =>
         client.WriteAsync(
             "write", key, value,
-            () => client.Store.PutAsync(BytesOf(key), SizedValues.Encode(value), cancellationToken: cancellationToken),
+            () =>
+                client.Store.TryPutAsync(BytesOf(key), SizedValues.Encode(value), cancellationToken: cancellationToken),
             _ => value);
 
     private async Task CompareAndSetAsync(WorkloadClient client, int key, CancellationToken cancellationToken)
@@ -142,7 +143,7 @@ internal sealed class SizesWorkload(ReadConsistency level) : IWorkload
         HistoryValue argument = HistoryValue.FromList(expected, value);
         await client.WriteAsync(
             "cas", key, argument,
-            () => client.Store.CompareAndSetAsync(
+            () => client.Store.TryCompareAndSetAsync(
                 BytesOf(key), before, SizedValues.Encode(value), cancellationToken: cancellationToken),
             result => result.Outcome == WriteOutcome.Committed ? argument : HistoryValue.FromBoolean(false))
             .ConfigureAwait(false);

@@ -36,7 +36,7 @@ public sealed class Reporter(IKeyValueStore store) : ISingletonJob
         {
             long orders = await store.CountAsync("orders/", cancellationToken: cancellationToken);
             var save = new KeyValueTransaction().If(held.Guard).Then(TxnOperation.Put("report", $"{orders} orders"));
-            (await store.CommitAsync(save, default, cancellationToken)).EnsureCommitted();
+            await store.CommitAsync(save, default, cancellationToken);
         }
     }
 }

@@ -18,7 +18,7 @@ public static class LockProgram
 
         TransactionResult result = await store.CommitAsync(
             new KeyValueTransaction().If(held.Guard).Then(TxnOperation.Put("report", "42 orders")));
-        bool saved = result.EnsureCommitted().Succeeded; // false if the lock was lost
+        bool saved = result.Succeeded; // false if the lock was lost
         Console.WriteLine(saved); // True
         // end
         return saved;

@@ -22,7 +22,7 @@ public static class PartitionProgram
         // Keys with the same {tag} are in one partition, so they can change together.
         var order = new KeyValueTransaction()
             .Then(TxnOperation.Put("{order-7}/item", "book"), TxnOperation.Put("{order-7}/total", "30"));
-        (await shop.CommitAsync(order)).EnsureCommitted();
+        await shop.CommitAsync(order);
 
         List<string> values = await shop.EnumerateAsync().Select(item => item.ValueAsString()).ToListAsync();
         Console.WriteLine(string.Join(' ', values)); // Ada book 30

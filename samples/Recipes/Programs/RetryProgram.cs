@@ -19,8 +19,7 @@ public static class RetryProgram
         KeyValueTransaction deposit = new KeyValueTransaction().Then(TxnOperation.Increment("balance", 50));
 
         await store.CommitAsync(deposit, new() { Request = request }); // Suppose that this response is lost.
-        TransactionResult retry = await store.CommitAsync(deposit, new() { Request = request });
-        retry.EnsureCommitted();
+        await store.CommitAsync(deposit, new() { Request = request });
         session.Complete(request);
         await store.CloseSessionAsync(session);
 

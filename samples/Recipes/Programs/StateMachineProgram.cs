@@ -18,7 +18,7 @@ public static class StateMachineProgram
 
         ReplicaHost host = await app.Services.GetRequiredService<ReplicationNode>().WaitForStartAsync();
         ReplicatedStateMachine<Counter> counter = host.StateMachine<Counter>("counter");
-        (await counter.ProposeAsync(BitConverter.GetBytes(5L))).EnsureCommitted();
+        await counter.ProposeAsync(BitConverter.GetBytes(5L));
         long total = await counter.QueryAsync(machine => machine.Total);
         Console.WriteLine(total); // 5
         await app.StopAsync();

@@ -18,7 +18,7 @@ public static class TransactionProgram
             .Then(TxnOperation.Put("seats/12", "ada"), TxnOperation.Increment("sold"))
             .Else(TxnOperation.Get("seats/12")));
 
-        string answer = result.EnsureCommitted().Succeeded
+        string answer = result.Succeeded
             ? "reserved"
             : $"taken by {result.Results[0].Items[0].ValueAsString()}";
         Console.WriteLine(answer); // reserved

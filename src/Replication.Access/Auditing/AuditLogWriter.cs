@@ -49,13 +49,13 @@ internal sealed class AuditLogWriter(ILogger logger, TimeProvider time, Action<l
         {
             _stop.Token.ThrowIfCancellationRequested();
             byte[] record = Encoding.UTF8.GetBytes(entry.ToJson());
-            long position = await CommitAsync(name, () => open().AppendAsync(record, default, _stop.Token))
+            long position = await CommitAsync(name, () => open().TryAppendAsync(record, default, _stop.Token))
                 .ConfigureAwait(false);
             long before = position + 1 - maxRecords;
             if (before - _firstKept > maxRecords / 10)
             {
                 // A refused trim must not stop the appends. The next one makes up for it.
-                await CommitAsync(name, () => open().TrimAsync(before, default, _stop.Token), WarningAttempt)
+                await CommitAsync(name, () => open().TryTrimAsync(before, default, _stop.Token), WarningAttempt)
                     .ConfigureAwait(false);
                 _firstKept = before;
             }

@@ -62,7 +62,7 @@ internal sealed class TransactionFilter
         }
 
         LeaseBinding.DemandAttach(_check, store, Transaction);
-        TransactionResult result = await store.CommitAsync(Transaction, options, token).ConfigureAwait(false);
+        TransactionResult result = await store.TryCommitAsync(Transaction, options, token).ConfigureAwait(false);
         Queue<TxnOperationResult> parts = new(result.Results);
         return parts.Count == 0
             ? result

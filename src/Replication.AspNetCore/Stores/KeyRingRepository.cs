@@ -125,7 +125,7 @@ internal sealed class KeyRingRepository(HelperSource<PartitionedStore> source) :
     {
         KeyValueTransaction add = new KeyValueTransaction()
             .If(TxnCondition.CreateRevision(key, TxnComparison.Equal, 0)).Then(TxnOperation.Put(key, text));
-        return (await store.CommitAsync(add).ConfigureAwait(false)).EnsureCommitted().Succeeded;
+        return (await store.TryCommitAsync(add).ConfigureAwait(false)).EnsureCommitted().Succeeded;
     }
 
     private T Call<T>(Func<PartitionedStore, Task<T>> call) => Source.CallAsync(call, default).GetAwaiter().GetResult();

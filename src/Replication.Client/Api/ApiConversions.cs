@@ -63,7 +63,7 @@ internal static class ApiConversions
             Operation.Types.Kind.Put => batch.Put(key, value),
             Operation.Types.Kind.Delete => batch.Delete(key),
             Operation.Types.Kind.Append => batch.Append(key, value),
-            Operation.Types.Kind.RequireValue => batch.RequireValue(key, value),
+            Operation.Types.Kind.RequireValue => batch.RequireValue(key, OptionalValue.Present(value)),
             Operation.Types.Kind.RequireAbsent => batch.RequireValue(key, null),
             Operation.Types.Kind.RequireVersion => batch.RequireVersion(key, new LogIndex(operation.Version)),
             _ => null,

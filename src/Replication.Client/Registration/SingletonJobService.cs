@@ -108,7 +108,7 @@ internal sealed class SingletonJobService(
             {
                 KeyValueTransaction record =
                     new KeyValueTransaction().If(held.Guard).Then(TxnOperation.Put(DoneKey, $"{held.FencingToken}"));
-                TransactionResult result = await locks.CommitAsync(record, default, held.Lost).ConfigureAwait(false);
+                TransactionResult result = await locks.TryCommitAsync(record, default, held.Lost).ConfigureAwait(false);
                 return result.EnsureCommitted().Succeeded;
             }
 

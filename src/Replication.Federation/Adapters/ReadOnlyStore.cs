@@ -28,28 +28,28 @@ internal abstract class ReadOnlyStore(string name) : IKeyValueStore
     public ValueTask HoldHistoryAsync(
         long holdId, long revision, TimeSpan duration, CancellationToken cancellationToken) => throw ReadOnly();
 
-    public ValueTask<KeyValueWriteResult> PutAsync(
+    public ValueTask<KeyValueWriteResult> TryPutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request, CancellationToken cancellationToken) =>
         throw ReadOnly();
 
-    public ValueTask<KeyValueWriteResult> DeleteAsync(
+    public ValueTask<KeyValueWriteResult> TryDeleteAsync(
         ReadOnlyMemory<byte> key, RequestId request, CancellationToken cancellationToken) => throw ReadOnly();
 
-    public ValueTask<KeyValueWriteResult> CompareAndSetAsync(
+    public ValueTask<KeyValueWriteResult> TryCompareAndSetAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value, RequestId request,
         CancellationToken cancellationToken) => throw ReadOnly();
 
-    public ValueTask<KeyValueWriteResult> AppendAsync(
+    public ValueTask<KeyValueWriteResult> TryAppendAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request,
         CancellationToken cancellationToken) => throw ReadOnly();
 
-    public ValueTask<KeyValueWriteResult> WriteAsync(
+    public ValueTask<KeyValueWriteResult> TryWriteAsync(
         KeyValueBatch batch, RequestId request, CancellationToken cancellationToken) => throw ReadOnly();
 
-    public ValueTask<KeyValueWriteResult> CommitBatchAsync(
+    public ValueTask<KeyValueWriteResult> TryCommitBatchAsync(
         KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken) => throw ReadOnly();
 
-    public ValueTask<TransactionResult> CommitAsync(
+    public ValueTask<TransactionResult> TryCommitAsync(
         KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken) =>
         throw ReadOnly();
 

@@ -146,7 +146,7 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
         public ValueTask<KeyValueWriteResult> WriteAsync(
             KeyValueBatch batch, RequestId request, CopyRule? acknowledgement, CancellationToken cancellationToken) =>
             (acknowledgement is null ? store : store.WithAcknowledgement(acknowledgement))
-                .WriteAsync(batch, request, cancellationToken);
+                .TryWriteAsync(batch, request, cancellationToken);
 
         public PutFrame? OpenFrame(int capacity, int capacityBytes) =>
             store.Routed is null ? store.OpenFrame(capacity, capacityBytes) : null;

@@ -1,60 +1,51 @@
-using System.Numerics;
 using Replication.Kv;
 using Replication.Sessions;
 
 namespace Replication;
 
 /// <summary>A replicated key-value store, embedded or remote. Thread-safe.</summary>
-/// <remarks>These methods return a failed write as a result, which the caller must check; the methods of
-/// <see cref="KeyValueExtensions"/> throw instead. Written keys and values are copied before a call returns. One that
-/// exceeds its limit causes an <see cref="ArgumentException"/>. Cancelling a write does not undo it.</remarks>
+/// <remarks>A <c>Try…Async</c> method returns a rejected or indeterminate write as a result, which the caller must
+/// check. Its counterpart in <see cref="KeyValueExtensions"/>, such as <c>PutAsync</c>, throws instead. Written keys
+/// and values are copied before a call returns. One that exceeds its limit causes an <see cref="ArgumentException"/>.
+/// Cancelling a write does not undo it.</remarks>
 public interface IKeyValueStore : IKeyValueHistory
 {
     /// <summary>Gets the name of the store.</summary>
     string Name { get; }
 
     /// <summary>Sets a key.</summary>
-    ValueTask<KeyValueWriteResult> PutAsync(
+    ValueTask<KeyValueWriteResult> TryPutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request = default,
         CancellationToken cancellationToken = default);
 
     /// <summary>Removes a key. The write commits even if the key is absent.</summary>
-    ValueTask<KeyValueWriteResult> DeleteAsync(
+    ValueTask<KeyValueWriteResult> TryDeleteAsync(
         ReadOnlyMemory<byte> key, RequestId request = default, CancellationToken cancellationToken = default);
 
-    /// <summary>Sets a key if it holds <paramref name="expected"/>. Null means that the key must be absent.</summary>
-    ValueTask<KeyValueWriteResult> CompareAndSetAsync(
+    /// <summary>Sets a key if it holds <paramref name="expected"/>. Null or default memory means that the key must be
+    /// absent, and an empty array means an empty value.</summary>
+    ValueTask<KeyValueWriteResult> TryCompareAndSetAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value,
         RequestId request = default, CancellationToken cancellationToken = default);
 
-    /// <summary>Sets a key if it holds <paramref name="expected"/>. A null array means absent, and an empty array means
-    /// an empty value.</summary>
-    /// <typeparam name="TByte">Always <see cref="byte"/>; generic so that only an array selects this overload.
-    /// </typeparam>
-    sealed ValueTask<KeyValueWriteResult> CompareAndSetAsync<TByte>(
-        ReadOnlyMemory<byte> key, TByte[]? expected, ReadOnlyMemory<byte> value, RequestId request = default,
-        CancellationToken cancellationToken = default)
-        where TByte : struct, IBinaryInteger<byte> =>
-        CompareAndSetAsync(key, KeyValueChecks.ExpectedValueOf(expected), value, request, cancellationToken);
-
     /// <summary>Adds bytes to the end of a value. An absent key counts as empty.</summary>
-    ValueTask<KeyValueWriteResult> AppendAsync(
+    ValueTask<KeyValueWriteResult> TryAppendAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request = default,
         CancellationToken cancellationToken = default);
 
     /// <summary>Executes a batch atomically. Only this method is sure to fill
     /// <see cref="KeyValueWriteResult.Operations"/>.</summary>
-    ValueTask<KeyValueWriteResult> WriteAsync(
+    ValueTask<KeyValueWriteResult> TryWriteAsync(
         KeyValueBatch batch, RequestId request = default, CancellationToken cancellationToken = default);
 
     /// <summary>Executes a batch atomically, with a durability level or a session token.</summary>
     /// <exception cref="KeyValueStoreException">The session token cannot be honored.</exception>
-    ValueTask<KeyValueWriteResult> CommitBatchAsync(
+    ValueTask<KeyValueWriteResult> TryCommitBatchAsync(
         KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken = default);
 
     /// <summary>Executes a transaction.</summary>
     /// <exception cref="KeyValueStoreException">The store refused it, and nothing changed.</exception>
-    ValueTask<TransactionResult> CommitAsync(
+    ValueTask<TransactionResult> TryCommitAsync(
         KeyValueTransaction transaction, CommitOptions options = default,
         CancellationToken cancellationToken = default);
 

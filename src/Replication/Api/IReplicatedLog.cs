@@ -5,9 +5,10 @@ using Replication.Sessions;
 namespace Replication;
 
 /// <summary>A replicated log, embedded or remote. Positions start at 1 and have no gaps. Thread-safe.</summary>
-/// <remarks>These methods return a failed write as a result, which the caller must check; the methods of
-/// <see cref="ReplicatedLogExtensions"/> throw instead. Cancelling a write does not undo it. The standby of a
-/// link throws <see cref="Errors.NotPrimaryException"/> for writes and linearizable reads.</remarks>
+/// <remarks>A <c>Try…Async</c> method returns a rejected or indeterminate write as a result, which the caller must
+/// check. Its counterpart in <see cref="ReplicatedLogExtensions"/>, such as <c>AppendAsync</c>, throws instead.
+/// Cancelling a write does not undo it. The standby of a link throws <see cref="Errors.NotPrimaryException"/> for
+/// writes and linearizable reads.</remarks>
 public interface IReplicatedLog
 {
     /// <summary>Gets the name of the log.</summary>
@@ -21,7 +22,7 @@ public interface IReplicatedLog
     /// <summary>Appends a record, which is copied before the call returns.</summary>
     /// <returns>The outcome and, if committed, the record's position.</returns>
     /// <exception cref="ArgumentException">The record is empty or too large (over 1 MiB by default).</exception>
-    ValueTask<LogAppendResult> AppendAsync(
+    ValueTask<LogAppendResult> TryAppendAsync(
         ReadOnlyMemory<byte> record, RequestId request = default, CancellationToken cancellationToken = default);
 
     /// <summary>Reads from a position to the end that the log has when the enumeration starts.</summary>
@@ -49,7 +50,7 @@ public interface IReplicatedLog
 
     /// <summary>Removes all records before a position.</summary>
     /// <returns>The outcome and, if committed, the first position kept.</returns>
-    ValueTask<LogAppendResult> TrimAsync(
+    ValueTask<LogAppendResult> TryTrimAsync(
         long before, RequestId request = default, CancellationToken cancellationToken = default);
 
     /// <summary>Appends records at consecutive positions, all or none. They are copied before the call returns.
@@ -58,7 +59,7 @@ public interface IReplicatedLog
     /// ConditionFailed, with the next free position and the current history id. In another history, an earlier
     /// attempt of the same request may still have been committed.</returns>
     /// <exception cref="ArgumentException">The batch is empty or exceeds <see cref="LogLimits"/>.</exception>
-    ValueTask<LogAppendResult> AppendBatchAsync(
+    ValueTask<LogAppendResult> TryAppendBatchAsync(
         IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,
         CancellationToken cancellationToken = default) => throw Unsupported("batches");
 

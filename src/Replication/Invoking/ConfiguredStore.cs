@@ -46,35 +46,35 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
     public override IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken cancellationToken) =>
         base.WatchAsync(query, cancellationToken).Select(Observe);
 
-    public override ValueTask<KeyValueWriteResult> PutAsync(
+    public override ValueTask<KeyValueWriteResult> TryPutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request, CancellationToken cancellationToken) =>
-        WriteAsync(new KeyValueBatch(1).Put(key, value), request, cancellationToken);
+        TryWriteAsync(new KeyValueBatch(1).Put(key, value), request, cancellationToken);
 
-    public override ValueTask<KeyValueWriteResult> DeleteAsync(
+    public override ValueTask<KeyValueWriteResult> TryDeleteAsync(
         ReadOnlyMemory<byte> key, RequestId request, CancellationToken cancellationToken) =>
-        WriteAsync(new KeyValueBatch(1).Delete(key), request, cancellationToken);
+        TryWriteAsync(new KeyValueBatch(1).Delete(key), request, cancellationToken);
 
-    public override ValueTask<KeyValueWriteResult> CompareAndSetAsync(
+    public override ValueTask<KeyValueWriteResult> TryCompareAndSetAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value, RequestId request,
         CancellationToken cancellationToken) =>
-        WriteAsync(new KeyValueBatch(2).RequireValue(key, expected).Put(key, value), request, cancellationToken);
+        TryWriteAsync(new KeyValueBatch(2).RequireValue(key, expected).Put(key, value), request, cancellationToken);
 
-    public override ValueTask<KeyValueWriteResult> AppendAsync(
+    public override ValueTask<KeyValueWriteResult> TryAppendAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request,
         CancellationToken cancellationToken) =>
-        WriteAsync(new KeyValueBatch(1).Append(key, suffix), request, cancellationToken);
+        TryWriteAsync(new KeyValueBatch(1).Append(key, suffix), request, cancellationToken);
 
-    public override ValueTask<KeyValueWriteResult> WriteAsync(
+    public override ValueTask<KeyValueWriteResult> TryWriteAsync(
         KeyValueBatch batch, RequestId request, CancellationToken cancellationToken) =>
-        CommitBatchAsync(batch, new CommitOptions { Request = request }, cancellationToken);
+        TryCommitBatchAsync(batch, new CommitOptions { Request = request }, cancellationToken);
 
-    public override ValueTask<KeyValueWriteResult> CommitBatchAsync(
+    public override ValueTask<KeyValueWriteResult> TryCommitBatchAsync(
         KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken) =>
-        SendAsync(options, all => base.CommitBatchAsync(batch, all, cancellationToken), result => result.Position);
+        SendAsync(options, all => base.TryCommitBatchAsync(batch, all, cancellationToken), result => result.Position);
 
-    public override ValueTask<TransactionResult> CommitAsync(
+    public override ValueTask<TransactionResult> TryCommitAsync(
         KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken) =>
-        SendAsync(options, all => base.CommitAsync(transaction, all, cancellationToken), result => result.Position);
+        SendAsync(options, all => base.TryCommitAsync(transaction, all, cancellationToken), result => result.Position);
 
     public override async ValueTask<TentativeOutcome> GetOutcomeAsync(
         TentativeWrite write, CancellationToken cancellationToken)
@@ -125,7 +125,7 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
     {
         try
         {
-            return (await base.CommitAsync(new() { AllowsEmpty = true }, default, cancellationToken)
+            return (await base.TryCommitAsync(new() { AllowsEmpty = true }, default, cancellationToken)
                 .ConfigureAwait(false)).EnsureCommitted().Position;
         }
         catch (ArgumentException)

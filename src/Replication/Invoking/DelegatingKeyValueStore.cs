@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Numerics;
 using System.Runtime.CompilerServices;
 using Replication.Invoking;
 using Replication.Kv;
@@ -63,68 +62,61 @@ public abstract class DelegatingKeyValueStore : IKeyValueStore
         _invoker.ExecuteAsync((at, end) => at.HoldHistoryAsync(holdId, revision, duration, end), cancellationToken);
 
     /// <inheritdoc/>
-    public virtual ValueTask<KeyValueWriteResult> PutAsync(
+    public virtual ValueTask<KeyValueWriteResult> TryPutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request = default,
         CancellationToken cancellationToken = default) =>
         _invoker.SendAsync(
             (key: Keep(key), value: Keep(value)),
-            static (at, args, id, end) => at.PutAsync(args.key, args.value, id, end),
+            static (at, args, id, end) => at.TryPutAsync(args.key, args.value, id, end),
             request, OutcomeShape.Batch, cancellationToken);
 
     /// <inheritdoc/>
-    public virtual ValueTask<KeyValueWriteResult> DeleteAsync(
+    public virtual ValueTask<KeyValueWriteResult> TryDeleteAsync(
         ReadOnlyMemory<byte> key, RequestId request = default, CancellationToken cancellationToken = default) =>
         _invoker.SendAsync(
-            Keep(key), static (at, key, id, end) => at.DeleteAsync(key, id, end),
+            Keep(key), static (at, key, id, end) => at.TryDeleteAsync(key, id, end),
             request, OutcomeShape.Batch, cancellationToken);
 
     /// <inheritdoc/>
-    public virtual ValueTask<KeyValueWriteResult> CompareAndSetAsync(
+    public virtual ValueTask<KeyValueWriteResult> TryCompareAndSetAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value,
         RequestId request = default, CancellationToken cancellationToken = default) =>
         _invoker.SendAsync(
-            (key: Keep(key), expected: expected is { } bytes ? Keep(bytes) : expected, value: Keep(value)),
-            static (at, args, id, end) => at.CompareAndSetAsync(args.key, args.expected, args.value, id, end),
+            (key: Keep(key), expected: KeepOptional(expected), value: Keep(value)),
+            static (at, args, id, end) => at.TryCompareAndSetAsync(args.key, args.expected, args.value, id, end),
             request, OutcomeShape.Batch, cancellationToken);
 
-    /// <inheritdoc cref="IKeyValueStore.CompareAndSetAsync{TByte}"/>
-    public ValueTask<KeyValueWriteResult> CompareAndSetAsync<TByte>(
-        ReadOnlyMemory<byte> key, TByte[]? expected, ReadOnlyMemory<byte> value, RequestId request = default,
-        CancellationToken cancellationToken = default)
-        where TByte : struct, IBinaryInteger<byte> =>
-        CompareAndSetAsync(key, KeyValueChecks.ExpectedValueOf(expected), value, request, cancellationToken);
-
     /// <inheritdoc/>
-    public virtual ValueTask<KeyValueWriteResult> AppendAsync(
+    public virtual ValueTask<KeyValueWriteResult> TryAppendAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request = default,
         CancellationToken cancellationToken = default) =>
         _invoker.SendAsync(
             (key: Keep(key), suffix: Keep(suffix)),
-            static (at, args, id, end) => at.AppendAsync(args.key, args.suffix, id, end),
+            static (at, args, id, end) => at.TryAppendAsync(args.key, args.suffix, id, end),
             request, OutcomeShape.Batch, cancellationToken);
 
     /// <inheritdoc/>
-    public virtual ValueTask<KeyValueWriteResult> WriteAsync(
+    public virtual ValueTask<KeyValueWriteResult> TryWriteAsync(
         KeyValueBatch batch, RequestId request = default, CancellationToken cancellationToken = default) =>
         _invoker.SendAsync(
-            Keep(batch), static (at, batch, id, end) => at.WriteAsync(batch, id, end),
+            Keep(batch), static (at, batch, id, end) => at.TryWriteAsync(batch, id, end),
             request, OutcomeShape.Batch, cancellationToken);
 
     /// <inheritdoc/>
-    public virtual ValueTask<KeyValueWriteResult> CommitBatchAsync(
+    public virtual ValueTask<KeyValueWriteResult> TryCommitBatchAsync(
         KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken = default) =>
         _invoker.SendAsync(
             (batch: Keep(batch), options),
-            static (at, args, id, end) => at.CommitBatchAsync(args.batch, args.options with { Request = id }, end),
+            static (at, args, id, end) => at.TryCommitBatchAsync(args.batch, args.options with { Request = id }, end),
             options.Request, OutcomeShape.Batch, cancellationToken);
 
     /// <inheritdoc/>
-    public virtual ValueTask<TransactionResult> CommitAsync(
+    public virtual ValueTask<TransactionResult> TryCommitAsync(
         KeyValueTransaction transaction, CommitOptions options = default,
         CancellationToken cancellationToken = default) =>
         _invoker.SendAsync(
             (transaction: Keep(transaction), options),
-            static (at, args, id, end) => at.CommitAsync(args.transaction, args.options with { Request = id }, end),
+            static (at, args, id, end) => at.TryCommitAsync(args.transaction, args.options with { Request = id }, end),
             options.Request, OutcomeShape.Transaction, cancellationToken);
 
     /// <inheritdoc/>
@@ -217,6 +209,9 @@ public abstract class DelegatingKeyValueStore : IKeyValueStore
     }
 
     private ReadOnlyMemory<byte> Keep(ReadOnlyMemory<byte> bytes) => _invoker.Keep(bytes);
+
+    private ReadOnlyMemory<byte>? KeepOptional(ReadOnlyMemory<byte>? value) =>
+        value is { IsEmpty: false } bytes ? Keep(bytes) : OptionalValue.Of(value);
 
     private KeyValueTransaction Keep(KeyValueTransaction transaction) =>
         _invoker.Direct is null ? KeyValueTransaction.CopyOf(transaction) : transaction;

@@ -22,22 +22,25 @@ internal sealed class InvokedLog(
     public IReplicatedLog WithDurability(WriteDurability durability) =>
         new InvokedLog(group, invoker, producers, durability) { WeakReads = WeakReads };
 
-    public ValueTask<LogAppendResult> AppendAsync(
+    public ValueTask<LogAppendResult> TryAppendAsync(
         ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken) => invoker.SendAsync(
             (log: this, record: invoker.Keep(record)),
-            static (at, args, id, end) => args.log.Durable(at).AppendAsync(args.record, id, end),
+            static (at, args, id, end) => args.log.Durable(at).TryAppendAsync(args.record, id, end),
             request, OutcomeShape.Append, cancellationToken);
 
-    public ValueTask<LogAppendResult> AppendBatchAsync(
+    public ValueTask<LogAppendResult> TryAppendBatchAsync(
         IReadOnlyList<LogMessage> records, LogAppendCondition condition, RequestId request,
         CancellationToken cancellationToken) => invoker.SendAsync(
             (log: this, records: invoker.Direct is null ? Copy(records) : records, condition),
-            static (at, args, id, end) => args.log.Durable(at).AppendBatchAsync(args.records, args.condition, id, end),
+            static (at, args, id, end) =>
+                args.log.Durable(at).TryAppendBatchAsync(args.records, args.condition, id, end),
             request, OutcomeShape.Append, cancellationToken);
 
-    public ValueTask<LogAppendResult> TrimAsync(long before, RequestId request, CancellationToken cancellationToken) =>
+    public ValueTask<LogAppendResult> TryTrimAsync(
+        long before, RequestId request, CancellationToken cancellationToken) =>
         invoker.WriteAsync(
-            (at, id, end) => Durable(at).TrimAsync(before, id, end), request, OutcomeShape.Append, cancellationToken);
+            (at, id, end) => Durable(at).TryTrimAsync(before, id, end),
+            request, OutcomeShape.Append, cancellationToken);
 
     public IAsyncEnumerable<LogRecord> ReadAsync(
         long from, ReadConsistency consistency, CancellationToken cancellationToken) =>

@@ -78,10 +78,6 @@ internal static class KeyValueChecks
         }
     }
 
-    /// <summary>Keeps a null byte array null. The implicit conversion would turn it into an empty value.</summary>
-    public static ReadOnlyMemory<byte>? ExpectedValueOf(Array? bytes) =>
-        bytes is null ? default(ReadOnlyMemory<byte>?) : new ReadOnlyMemory<byte>((byte[])bytes);
-
     /// <summary>Turns what a group answered into what a store answers.</summary>
     public static KeyValueWriteResult ResultOf(in ProposalCompletion completion, string store, long storeId)
     {

@@ -26,13 +26,13 @@ public sealed partial class KeyValueStore
         ?? _watches.WatchAsync(ChangeQuery.Validated(query), cancellationToken);
 
     /// <inheritdoc/>
-    public ValueTask<TransactionResult> CommitAsync(
+    public ValueTask<TransactionResult> TryCommitAsync(
         KeyValueTransaction transaction, CommitOptions options = default,
         CancellationToken cancellationToken = default)
     {
         if (Routed is { } routed)
         {
-            return routed.CommitAsync(transaction, WithOwnRule(options), cancellationToken);
+            return routed.TryCommitAsync(transaction, WithOwnRule(options), cancellationToken);
         }
 
         StoreCommand command = TransactionCodec.ToCommand(transaction, _limits);
@@ -44,19 +44,19 @@ public sealed partial class KeyValueStore
                 ? call._writer.CommitAsync(call.command, call.options, call.token)
                 : new GeoAckedWriter(call._replica, call._writer)
                     .CommitAsync(call.command, call.transaction, call.options, call.token),
-            static result => result is { Outcome: WriteOutcome.Committed, Succeeded: false }
+            static result => result.Outcome == WriteOutcome.Committed && !result.Succeeded
                 ? RequestTags.ConditionFailed
                 : RequestTags.Of(result.Outcome));
     }
 
     /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> CommitBatchAsync(
+    public ValueTask<KeyValueWriteResult> TryCommitBatchAsync(
         KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(batch);
         if (Routed is { } routed)
         {
-            return routed.CommitBatchAsync(batch, WithOwnRule(options), cancellationToken);
+            return routed.TryCommitBatchAsync(batch, WithOwnRule(options), cancellationToken);
         }
 
         // Format 1 works without revisions and can be merged. A retry must have the same bytes on every node, though.

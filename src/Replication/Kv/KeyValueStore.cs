@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Numerics;
 using Replication.Codecs;
 using Replication.Groups.Shell;
 using Replication.Kv.Duties;
@@ -122,7 +121,7 @@ public sealed partial class KeyValueStore : IKeyValueStore
     /// <param name="request">Makes a retry exactly-once; see <see cref="OpenSessionAsync"/>.</param>
     /// <param name="cancellationToken">See the remarks of the type.</param>
     /// <returns>How it ended.</returns>
-    public ValueTask<KeyValueWriteResult> PutAsync(
+    public ValueTask<KeyValueWriteResult> TryPutAsync(
         ReadOnlyMemory<byte> key,
         ReadOnlyMemory<byte> value,
         RequestId request = default,
@@ -136,7 +135,7 @@ public sealed partial class KeyValueStore : IKeyValueStore
     /// <param name="cancellationToken">See the remarks of the type.</param>
     /// <returns>How it ended; committed also if the key was not there, which the result of the operation
     /// says.</returns>
-    public ValueTask<KeyValueWriteResult> DeleteAsync(
+    public ValueTask<KeyValueWriteResult> TryDeleteAsync(
         ReadOnlyMemory<byte> key, RequestId request = default, CancellationToken cancellationToken = default) =>
         WriteAsync([new KeyValueOperation(KeyValueOperationKind.Delete, key)], request, cancellationToken);
 
@@ -147,37 +146,19 @@ public sealed partial class KeyValueStore : IKeyValueStore
     /// <param name="request">Makes a retry exactly-once.</param>
     /// <param name="cancellationToken">See the remarks of the type.</param>
     /// <returns>How it ended.</returns>
-    public ValueTask<KeyValueWriteResult> CompareAndSetAsync(
+    public ValueTask<KeyValueWriteResult> TryCompareAndSetAsync(
         ReadOnlyMemory<byte> key,
         ReadOnlyMemory<byte>? expected,
         ReadOnlyMemory<byte> value,
         RequestId request = default,
         CancellationToken cancellationToken = default)
     {
-        KeyValueOperation condition = expected is { } held
+        KeyValueOperation condition = OptionalValue.Of(expected) is { } held
             ? new KeyValueOperation(KeyValueOperationKind.RequireValue, key) { Value = held }
             : new KeyValueOperation(KeyValueOperationKind.RequireAbsent, key);
         var put = new KeyValueOperation(KeyValueOperationKind.Put, key) { Value = value };
         return WriteAsync([condition, put], request, cancellationToken);
     }
-
-    /// <summary>Sets a key if it holds the contents of an array.</summary>
-    /// <typeparam name="TByte">Always <see cref="byte"/>. The overload is generic so that only an argument typed as an
-    /// array selects it; a target-typed <c>new(...)</c> still selects the other overload.</typeparam>
-    /// <param name="key">The key.</param>
-    /// <param name="expected">The value it must hold. Null means absent; an empty array means an empty value.</param>
-    /// <param name="value">Its new value.</param>
-    /// <param name="request">Makes a retry exactly-once.</param>
-    /// <param name="cancellationToken">As for <see cref="PutAsync"/>.</param>
-    /// <returns>How it ended.</returns>
-    public ValueTask<KeyValueWriteResult> CompareAndSetAsync<TByte>(
-        ReadOnlyMemory<byte> key,
-        TByte[]? expected,
-        ReadOnlyMemory<byte> value,
-        RequestId request = default,
-        CancellationToken cancellationToken = default)
-        where TByte : struct, IBinaryInteger<byte> =>
-        CompareAndSetAsync(key, KeyValueChecks.ExpectedValueOf(expected), value, request, cancellationToken);
 
     /// <summary>Adds bytes at the end of a value; an absent key counts as empty.</summary>
     /// <param name="key">The key.</param>
@@ -186,7 +167,7 @@ public sealed partial class KeyValueStore : IKeyValueStore
     /// <param name="cancellationToken">See the remarks of the type.</param>
     /// <returns>How it ended: ConditionFailed with <see cref="KeyValueFailure.ValueTooLarge"/> if the value would pass
     /// its limit.</returns>
-    public ValueTask<KeyValueWriteResult> AppendAsync(
+    public ValueTask<KeyValueWriteResult> TryAppendAsync(
         ReadOnlyMemory<byte> key,
         ReadOnlyMemory<byte> suffix,
         RequestId request = default,
@@ -199,7 +180,7 @@ public sealed partial class KeyValueStore : IKeyValueStore
     /// <param name="request">Makes a retry exactly-once.</param>
     /// <param name="cancellationToken">See the remarks of the type.</param>
     /// <returns>How it ended, with what its operations saw.</returns>
-    public ValueTask<KeyValueWriteResult> WriteAsync(
+    public ValueTask<KeyValueWriteResult> TryWriteAsync(
         KeyValueBatch batch, RequestId request = default, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(batch);
@@ -265,8 +246,8 @@ public sealed partial class KeyValueStore : IKeyValueStore
         {
             KeyValueBatch batch = KeyValueBatch.Of(operations);
             return _acknowledgement is null
-                ? routed.WriteAsync(batch, request, cancellationToken)
-                : routed.CommitBatchAsync(batch, WithOwnRule(new() { Request = request }), cancellationToken);
+                ? routed.TryWriteAsync(batch, request, cancellationToken)
+                : routed.TryCommitBatchAsync(batch, WithOwnRule(new() { Request = request }), cancellationToken);
         }
 
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);

@@ -90,13 +90,27 @@ public sealed class LogProducer : IAsyncDisposable
         ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
         AppendAsync(new LogMessage(value), cancellationToken);
 
+    /// <inheritdoc cref="TryAppendAsync(LogMessage, CancellationToken)"/>
+    public ValueTask<LogAppendResult> TryAppendAsync(
+        ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
+        TryAppendAsync(new LogMessage(value), cancellationToken);
+
     /// <summary>Appends a record after those of all earlier calls, which need not have completed.</summary>
-    /// <returns>The outcome and, if committed, the record's position.</returns>
+    /// <returns>The record's position.</returns>
     /// <remarks>A failure does not stop later records. Cancellation ends only the wait, as Indeterminate. While the
     /// records of cancelled calls fill the buffer, new ones are rejected as Overloaded.</remarks>
     /// <exception cref="ArgumentException">The record is empty or too large, or so are its headers.</exception>
     /// <exception cref="Errors.NotPrimaryException">The log is a standby.</exception>
-    public ValueTask<LogAppendResult> AppendAsync(LogMessage message, CancellationToken cancellationToken = default)
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    public ValueTask<LogAppendResult> AppendAsync(LogMessage message, CancellationToken cancellationToken = default) =>
+        Append(message, throws: true, cancellationToken);
+
+    /// <summary>Like <c>AppendAsync</c>, but returns a rejected or unknown outcome.</summary>
+    public ValueTask<LogAppendResult> TryAppendAsync(
+        LogMessage message, CancellationToken cancellationToken = default) =>
+        Append(message, throws: false, cancellationToken);
+
+    private ValueTask<LogAppendResult> Append(LogMessage message, bool throws, CancellationToken cancellationToken)
     {
         if (cancellationToken.IsCancellationRequested)
         {
@@ -104,9 +118,13 @@ public sealed class LogProducer : IAsyncDisposable
         }
 
         (PendingBatch? batch, short index, long bytes) = Add(message, isEnqueued: false);
-        return batch is null ? new(Rejection)
-            : cancellationToken.CanBeCanceled ? WaitAsync(batch, index, bytes, cancellationToken)
-            : new(batch, index);
+        if (batch is not null && !cancellationToken.CanBeCanceled)
+        {
+            return batch.ResultOf(index, throws);
+        }
+
+        var append = batch is null ? new(Rejection) : WaitAsync(batch, index, bytes, cancellationToken);
+        return throws ? append.OrThrow() : append;
     }
 
     /// <inheritdoc cref="EnqueueAsync(LogMessage, CancellationToken)"/>

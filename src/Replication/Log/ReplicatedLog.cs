@@ -119,13 +119,13 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     /// <param name="cancellationToken">Before the record was queued: OperationCanceledException; after that:
     /// Indeterminate.</param>
     /// <returns>How it ended, and the position if committed.</returns>
-    public ValueTask<LogAppendResult> AppendAsync(
+    public ValueTask<LogAppendResult> TryAppendAsync(
         ReadOnlyMemory<byte> record, RequestId request = default, CancellationToken cancellationToken = default)
     {
         CheckRecord(record);
         if (Routed is { } routed)
         {
-            return routed.AppendAsync(record, request, cancellationToken);
+            return routed.TryAppendAsync(record, request, cancellationToken);
         }
 
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
@@ -188,13 +188,13 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     /// <param name="cancellationToken">As for an append.</param>
     /// <returns>How it ended, and the first position kept.</returns>
     /// <remarks>Readers see it at once; the space returns bit by bit as later entries are applied.</remarks>
-    public ValueTask<LogAppendResult> TrimAsync(
+    public ValueTask<LogAppendResult> TryTrimAsync(
         long before, RequestId request = default, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(before, 1);
         if (Routed is { } routed)
         {
-            return routed.TrimAsync(before, request, cancellationToken);
+            return routed.TryTrimAsync(before, request, cancellationToken);
         }
 
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
@@ -203,13 +203,13 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     }
 
     /// <inheritdoc/>
-    public ValueTask<LogAppendResult> AppendBatchAsync(
+    public ValueTask<LogAppendResult> TryAppendBatchAsync(
         IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,
         CancellationToken cancellationToken = default)
     {
         if (Routed is { } routed)
         {
-            return routed.AppendBatchAsync(records, condition, request, cancellationToken);
+            return routed.TryAppendBatchAsync(records, condition, request, cancellationToken);
         }
 
         bool isChained = condition.IsChained && !request.IsNone;

@@ -43,7 +43,7 @@ public sealed class ClusterClient : IStoreClient, IDisposable
     /// <inheritdoc/>
     public ValueTask<KeyValueWriteResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken) =>
-        Store.PutAsync(key, value, cancellationToken: cancellationToken);
+        Store.TryPutAsync(key, value, cancellationToken: cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<KeyValueReadResult> GetAsync(ReadOnlyMemory<byte> key, CancellationToken cancellationToken) =>

@@ -115,7 +115,7 @@ public sealed class RollingRestart : IAsyncDisposable
         {
             byte[] key = BitConverter.GetBytes(((long)writer << 32) | (i % 100));
             long began = Stopwatch.GetTimestamp();
-            KeyValueWriteResult result = await store.PutAsync(key, value).ConfigureAwait(false);
+            KeyValueWriteResult result = await store.TryPutAsync(key, value).ConfigureAwait(false);
             TimeSpan took = Stopwatch.GetElapsedTime(began);
             if (result.Outcome != WriteOutcome.Committed)
             {

@@ -118,7 +118,8 @@ public sealed class ScanAndCompareLoad(RemoteKeyValueStore store, WriteLedger le
         KeyValueWriteResult result = new() { Outcome = WriteOutcome.Indeterminate };
         try
         {
-            result = await store.CompareAndSetAsync(StampedLoad.KeyName(key), expected, value, cancellationToken: stop)
+            result = await store.TryCompareAndSetAsync(
+                StampedLoad.KeyName(key), expected, value, cancellationToken: stop)
                 .ConfigureAwait(false);
             return result;
         }

@@ -228,9 +228,9 @@ public sealed class IndexHostingTests : Applications
             ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
             current().GetAsync(key, consistency, cancellationToken);
 
-        public override ValueTask<TransactionResult> CommitAsync(
+        public override ValueTask<TransactionResult> TryCommitAsync(
             KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken) =>
-            current().CommitAsync(transaction, options, cancellationToken);
+            current().TryCommitAsync(transaction, options, cancellationToken);
 
         public override ValueTask<IndexListing> ListIndexesAsync(
             ReadConsistency consistency, CancellationToken cancellationToken) =>

@@ -51,7 +51,7 @@ public sealed class ForwardingTests : Regions
         Assert.Equal("1", await Store(east).GetStringAsync("a"));
         Assert.Equal(2, await log.ReadAsync(1).CountAsync());
         await Assert.ThrowsAsync<ArgumentException>(
-            async () => await store.WriteAsync(new KeyValueBatch().RequireVersion("a"u8.ToArray(), new(1))));
+            async () => await store.TryWriteAsync(new KeyValueBatch().RequireVersion("a"u8.ToArray(), new(1))));
         await UntilAsync(async () => (await log.GetInfoAsync(ReadConsistency.Eventual)).LastPosition == 2);
         await UntilAsync(async () => await store.CountAsync("_cache/", ReadConsistency.Eventual) == 1);
 
@@ -103,7 +103,7 @@ public sealed class ForwardingTests : Regions
         await switchover;
 
         Assert.Equal(writes.Sum(), (await Store(east).GetStringAsync("count"))!.Length);
-        KeyValueWriteResult late = await Store(west).PutAsync("a"u8.ToArray(), "2"u8.ToArray(), session.Next());
+        KeyValueWriteResult late = await Store(west).TryPutAsync("a"u8.ToArray(), "2"u8.ToArray(), session.Next());
         Assert.Equal((WriteOutcome.Rejected, RejectReason.SessionExpired), (late.Outcome, late.Reason));
 
         async Task<int> AppendAsync(IKeyValueStore store)

@@ -210,7 +210,7 @@ public sealed class LogTransferTests : TransferTestBase
         {
             IReplicatedLog proxy = Create<IReplicatedLog, InterceptedLog>();
             ((InterceptedLog)proxy)._invoke = (method, args) => args is [LogMessage[] batch, LogAppendCondition at, ..]
-                ? new ValueTask<LogAppendResult>(intercept(() => log.AppendBatchAsync(batch, at).AsTask()))
+                ? new ValueTask<LogAppendResult>(intercept(() => log.TryAppendBatchAsync(batch, at).AsTask()))
                 : method.Invoke(log, args);
             return proxy;
         }

@@ -204,10 +204,10 @@ public sealed class StoreTransferTests : TransferTestBase
 
     private sealed class PromotedStore(IKeyValueStore store) : DelegatingKeyValueStore(store)
     {
-        public override async ValueTask<TransactionResult> CommitAsync(
+        public override async ValueTask<TransactionResult> TryCommitAsync(
             KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken)
         {
-            TransactionResult result = await base.CommitAsync(transaction, options, cancellationToken);
+            TransactionResult result = await base.TryCommitAsync(transaction, options, cancellationToken);
             return result with { Position = result.Position with { HistoryId = result.Revision } };
         }
     }

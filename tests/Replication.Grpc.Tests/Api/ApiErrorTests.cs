@@ -30,7 +30,7 @@ public sealed class ApiErrorTests
         }
 
         using ReplicationClient client = new(new() { Endpoints = { node.Channel.Address } });
-        Kv.KeyValueWriteResult result = await client.KeyValueStore(Put.Group).PutAsync(Put.Key.Memory, default);
+        Kv.KeyValueWriteResult result = await client.KeyValueStore(Put.Group).TryPutAsync(Put.Key.Memory, default);
         Assert.Equal((Primitives.WriteOutcome.Indeterminate, 2), (result.Outcome, node.Host.Executed));
     }
 

@@ -104,9 +104,9 @@ public sealed class HostedStoreTests : IAsyncLifetime, IDisposable
     {
         Func<byte[]?, ValueTask<KeyValueWriteResult>>[] apis =
         [
-            expected => Embedded.CompareAndSetAsync(Key, expected, default),
-            expected => Remote.CompareAndSetAsync(Key, expected, default),
-            expected => Remote.WriteAsync(new KeyValueBatch().RequireValue(Key, expected).Put(Key, default)),
+            expected => Embedded.TryCompareAndSetAsync(Key, expected, default),
+            expected => Remote.TryCompareAndSetAsync(Key, expected, default),
+            expected => Remote.TryWriteAsync(new KeyValueBatch().RequireValue(Key, expected).Put(Key, default)),
         ];
         foreach (var setEmptyIf in apis)
         {
@@ -118,10 +118,10 @@ public sealed class HostedStoreTests : IAsyncLifetime, IDisposable
         }
 
         KeyValueBatch absent = new KeyValueBatch()
-            .RequireValue(Key, null).RequireValue(Key, default).RequireValue(Key, (Memory<byte>?)null);
+            .RequireValue(Key, null).RequireValue(Key, default).RequireValue(Key, (Memory<byte>?)null)
+            .RequireValue(Key, ReadOnlyMemory<byte>.Empty);
         KeyValueBatch empty = new KeyValueBatch()
-            .RequireValue(Key, ReadOnlyMemory<byte>.Empty).RequireValue(Key, Memory<byte>.Empty)
-            .RequireValue(Key, ArraySegment<byte>.Empty).RequireValue(Key, new()).RequireValue(Key, new(Key, 0, 0));
+            .RequireValue(Key, ArraySegment<byte>.Empty).RequireValue(Key, new(Key, 0, 0));
         Assert.All(absent.Operations, o => Assert.Equal(KeyValueOperationKind.RequireAbsent, o.Kind));
         Assert.All(empty.Operations, o => Assert.Equal(KeyValueOperationKind.RequireValue, o.Kind));
     }
@@ -146,7 +146,7 @@ public sealed class HostedStoreTests : IAsyncLifetime, IDisposable
         async Task WriteDuringAsync(Task read)
         {
             Assert.True(await entered.WaitAsync(Patience));
-            KeyValueWriteResult put = await Remote.PutAsync(Key, Key);
+            KeyValueWriteResult put = await Remote.TryPutAsync(Key, Key);
             disk.Release();
             Assert.Equal(WriteOutcome.Committed, put.Outcome);
             await read;
@@ -156,7 +156,7 @@ public sealed class HostedStoreTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task Only_the_callers_mistakes_are_argument_exceptions()
     {
-        await Embedded.PutAsync(Key, Key);
+        await Embedded.TryPutAsync(Key, Key);
         _onRead = () => throw new ArgumentException("A bug in the engine.");
 
         await Assert.ThrowsAsync<ReplicationException>(() => Embedded.GetAsync(Key).AsTask());
@@ -165,7 +165,8 @@ public sealed class HostedStoreTests : IAsyncLifetime, IDisposable
         await Assert.ThrowsAsync<ReplicationException>(
             () => _host.ReplicatedLog("log").SubscribeAsync(1).FirstAsync().AsTask());
         await Assert.ThrowsAsync<ArgumentException>(() => Remote.GetAsync(default).AsTask());
-        await Assert.ThrowsAsync<ArgumentException>(() => Remote.PutAsync(Key, Key, new RequestId(1, 1, 5)).AsTask());
+        await Assert.ThrowsAsync<ArgumentException>(
+            () => Remote.TryPutAsync(Key, Key, new RequestId(1, 1, 5)).AsTask());
         await Assert.ThrowsAsync<ArgumentException>(() => Remote.OpenSessionAsync(TimeSpan.FromDays(999)).AsTask());
         await Assert.ThrowsAsync<ArgumentException>(
             () => _client.ChangeMembershipAsync("kv", new() { Removed = [_host.NodeId] }));

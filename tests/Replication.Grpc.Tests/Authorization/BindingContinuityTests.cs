@@ -54,14 +54,14 @@ public sealed class BindingContinuityTests : IAsyncLifetime
         await using ReplicaHost restarted = await StartAsync(disk);
         await AssertBoundAsync(restarted, early);
         await AssertBoundAsync(restarted, late);
-        Assert.Equal(RejectReason.SessionExpired, (await As("bob", restarted).PutAsync(Key, Key, request)).Reason);
+        Assert.Equal(RejectReason.SessionExpired, (await As("bob", restarted).TryPutAsync(Key, Key, request)).Reason);
         Assert.Equal(WriteOutcome.Committed, (await As("ana", restarted).PutAsync(Key, Key, request)).Outcome);
 
         await BackupArchive.RestoreAsync(location, restoredDisk, Cluster, Member);
         await using ReplicaHost restored = await StartAsync(restoredDisk);
         await AssertBoundAsync(restored, early);
         await AssertSealedAsync(restored, late);
-        Assert.Equal(RejectReason.SessionExpired, (await As("ana", restored).PutAsync(Key, Key, request)).Reason);
+        Assert.Equal(RejectReason.SessionExpired, (await As("ana", restored).TryPutAsync(Key, Key, request)).Reason);
     }
 
     [Theory, InlineData(false), InlineData(true)]

@@ -30,7 +30,7 @@ public sealed class BindingTests : GuardedNodeTest
         long id = (await ana.GrantLeaseAsync(Hour)).Id;
         KeyValueTransaction attach = new KeyValueTransaction().Else(TxnOperation.Put("app/2", "", leaseId: id));
         RemoteKeyValueStore root = As("root").KeyValueStore("kv");
-        await DeniedAsync(() => app.CommitAsync(attach).AsTask(), "another principal");
+        await DeniedAsync(() => app.TryCommitAsync(attach).AsTask(), "another principal");
         await DeniedAsync(() => root.WriteTentativeAsync(attach).AsTask(), "another principal");
         await DeniedAsync(() => app.KeepAliveAsync(id).AsTask(), "another principal");
         await DeniedAsync(() => app.RevokeLeaseAsync(id).AsTask(), "another principal");
@@ -45,7 +45,7 @@ public sealed class BindingTests : GuardedNodeTest
 
         // The next id could become another's lease before this write is applied.
         attach = new KeyValueTransaction().Else(TxnOperation.Put("app/2", "", leaseId: id + 1));
-        await Assert.ThrowsAsync<KeyValueStoreException>(() => app.CommitAsync(attach).AsTask());
+        await Assert.ThrowsAsync<KeyValueStoreException>(() => app.TryCommitAsync(attach).AsTask());
     }
 
     [Fact]
@@ -60,7 +60,7 @@ public sealed class BindingTests : GuardedNodeTest
         await DeniedAsync(() => As("urn:app").KeyValueStore("kv").KeepAliveAsync(held.LeaseId).AsTask());
 
         TxnOperation outside = TxnOperation.Put(held.Key, "").StampedAt("_locks/job".Length);
-        await DeniedAsync(() => store.CommitAsync(new KeyValueTransaction().Then(outside)).AsTask());
+        await DeniedAsync(() => store.TryCommitAsync(new KeyValueTransaction().Then(outside)).AsTask());
         await Wait.UntilAsync(async () => await store.GetLeaseAsync(brief) is null);
     }
 
@@ -92,13 +92,13 @@ public sealed class BindingTests : GuardedNodeTest
             switch (group)
             {
                 case "kv":
-                    var put = await client.KeyValueStore(group).PutAsync("shared/1"u8.ToArray(), one, request);
+                    var put = await client.KeyValueStore(group).TryPutAsync("shared/1"u8.ToArray(), one, request);
                     return (put.Reason, put.Id.Index.Value);
                 case "log":
-                    var appended = await client.ReplicatedLog(group).AppendAsync(one, request);
+                    var appended = await client.ReplicatedLog(group).TryAppendAsync(one, request);
                     return (appended.Reason, appended.Id.Index.Value);
                 default:
-                    var proposed = await client.StateMachine(group).ProposeAsync(one, request);
+                    var proposed = await client.StateMachine(group).TryProposeAsync(one, request);
                     return (proposed.Reason, proposed.Id.Index.Value);
             }
         }

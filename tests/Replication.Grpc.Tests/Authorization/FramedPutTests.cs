@@ -98,7 +98,7 @@ public sealed class FramedPutTests : GuardedNodeTest
         for (int round = 0; round < 2; round++)
         {
             KeyValueWriteResult[] results = await Task.WhenAll(Enumerable.Range(0, 300).Select(
-                key => store.PutAsync(ByteString.CopyFromUtf8($"app/{key}").Memory, new byte[1]).AsTask()));
+                key => store.TryPutAsync(ByteString.CopyFromUtf8($"app/{key}").Memory, new byte[1]).AsTask()));
 
             foreach ((int key, KeyValueWriteResult result) in results.Index())
             {

@@ -23,12 +23,12 @@ public sealed class LogAccessTests : GuardedNodeTest
         var session = await writer.OpenSessionAsync();
         (await writer.AppendBatchAsync([new(new byte[1])], atEnd, session.Next())).EnsureCommitted();
         (await writer.TrimAsync(1)).EnsureCommitted();
-        await DeniedAsync(() => writer.TrimAsync(2).AsTask());
-        await DeniedAsync(() => reader.TrimAsync(1).AsTask());
+        await DeniedAsync(() => writer.TryTrimAsync(2).AsTask());
+        await DeniedAsync(() => reader.TryTrimAsync(1).AsTask());
         LogConsumerClaim claim = (await reader.ClaimConsumerAsync("c", "i", Hour))!;
         Assert.True(await reader.CommitConsumerAsync(claim, await reader.SeekAsync(LogStart.End)));
 
-        await DeniedAsync(() => reader.AppendBatchAsync([new(new byte[1])]).AsTask());
+        await DeniedAsync(() => reader.TryAppendBatchAsync([new(new byte[1])]).AsTask());
         await DeniedAsync(() => writer.ClaimConsumerAsync("c", "i", Hour).AsTask());
         await DeniedAsync(() => writer.CommitConsumerAsync(claim, default).AsTask());
         foreach (RemoteReplicatedLog log in new[] { writer, reader })

@@ -52,8 +52,8 @@ public sealed class StoreAccessTests : GuardedNodeTest
         Assert.Equal("kv", Assert.Single((await app.GetStatusAsync(Transport.Address!)).Groups).Group);
         await DeniedAsync(() => app.KeyValueStore("absent").GetStringAsync("a"));
         await DeniedAsync(() => app.KeyValueStore("kv").RevokeLeaseAsync(lease.Id).AsTask());
-        await DeniedAsync(() => app.ReplicatedLog("log").AppendAsync(new byte[1]).AsTask());
-        await DeniedAsync(() => As("root").ReplicatedLog("audit").TrimAsync(2).AsTask(), "audit log");
+        await DeniedAsync(() => app.ReplicatedLog("log").TryAppendAsync(new byte[1]).AsTask());
+        await DeniedAsync(() => As("root").ReplicatedLog("audit").TryTrimAsync(2).AsTask(), "audit log");
         Assert.Equal("1", await Local.GetStringAsync("held"));
 
         await As("root").TransferLeadershipAsync("kv", new(1));

@@ -40,7 +40,7 @@ public sealed class GracefulStopTests
         {
             while (!stop.IsCancellationRequested)
             {
-                KeyValueWriteResult result = await store.PutAsync(new[] { (byte)writer }, new byte[valueBytes]);
+                KeyValueWriteResult result = await store.TryPutAsync(new[] { (byte)writer }, new byte[valueBytes]);
                 Assert.Equal(WriteOutcome.Committed, result.Outcome);
                 Interlocked.Increment(ref writes);
             }

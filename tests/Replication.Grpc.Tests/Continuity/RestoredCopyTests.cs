@@ -51,7 +51,8 @@ public sealed class RestoredCopyTests : IDisposable
             await RefusedAsync(() => copy.GetStringAsync("a", ReadConsistency.Snapshot(1)));
             await RefusedAsync(async () => await copy.ListLeasesAsync());
             await RefusedAsync(
-                async () => await copy.CommitAsync(new KeyValueTransaction().Then(TxnOperation.Get("a"u8.ToArray()))));
+                async () =>
+                    await copy.TryCommitAsync(new KeyValueTransaction().Then(TxnOperation.Get("a"u8.ToArray()))));
             await RefusedAsync(() => copy.ReadChangesAsync(new(KeyRange.All)).AsTask());
             await RefusedAsync(() => DescribeAsync(cluster[1].KeyValueStore("c")));
             await RefusedAsync(async () => await copy.PutStringAsync("early", "1"));

@@ -77,7 +77,7 @@ public sealed class DamageFindingTests : DoctorTest
     }
 
     private static Task PutAsync(IKeyValueStore store) => Wait.UntilAsync(async () =>
-        (await store.PutAsync(Key, RandomNumberGenerator.GetBytes(100 << 10))).Outcome == WriteOutcome.Committed);
+        (await store.TryPutAsync(Key, RandomNumberGenerator.GetBytes(100 << 10))).Outcome == WriteOutcome.Committed);
 
     internal sealed class Filter(ITransport inner, Func<PeerMessage, bool> passes) : DelegatingTransport(inner)
     {

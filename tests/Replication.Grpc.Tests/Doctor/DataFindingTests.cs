@@ -25,7 +25,7 @@ public sealed class DataFindingTests : DoctorTest
         // The writers change keys on every page, and the set of keys, so hashes of different positions differ.
         for (int writer = 0; writer < 4; writer++)
         {
-            StartWriter(i => Store.WriteAsync(new KeyValueBatch()
+            StartWriter(i => Store.TryWriteAsync(new KeyValueBatch()
                 .Put(Key(2 * (i % (Keys / 2))), Key(i)).Put(Key(0), Key(i)).Put(Key(Keys - 2), Key(i))
                 .Put(Key(Keys + (i % 2)), Key(i)).Delete(Key(Keys + 1 - (i % 2)))).AsTask());
         }
@@ -33,7 +33,7 @@ public sealed class DataFindingTests : DoctorTest
         StartWriter(async i =>
         {
             long position = (await Cluster[1].ReplicatedLog("log").AppendAsync(Key(i))).Position;
-            await Cluster[1].ReplicatedLog("log").TrimAsync(Math.Max(1, position - 10));
+            await Cluster[1].ReplicatedLog("log").TryTrimAsync(Math.Max(1, position - 10));
         });
 
         DoctorOptions options = Checkup.Quick with { Horizon = TimeSpan.FromSeconds(10) };
@@ -74,12 +74,12 @@ public sealed class DataFindingTests : DoctorTest
         };
         await StartAsync();
         await FillAsync();
-        await Store.CommitAsync(new KeyValueTransaction().Then(TxnOperation.Put("ttl", "v", TimeSpan.FromHours(1))));
+        await Store.TryCommitAsync(new KeyValueTransaction().Then(TxnOperation.Put("ttl", "v", TimeSpan.FromHours(1))));
         await RestartBehindTheLogAsync(
             async () =>
             {
                 await Store.FillAsync("big", 128 << 10);
-                await Cluster[1].ReplicatedLog("log").AppendAsync(new byte[128 << 10]);
+                await Cluster[1].ReplicatedLog("log").TryAppendAsync(new byte[128 << 10]);
             },
             "kv", "log");
         await Client.ExpectHealthyAsync();

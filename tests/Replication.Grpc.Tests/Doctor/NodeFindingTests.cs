@@ -186,7 +186,7 @@ public sealed class NodeFindingTests : DoctorTest
         {
             KeyValueBatch batch = Enumerable.Range(0, 1000)
                 .Aggregate(new KeyValueBatch(), (all, _) => all.Put(Guid.NewGuid().ToByteArray(), default));
-            return (await Store.WriteAsync(batch)).Reason == Primitives.RejectReason.MemoryFull;
+            return (await Store.TryWriteAsync(batch)).Reason == Primitives.RejectReason.MemoryFull;
         });
 
         await Client.ExpectAsync([MemoryQuota], d => d.Findings.Count(finding => finding.Severity == Critical) == 3);

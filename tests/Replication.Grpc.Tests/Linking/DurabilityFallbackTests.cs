@@ -72,7 +72,7 @@ public sealed class DurabilityFallbackTests : TwoSiteTest
         Assert.Equal((WriteOutcome.Rejected, RejectReason.CopyRuleUnmet), (unmet.Outcome, unmet.Reason));
 
         Task<TransactionResult> CommitAsync(WriteDurability level) =>
-            East.Store.CommitAsync(Put, new() { Durability = level }).AsTask();
+            East.Store.TryCommitAsync(Put, new() { Durability = level }).AsTask();
     }
 
     [Fact]

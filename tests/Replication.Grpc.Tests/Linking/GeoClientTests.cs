@@ -34,7 +34,7 @@ public sealed class GeoClientTests : TwoSiteTest
     [Fact]
     public async Task An_empty_store_without_a_link_is_not_taken_for_the_primary()
     {
-        await East.Store.PutAsync(Key, Key);
+        await East.Store.TryPutAsync(Key, Key);
         ReplicationClientOptions away = new() { Endpoints = { new($"http://127.0.0.1:{FreePorts.Take(1)[0]}") } };
         ReplicationClientOptions west = West.Options();
         west.CallTimeout = TimeSpan.FromSeconds(2);
@@ -61,10 +61,10 @@ public sealed class GeoClientTests : TwoSiteTest
         await FailOverAsync(client, "kv");
 
         Assert.Equal(WriteOutcome.Committed, (await East.Store.PutAsync(Key, Key)).Outcome);
-        Assert.Equal(RejectReason.SessionExpired, (await store.PutAsync(Key, Key, lost)).Reason);
+        Assert.Equal(RejectReason.SessionExpired, (await store.TryPutAsync(Key, Key, lost)).Reason);
         Assert.Equal(StoreError.SessionLost, (await Assert.ThrowsAsync<KeyValueStoreException>(watch.NextAsync)).Error);
         session = await store.OpenSessionAsync();
-        await store.PutAsync(Key, new byte[9], session.Next());
+        await store.TryPutAsync(Key, new byte[9], session.Next());
         Assert.True(await store.CloseSessionAsync(session));
         using GeoReplicationClient fresh = new(East.Options(), West.Options());
         Assert.Equal(9, (await fresh.KeyValueStore("kv").GetAsync(Key)).Value.Length);
@@ -80,13 +80,13 @@ public sealed class GeoClientTests : TwoSiteTest
         IKeyValueStore store = client.KeyValueStore("kv");
         long before = (await store.GetAsync(Key)).Revision;
         Partition();
-        var sent = store.WithDurability(WriteDurability.GeoAcked("dr")).AppendAsync(Key, new byte[100]).AsTask();
+        var sent = store.WithDurability(WriteDurability.GeoAcked("dr")).TryAppendAsync(Key, new byte[100]).AsTask();
         await East.ReachAsync(before + 1);
         await East.Nodes.DisposeAsync();
         await Assert.ThrowsAsync<ReplicationException>(() => client.Clusters[0].GetStatusAsync(options.Endpoints[0]));
 
         byte[] buffer = [7];
-        Task<KeyValueWriteResult> unsent = store.AppendAsync(Key, buffer).AsTask();
+        Task<KeyValueWriteResult> unsent = store.TryAppendAsync(Key, buffer).AsTask();
         buffer[0] = 8;
         await FailOverAsync(client, "kv");
 
@@ -102,7 +102,7 @@ public sealed class GeoClientTests : TwoSiteTest
         IKeyValueStore store = client.KeyValueStore("kv");
         await Assert.ThrowsAsync<ArgumentException>(() => client.GetPrimaryAsync("none"));
         await Assert.ThrowsAsync<ArgumentException>(
-            () => store.WriteAsync(new KeyValueBatch().RequireVersion(Key, new(5))).AsTask());
+            () => store.TryWriteAsync(new KeyValueBatch().RequireVersion(Key, new(5))).AsTask());
 
         // A slow cluster counts as absent, so allow more time until both respond.
         ReplicationClientOptions options = East.Options();
@@ -142,11 +142,11 @@ public sealed class GeoClientTests : TwoSiteTest
 
     private sealed class BeforeCommit(IKeyValueStore store, Func<Task> action) : DelegatingKeyValueStore(store)
     {
-        public override async ValueTask<TransactionResult> CommitAsync(
+        public override async ValueTask<TransactionResult> TryCommitAsync(
             KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken)
         {
             await action();
-            return await base.CommitAsync(transaction, options, cancellationToken);
+            return await base.TryCommitAsync(transaction, options, cancellationToken);
         }
     }
 }

@@ -72,8 +72,9 @@ public sealed class LinkedLogTests : TwoSiteTest
         await West.Client.Links("log").FailoverAsync("dr");
         await Wait.UntilAsync(async () => await both.GetPrimaryAsync("log") == both.Clusters[1]);
 
-        Assert.Equal(RejectReason.SessionExpired, (await log.AppendBatchAsync(batch, default, session.Next())).Reason);
-        LogAppendResult pinned = await log.AppendBatchAsync(batch, new() { ExpectedHistoryId = history });
+        Assert.Equal(
+            RejectReason.SessionExpired, (await log.TryAppendBatchAsync(batch, default, session.Next())).Reason);
+        LogAppendResult pinned = await log.TryAppendBatchAsync(batch, new() { ExpectedHistoryId = history });
         Assert.Equal(WriteOutcome.ConditionFailed, pinned.Outcome);
         Assert.False(await log.CommitConsumerAsync(old, cursor));
         Assert.Equal(cursor, (await log.ClaimConsumerAsync("c", "b", TimeSpan.FromHours(1)))!.Cursor);

@@ -17,8 +17,8 @@ public sealed class StandbyRouteTests : TwoSiteTest
         RemoteKeyValueStore store = West.Store;
         Task[] calls =
         [
-            store.PutAsync(Key, Key).AsTask(), store.PutAsync(Key, new byte[100_000]).AsTask(),
-            store.WithDurability(Geo).PutAsync(Key, Key).AsTask(), store.CommitAsync(Put).AsTask(),
+            store.TryPutAsync(Key, Key).AsTask(), store.TryPutAsync(Key, new byte[100_000]).AsTask(),
+            store.WithDurability(Geo).TryPutAsync(Key, Key).AsTask(), store.TryCommitAsync(Put).AsTask(),
             store.WriteTentativeAsync(Put).AsTask(), store.GrantLeaseAsync(TimeSpan.FromHours(1)).AsTask(),
             store.KeepAliveAsync(1).AsTask(), store.GetLeaseAsync(1).AsTask(),
             store.ScanPageAsync(Key, default, 1).AsTask(), store.ReadRangeAsync(new(KeyRange.Key(Key))).AsTask(),
@@ -53,18 +53,18 @@ public sealed class StandbyRouteTests : TwoSiteTest
     {
         await West.FollowAsync(East, prefix: Key);
         IKeyValueStore store = East.Store.WithAcknowledgement(new()).WithDurability(Geo);
-        await Assert.ThrowsAsync<ArgumentException>(() => store.PutAsync(new byte[1], Key).AsTask());
+        await Assert.ThrowsAsync<ArgumentException>(() => store.TryPutAsync(new byte[1], Key).AsTask());
         await Assert.ThrowsAsync<ArgumentException>(
-            () => store.CommitAsync(Put, new() { Durability = WriteDurability.GeoAcked("typo") }).AsTask());
+            () => store.TryCommitAsync(Put, new() { Durability = WriteDurability.GeoAcked("typo") }).AsTask());
         long before = (await store.PutAsync(Key, Key)).Revision;
         await West.Links.PauseAsync("dr");
 
         // More calls wait than one HTTP/2 connection has streams.
-        Task<TransactionResult> transaction = store.CommitAsync(Put).AsTask();
+        Task<TransactionResult> transaction = store.TryCommitAsync(Put).AsTask();
         Task<KeyValueWriteResult>[] puts =
         [
-            store.PutAsync(Key, new byte[100_000]).AsTask(), store.WithSession().PutAsync(Key, Key).AsTask(),
-            .. Enumerable.Range(0, 300).Select(_ => store.PutAsync(Key, Key).AsTask()),
+            store.TryPutAsync(Key, new byte[100_000]).AsTask(), store.WithSession().TryPutAsync(Key, Key).AsTask(),
+            .. Enumerable.Range(0, 300).Select(_ => store.TryPutAsync(Key, Key).AsTask()),
         ];
         await East.ReachAsync(before + puts.Length + 1);
         Assert.DoesNotContain(puts.Append<Task>(transaction), write => write.IsCompleted);

@@ -213,7 +213,7 @@ public sealed class ForwardingTests
                 new() { Group = "a", Key = Bytes("k"), Request = new() { SessionId = 1 } })),
             FailAsync(entry.Leases.GrantAsync(new() { Group = "a" })));
         Assert.All(refusals, e => Assert.Equal((RejectReason.InvalidArgument, 4), (e.Reason, e.Partitions)));
-        await Assert.ThrowsAsync<PartitionedNameException>(() => whole.WriteAsync(spanning).AsTask());
+        await Assert.ThrowsAsync<PartitionedNameException>(() => whole.TryWriteAsync(spanning).AsTask());
         await Assert.ThrowsAsync<PartitionedNameException>(
             () => whole.WatchAsync(new ChangeQuery(KeyRange.All)).FirstAsync().AsTask());
         Assert.Throws<PartitionedNameException>(() => cluster[1].KeyValueStore("a"));

@@ -61,7 +61,7 @@ public sealed class MovedFrameTests
         {
             isLast = moved.IsCompleted;
             KeyValueWriteResult[] results = await Task.WhenAll(
-                Enumerable.Range(0, 32).Select(key => store.PutAsync(new[] { (byte)key }, new byte[1]).AsTask()));
+                Enumerable.Range(0, 32).Select(key => store.TryPutAsync(new[] { (byte)key }, new byte[1]).AsTask()));
 
             // A put that executed twice, or despite its rejection, would take a revision too many.
             highest += results.Count(put => put.Outcome != Primitives.WriteOutcome.Rejected);

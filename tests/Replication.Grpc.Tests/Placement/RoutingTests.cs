@@ -32,7 +32,7 @@ public sealed class RoutingTests(ITestOutputHelper output)
         async Task<bool> AllReachLeadersAsync()
         {
             KeyValueWriteResult[] writes = await Task.WhenAll(
-                Enumerable.Range(0, 32).Select(i => store.PutAsync(new[] { (byte)i }, "v"u8.ToArray()).AsTask()));
+                Enumerable.Range(0, 32).Select(i => store.TryPutAsync(new[] { (byte)i }, "v"u8.ToArray()).AsTask()));
             return writes.All(write => write.Outcome == WriteOutcome.Committed && write.Node == write.Leader);
         }
     }
@@ -164,11 +164,11 @@ public sealed class RoutingTests(ITestOutputHelper output)
             (RequestId write, RequestId append) = (new(session.Id, i, i), new(logSession.Id, i, i));
             long start = Stopwatch.GetTimestamp();
             await Wait.UntilAsync(
-                async () => (await store.AppendAsync(key, key, write, token)).Outcome == WriteOutcome.Committed);
+                async () => (await store.TryAppendAsync(key, key, write, token)).Outcome == WriteOutcome.Committed);
             slowest = i == 1 ? 0 : Math.Max(slowest, Stopwatch.GetElapsedTime(start).TotalMilliseconds);
             byte[] record = [id, (byte)i];
             await Wait.UntilAsync(
-                async () => (await log.AppendAsync(record, append, token)).Outcome == WriteOutcome.Committed);
+                async () => (await log.TryAppendAsync(record, append, token)).Outcome == WriteOutcome.Committed);
 
             Assert.True(await changes.MoveNextAsync());
             Assert.Equal(i, changes.Current.Item.Value.Length);

@@ -67,7 +67,7 @@ public sealed class CallPipelineTests
         Kv.KeyValueWriteResult[] results = await Task.WhenAll(Enumerable.Range(0, 100).Select(i =>
         {
             reused[0] = (byte)i;
-            return client.KeyValueStore("orders").PutAsync(reused, reused).AsTask();
+            return client.KeyValueStore("orders").TryPutAsync(reused, reused).AsTask();
         }));
 
         Assert.All(results, result => Assert.Equal(Primitives.WriteOutcome.Committed, result.Outcome));

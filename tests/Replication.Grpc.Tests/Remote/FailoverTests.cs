@@ -246,7 +246,7 @@ public sealed class FailoverTests : IAsyncLifetime
     }
 
     private static async Task<WriteOutcome> PutAsync(RemoteKeyValueStore store, int bytes = 1) =>
-        (await store.PutAsync(Key, new byte[bytes]).AsTask().WaitAsync(Patience)).Outcome;
+        (await store.TryPutAsync(Key, new byte[bytes]).AsTask().WaitAsync(Patience)).Outcome;
 
     private async Task<T> WhileTimePassesAsync<T>(Task<T> task)
     {

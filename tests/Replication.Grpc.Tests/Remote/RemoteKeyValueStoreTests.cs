@@ -23,20 +23,20 @@ public class RemoteKeyValueStoreTests
         using ReplicationClient client = Client(1);
         RemoteKeyValueStore store = client.KeyValueStore("orders");
 
-        KeyValueWriteResult put = await store.PutAsync(Bytes("k"), Bytes("v"));
+        KeyValueWriteResult put = await store.TryPutAsync(Bytes("k"), Bytes("v"));
         Assert.Equal((WriteOutcome.Committed, 1), (put.Outcome, put.Leader.Value));
         await store.AppendAsync(Bytes("k"), Bytes("w"));
         KeyValueReadResult read = await store.GetAsync(Bytes("k"), ReadConsistency.ConsistentPrefix);
         Assert.Equal(("vw", true), (Encoding.UTF8.GetString(read.Value.Span), read.Found));
         Assert.Equal((ReadLevel.ConsistentPrefix, 1, 102L), (read.Level, read.Node.Value, read.Version.Value));
         Assert.Equal(WriteOutcome.ConditionFailed,
-            (await store.CompareAndSetAsync(Bytes("k"), null, Bytes("x"))).Outcome);
+            (await store.TryCompareAndSetAsync(Bytes("k"), null, Bytes("x"))).Outcome);
         Assert.Equal(WriteOutcome.Committed,
             (await store.CompareAndSetAsync(Bytes("k"), Bytes("vw"), Bytes("x"))).Outcome);
         KeyValueBatch batch =
             new KeyValueBatch().Get(Bytes("k")).RequireVersion(Bytes("k"), new LogIndex(104)).Put(Bytes("l"),
             Bytes("y"));
-        KeyValueWriteResult written = await store.WriteAsync(batch);
+        KeyValueWriteResult written = await store.TryWriteAsync(batch);
         Assert.Equal("x", Encoding.UTF8.GetString(written.Operations[0].Value.Span));
         Assert.Equal(-1, written.FailedAt);
         Assert.Equal(2, (await store.ScanAsync(default, default, 10)).Count);
@@ -57,7 +57,7 @@ public class RemoteKeyValueStoreTests
             .RequireValue(Bytes("k"), null).Put(Bytes("k"), Bytes("v")).Get(Bytes("k")).Put(Bytes("l"), Bytes("w"));
 
         KeyValueWriteResult committed = await store.WriteAsync(batch);
-        KeyValueWriteResult failed = await store.WriteAsync(batch);
+        KeyValueWriteResult failed = await store.TryWriteAsync(batch);
 
         Assert.Equal([false, false, true, false], committed.Operations.Select(result => result.Found));
         Assert.Equal((WriteOutcome.ConditionFailed, 0), (failed.Outcome, failed.Operations.Count));
@@ -74,7 +74,7 @@ public class RemoteKeyValueStoreTests
         foreach (byte[][] together in values.Chunk(50))
         {
             await Task.WhenAll(
-                together.Select(v => store.WriteAsync(new KeyValueBatch().Put(v.AsMemory(0, 1), v)).AsTask()));
+                together.Select(v => store.TryWriteAsync(new KeyValueBatch().Put(v.AsMemory(0, 1), v)).AsTask()));
         }
 
         Assert.Equal(values, (await store.ScanAsync(default, default, 1000)).Select(item => item.Value.ToArray()));
@@ -93,7 +93,7 @@ public class RemoteKeyValueStoreTests
             await Task.Run(async () =>
             {
                 await store.PutAsync(Bytes("k"), Bytes("v"));
-                Task<KeyValueWriteResult> next = store.PutAsync(Bytes("k"), Bytes("w")).AsTask();
+                Task<KeyValueWriteResult> next = store.TryPutAsync(Bytes("k"), Bytes("w")).AsTask();
                 Assert.True(SpinWait.SpinUntil(() => next.IsCompleted, TimeSpan.FromSeconds(30)));
                 Assert.Equal(WriteOutcome.Committed, (await next).Outcome);
             });
@@ -129,7 +129,7 @@ public class RemoteKeyValueStoreTests
         using ReplicationClient client = Client(2);
         await WriteUntilServedByAsync(client.KeyValueStore("orders"), leader);
         int forwarded = follower.Host.Executed;
-        await client.KeyValueStore("orders").PutAsync(Bytes("k"), Bytes("v"));
+        await client.KeyValueStore("orders").TryPutAsync(Bytes("k"), Bytes("v"));
         Assert.Equal((forwarded, 2), (follower.Host.Executed, leader.Host.Executed));
     }
 
@@ -167,7 +167,7 @@ public class RemoteKeyValueStoreTests
         using ReplicationClient client = Client(1, 2);
 
         KeyValueWriteResult result =
-            await client.KeyValueStore("orders").CompareAndSetAsync(Bytes("k"), null, Bytes("v"));
+            await client.KeyValueStore("orders").TryCompareAndSetAsync(Bytes("k"), null, Bytes("v"));
         Assert.Equal(WriteOutcome.Indeterminate, result.Outcome);
         Assert.Equal((1, 0), (dying.Host.Executed, other.Host.Executed));
     }
@@ -191,7 +191,7 @@ public class RemoteKeyValueStoreTests
         using ReplicationClient client = Client(o => o.AttemptTimeout = TimeSpan.FromSeconds(10), time, 1);
 
         KeyValueWriteResult result =
-            await client.KeyValueStore("orders").AppendAsync(Bytes("k"), Bytes("v"), FirstOfSession);
+            await client.KeyValueStore("orders").TryAppendAsync(Bytes("k"), Bytes("v"), FirstOfSession);
         Assert.Equal(WriteOutcome.Committed, result.Outcome);
         Assert.Equal(1, node.Host.Executed);
     }
@@ -207,7 +207,7 @@ public class RemoteKeyValueStoreTests
         using ReplicationClient client = Client(1);
 
         KeyValueWriteResult result =
-            await client.KeyValueStore("orders").PutAsync(Bytes("k"), Bytes("v"), FirstOfSession);
+            await client.KeyValueStore("orders").TryPutAsync(Bytes("k"), Bytes("v"), FirstOfSession);
         Assert.Equal(WriteOutcome.Indeterminate, result.Outcome);
         Assert.Equal(2, attempt);
     }
@@ -226,7 +226,7 @@ public class RemoteKeyValueStoreTests
             };
         };
         using ReplicationClient client = Client(1);
-        KeyValueWriteResult result = await client.KeyValueStore("orders").PutAsync(Bytes("k"), Bytes("v"));
+        KeyValueWriteResult result = await client.KeyValueStore("orders").TryPutAsync(Bytes("k"), Bytes("v"));
         Assert.Equal((WriteOutcome.Indeterminate, 7L, 1), (result.Outcome, result.Id.Index.Value, attempt));
     }
 
@@ -243,7 +243,7 @@ public class RemoteKeyValueStoreTests
 
         node.Host.OnWrite = () => MemoryHost.Rejected(RejectReason.NoQuorum, leader: 0);
         using ReplicationClient hasty = Client(o => o.CallTimeout = TimeSpan.FromSeconds(2), new PassingPauses(), 1);
-        KeyValueWriteResult result = await hasty.KeyValueStore("orders").PutAsync(Bytes("k"), Bytes("v"));
+        KeyValueWriteResult result = await hasty.KeyValueStore("orders").TryPutAsync(Bytes("k"), Bytes("v"));
         Assert.Equal((WriteOutcome.Rejected, RejectReason.NoQuorum), (result.Outcome, result.Reason));
         Assert.Equal(1, node.Host.Executed);
     }
@@ -266,7 +266,7 @@ public class RemoteKeyValueStoreTests
         };
         using ReplicationClient client = Client(1);
         KeyValueWriteResult result =
-            await client.KeyValueStore("orders").PutAsync(Bytes("k"), Bytes("v"), FirstOfSession);
+            await client.KeyValueStore("orders").TryPutAsync(Bytes("k"), Bytes("v"), FirstOfSession);
         Assert.Equal((WriteOutcome.Rejected, reason, 1), (result.Outcome, result.Reason, attempt));
     }
 
@@ -277,7 +277,7 @@ public class RemoteKeyValueStoreTests
         long began = time.GetTimestamp();
         using ReplicationClient client = Client(o => o.CallTimeout = TimeSpan.FromSeconds(2), time, 1, 2, 3);
         RemoteKeyValueStore store = client.KeyValueStore("orders");
-        KeyValueWriteResult result = await store.PutAsync(Bytes("k"), Bytes("v"));
+        KeyValueWriteResult result = await store.TryPutAsync(Bytes("k"), Bytes("v"));
         Assert.Equal((WriteOutcome.Rejected, RejectReason.NoQuorum), (result.Outcome, result.Reason));
         Assert.InRange(time.GetElapsedTime(began), TimeSpan.FromSeconds(2), TimeSpan.FromSeconds(2.2));
         QuorumUnavailableException e =
@@ -298,13 +298,13 @@ public class RemoteKeyValueStoreTests
         };
         using ReplicationClient client = Client(1);
         RemoteKeyValueStore store = client.KeyValueStore("orders");
-        Task<KeyValueWriteResult> write = store.PutAsync(Bytes("k"), Bytes("v"), default, source.Token).AsTask();
+        Task<KeyValueWriteResult> write = store.TryPutAsync(Bytes("k"), Bytes("v"), default, source.Token).AsTask();
         await executed.Task;
         await source.CancelAsync();
         Assert.Equal(WriteOutcome.Indeterminate, (await write).Outcome);
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
-            store.PutAsync(Bytes("k"), Bytes("v"), default, source.Token).AsTask());
+            store.TryPutAsync(Bytes("k"), Bytes("v"), default, source.Token).AsTask());
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
             store.GetAsync(Bytes("k"), default, source.Token).AsTask());
         Assert.Equal(1, node.Host.Executed);
@@ -322,7 +322,7 @@ public class RemoteKeyValueStoreTests
         };
         ReplicationClient client = Client(1);
         RemoteKeyValueStore store = client.KeyValueStore("orders");
-        Task<KeyValueWriteResult> write = store.PutAsync(Bytes("k"), Bytes("v"), FirstOfSession).AsTask();
+        Task<KeyValueWriteResult> write = store.TryPutAsync(Bytes("k"), Bytes("v"), FirstOfSession).AsTask();
         await executed.Task;
         client.Dispose();
         Assert.Equal(WriteOutcome.Indeterminate, (await write).Outcome);
@@ -334,7 +334,7 @@ public class RemoteKeyValueStoreTests
         using TcpListener silent = new(IPAddress.Loopback, _members[0].Address.Port);
         silent.Start();
         using ReplicationClient client = Client(o => o.CallTimeout = TimeSpan.FromMilliseconds(300), 1);
-        KeyValueWriteResult result = await client.KeyValueStore("orders").PutAsync(Bytes("k"), Bytes("v"));
+        KeyValueWriteResult result = await client.KeyValueStore("orders").TryPutAsync(Bytes("k"), Bytes("v"));
         Assert.Equal((WriteOutcome.Rejected, RejectReason.NoQuorum), (result.Outcome, result.Reason));
     }
 
@@ -344,10 +344,10 @@ public class RemoteKeyValueStoreTests
         await using ServedNode node = await new ServedNode(1, _members).StartAsync();
         using ReplicationClient client = Client(1);
         await Assert.ThrowsAsync<ArgumentException>(() =>
-            client.KeyValueStore("orders").PutAsync(default, Bytes("v")).AsTask());
+            client.KeyValueStore("orders").TryPutAsync(default, Bytes("v")).AsTask());
         await Assert.ThrowsAsync<ArgumentException>(() => client.KeyValueStore("nope").GetAsync(Bytes("k")).AsTask());
         await Assert.ThrowsAsync<ReplicationException>(
-            () => client.KeyValueStore("orders").PutAsync(Bytes("k"), new byte[5 << 20]).AsTask());
+            () => client.KeyValueStore("orders").TryPutAsync(Bytes("k"), new byte[5 << 20]).AsTask());
     }
 
     [Fact]
@@ -406,7 +406,7 @@ public class RemoteKeyValueStoreTests
         using CancellationTokenSource patience = new(TimeSpan.FromSeconds(30));
         while (node.Host.Executed == 0)
         {
-            await store.PutAsync(Bytes("k"), Bytes("v"), default, patience.Token);
+            await store.TryPutAsync(Bytes("k"), Bytes("v"), default, patience.Token);
         }
     }
 

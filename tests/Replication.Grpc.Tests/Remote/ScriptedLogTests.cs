@@ -39,7 +39,7 @@ public sealed class ScriptedLogTests
     {
         Sessions.ClientSession session = new(1, TimeSpan.FromMinutes(1));
 
-        var result = await log.AppendBatchAsync(
+        var result = await log.TryAppendBatchAsync(
             [new(new byte[1])], new() { ExpectedHistoryId = history, ExpectedPosition = 1 }, session.Next());
 
         Assert.Equal(outcome, result.Outcome);

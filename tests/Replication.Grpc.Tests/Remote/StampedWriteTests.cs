@@ -156,7 +156,7 @@ public sealed class StampedWriteTests
         var result = await calls.WriteAsync(
             async (store, id, end) =>
             {
-                var written = await store.AppendAsync("k"u8.ToArray(), new byte[1], id, end);
+                var written = await store.TryAppendAsync("k"u8.ToArray(), new byte[1], id, end);
                 if (store is RemoteKeyValueStore || written.Revision == 0)
                 {
                     return written;

@@ -190,7 +190,7 @@ public sealed class RoleTests : RegionsTest
     {
         East.Define = Configure;
         await East.StartAsync();
-        async Task<KeyValueWriteResult> PutAsync() => await East.Store().CommitBatchAsync(
+        async Task<KeyValueWriteResult> PutAsync() => await East.Store().TryCommitBatchAsync(
             new KeyValueBatch().Put("k"u8.ToArray(), "2"u8.ToArray()),
             new() { Durability = WriteDurability.GeoAcked() });
         await Assert.ThrowsAsync<NotPrimaryException>(PutAsync);

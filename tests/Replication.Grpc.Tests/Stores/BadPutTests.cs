@@ -31,6 +31,6 @@ public sealed class BadPutTests : SingleNodeTest
         Assert.Equal(good.Count + 1, await store.CountAsync(KeyRange.All));
 
         async Task<KeyValueWriteResult> PutAsync(byte[] key, byte[] value) =>
-            await store.PutAsync(key.AsMemory(), value.AsMemory());
+            await store.TryPutAsync(key.AsMemory(), value.AsMemory());
     }
 }

@@ -53,7 +53,7 @@ public sealed class LogStreamFailoverTests : ThreeNodeTest
     {
         try
         {
-            LogAppendResult result = await Cluster[1].ReplicatedLog("log").AppendBatchAsync(
+            LogAppendResult result = await Cluster[1].ReplicatedLog("log").TryAppendBatchAsync(
                 [.. Enumerable.Repeat(new LogMessage(new byte[1]), 500)], new() { ExpectedPosition = position });
             return result.Outcome is WriteOutcome.Committed or WriteOutcome.ConditionFailed;
         }

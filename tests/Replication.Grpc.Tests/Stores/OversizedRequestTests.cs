@@ -27,13 +27,13 @@ public sealed class OversizedRequestTests : SingleNodeTest
         string single = $"The value has {bytes} bytes; {limit}";
         string second = $"The value of operation 1 has {bytes} bytes; {limit}";
 
-        await RefusedAsync(single, async () => await store.PutAsync(Key, value));
-        await RefusedAsync(single, async () => await store.AppendAsync(Key, value));
-        await RefusedAsync(second, async () => await store.WriteAsync(batch));
-        await RefusedAsync(second, async () => await store.CommitBatchAsync(batch, default));
-        await RefusedAsync(single, async () => await store.CommitAsync(TransactionOf(1, value)));
-        await RefusedAsync($"{bytes} bytes; {limit}", async () => await store.CompareAndSetAsync(Key, Key, value));
-        await RefusedAsync($"{bytes} bytes; {limit}", async () => await store.CompareAndSetAsync(Key, value, Key));
+        await RefusedAsync(single, async () => await store.TryPutAsync(Key, value));
+        await RefusedAsync(single, async () => await store.TryAppendAsync(Key, value));
+        await RefusedAsync(second, async () => await store.TryWriteAsync(batch));
+        await RefusedAsync(second, async () => await store.TryCommitBatchAsync(batch, default));
+        await RefusedAsync(single, async () => await store.TryCommitAsync(TransactionOf(1, value)));
+        await RefusedAsync($"{bytes} bytes; {limit}", async () => await store.TryCompareAndSetAsync(Key, Key, value));
+        await RefusedAsync($"{bytes} bytes; {limit}", async () => await store.TryCompareAndSetAsync(Key, value, Key));
 
         Assert.False((await store.GetAsync(Key)).Found);
     }
@@ -49,9 +49,9 @@ public sealed class OversizedRequestTests : SingleNodeTest
             batch.Put(Key, value);
         }
 
-        await RefusedAsync($"bytes encoded; {AnyBatchLimit} batch.", async () => await store.WriteAsync(batch));
+        await RefusedAsync($"bytes encoded; {AnyBatchLimit} batch.", async () => await store.TryWriteAsync(batch));
         await RefusedAsync(
-            $"bytes; {AnyBatchLimit} transaction.", async () => await store.CommitAsync(TransactionOf(5, value)));
+            $"bytes; {AnyBatchLimit} transaction.", async () => await store.TryCommitAsync(TransactionOf(5, value)));
     }
 
     [Theory]
@@ -64,11 +64,11 @@ public sealed class OversizedRequestTests : SingleNodeTest
         await using LogProducer producer = log.CreateProducer();
         byte[] record = new byte[bytes];
 
-        await RefusedAsync($"The record has {bytes} bytes; {limit}", async () => await log.AppendAsync(record));
+        await RefusedAsync($"The record has {bytes} bytes; {limit}", async () => await log.TryAppendAsync(record));
         await RefusedAsync(
-            $"The record has {bytes} bytes; {limit}", async () => await log.AppendBatchAsync([new(record)]));
+            $"The record has {bytes} bytes; {limit}", async () => await log.TryAppendBatchAsync([new(record)]));
         await RefusedAsync(
-            $"The record has {bytes} bytes; ValueBytesMax", async () => await producer.AppendAsync(record));
+            $"The record has {bytes} bytes; ValueBytesMax", async () => await producer.TryAppendAsync(record));
     }
 
     [Fact]
@@ -94,9 +94,10 @@ public sealed class OversizedRequestTests : SingleNodeTest
         IKeyValueStore store = StoreOf(isRemote: true);
         IReplicatedLog log = LogOf(isRemote: true);
 
-        await Assert.ThrowsAsync<ArgumentException>(async () => await store.PutAsync(Key, new byte[3_000_000]));
-        await Assert.ThrowsAsync<ReplicationException>(async () => await store.PutAsync(Key, new byte[5_000_000]));
-        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(async () => await log.AppendAsync(new byte[3_000_000]));
+        await Assert.ThrowsAsync<ArgumentException>(async () => await store.TryPutAsync(Key, new byte[3_000_000]));
+        await Assert.ThrowsAsync<ReplicationException>(async () => await store.TryPutAsync(Key, new byte[5_000_000]));
+        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
+            async () => await log.TryAppendAsync(new byte[3_000_000]));
     }
 
     private static KeyValueTransaction TransactionOf(int puts, byte[] value) =>

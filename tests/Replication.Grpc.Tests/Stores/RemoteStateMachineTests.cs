@@ -26,9 +26,9 @@ public sealed class RemoteStateMachineTests : SingleNodeTest
         Assert.Equal(11, BitConverter.ToInt64(retry.Result.Span));
         Assert.Equal((first.Id, first.Timestamp, 1), (retry.Id, retry.Timestamp, retry.DataCopies));
         Assert.True(await counter.CloseSessionAsync(session));
-        Assert.Equal(RejectReason.SessionExpired, (await counter.ProposeAsync(One, session.Next())).Reason);
+        Assert.Equal(RejectReason.SessionExpired, (await counter.TryProposeAsync(One, session.Next())).Reason);
         Assert.Equal(
-            RejectReason.CopyRuleUnmet, (await counter.WithAcknowledgement(new(2, 1, [])).ProposeAsync(One)).Reason);
+            RejectReason.CopyRuleUnmet, (await counter.WithAcknowledgement(new(2, 1, [])).TryProposeAsync(One)).Reason);
     }
 
     [Theory]
@@ -36,19 +36,19 @@ public sealed class RemoteStateMachineTests : SingleNodeTest
     [InlineData("kv")]
     public async Task A_group_that_has_not_opted_in_is_not_served(string group)
     {
-        await RefusedAsync("IRemotelyAccessible", Client.StateMachine(group).ProposeAsync(One));
+        await RefusedAsync("IRemotelyAccessible", Client.StateMachine(group).TryProposeAsync(One));
         await RefusedAsync("IRemotelyAccessible", Client.StateMachine(group).QueryAsync(One));
         await RefusedAsync("IRemotelyAccessible", Client.StateMachine(group).OpenSessionAsync());
-        await RefusedAsync("no replicated log", Client.ReplicatedLog(group).AppendAsync(One));
+        await RefusedAsync("no replicated log", Client.ReplicatedLog(group).TryAppendAsync(One));
     }
 
     [Fact]
     public async Task Bad_input_is_refused_and_the_node_keeps_running()
     {
         RemoteStateMachine faulty = Client.StateMachine("faulty");
-        await RefusedAsync("command.Length", Client.StateMachine("counter").ProposeAsync(new byte[3]));
-        await RefusedAsync("CommandBytesMax", faulty.ProposeAsync(new byte[5 << 20]));
-        await RefusedAsync("FormatException", faulty.ProposeAsync(One));
+        await RefusedAsync("command.Length", Client.StateMachine("counter").TryProposeAsync(new byte[3]));
+        await RefusedAsync("CommandBytesMax", faulty.TryProposeAsync(new byte[5 << 20]));
+        await RefusedAsync("FormatException", faulty.TryProposeAsync(One));
         await RefusedAsync("IndexOutOfRangeException", faulty.QueryAsync(default));
         await RefusedAsync("the limit is", faulty.QueryAsync(new byte[] { 4 }));
         Assert.Equal(3 << 20, (await faulty.QueryAsync(new byte[] { 3 })).Length);
@@ -59,11 +59,11 @@ public sealed class RemoteStateMachineTests : SingleNodeTest
     public async Task A_validating_machine_checks_embedded_and_remote_proposals()
     {
         await Assert.ThrowsAnyAsync<ArgumentException>(
-            async () => await Host.StateMachine<Counter>("counter").ProposeAsync(new byte[3]));
+            async () => await Host.StateMachine<Counter>("counter").TryProposeAsync(new byte[3]));
         ArgumentException error = await Assert.ThrowsAsync<ArgumentException>(
-            async () => await Host.StateMachine<IStateMachine>("strict").ProposeAsync(One));
+            async () => await Host.StateMachine<IStateMachine>("strict").TryProposeAsync(One));
         Assert.IsType<FormatException>(error.InnerException);
-        await RefusedAsync("FormatException", Client.StateMachine("strict").ProposeAsync(One));
+        await RefusedAsync("FormatException", Client.StateMachine("strict").TryProposeAsync(One));
 
         Assert.Equal(5, await StateMachineRecipes.UseEmbeddedAsync(Host));
     }

@@ -23,7 +23,7 @@ internal static class Watches
     {
         KeyValueWriteResult result = default;
         await Wait.UntilAsync(
-            async () => (result = await store.PutAsync(key.Memory, new byte[bytes])).Revision > 0);
+            async () => (result = await store.TryPutAsync(key.Memory, new byte[bytes])).Revision > 0);
         return result;
     }
 }

@@ -136,7 +136,7 @@ public sealed class ChainedBatchTests : SingleNodeTest
         LogMessage[] records = [new("a"u8.ToArray())];
 
         await log.AppendBatchAsync(records, new() { IsChained = true, ExpectedPosition = 9 }, first);
-        var result = await log.AppendBatchAsync(records, new() { IsChained = true }, first with { Sequence = 2 });
+        var result = await log.TryAppendBatchAsync(records, new() { IsChained = true }, first with { Sequence = 2 });
 
         Assert.Equal((RejectReason.SequenceOutOfWindow, ""), (result.Reason, await log.TextAsync()));
     }

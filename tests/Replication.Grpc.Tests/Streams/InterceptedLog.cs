@@ -25,14 +25,15 @@ internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog, IOwne
 
     public string Name => log.Name;
 
-    public async ValueTask<LogAppendResult> AppendBatchAsync(
+    public async ValueTask<LogAppendResult> TryAppendBatchAsync(
         IReadOnlyList<LogMessage> records, LogAppendCondition condition, RequestId request,
         CancellationToken cancellationToken)
     {
         LogMessage[] copy = [.. records.Select(record => record with { Value = record.Value.ToArray() })];
         return await (request.IsNone ? Send() : OnBatch(Send));
 
-        Task<LogAppendResult> Send() => log.AppendBatchAsync(copy, condition, request, CancellationToken.None).AsTask();
+        Task<LogAppendResult> Send() =>
+            log.TryAppendBatchAsync(copy, condition, request, CancellationToken.None).AsTask();
     }
 
     public async ValueTask<LogConsumerClaim?> ClaimConsumerAsync(
@@ -57,9 +58,9 @@ internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog, IOwne
     public IAsyncEnumerable<LogRecord> SubscribeAfterAsync(LogCursor cursor, CancellationToken cancellationToken) =>
         log.SubscribeAfterAsync(cursor, cancellationToken);
 
-    public ValueTask<LogAppendResult> AppendAsync(
+    public ValueTask<LogAppendResult> TryAppendAsync(
         ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken) =>
-        log.AppendAsync(record, request, cancellationToken);
+        log.TryAppendAsync(record, request, cancellationToken);
 
     public IAsyncEnumerable<LogRecord> ReadAsync(
         long from, ReadConsistency consistency, CancellationToken cancellationToken) =>
@@ -71,6 +72,7 @@ internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog, IOwne
     public ValueTask<LogInfo> GetInfoAsync(ReadConsistency consistency, CancellationToken cancellationToken) =>
         HasInfo ? log.GetInfoAsync(consistency, cancellationToken) : throw new NotSupportedException();
 
-    public ValueTask<LogAppendResult> TrimAsync(long before, RequestId request, CancellationToken cancellationToken) =>
-        log.TrimAsync(before, request, cancellationToken);
+    public ValueTask<LogAppendResult> TryTrimAsync(
+        long before, RequestId request, CancellationToken cancellationToken) =>
+        log.TryTrimAsync(before, request, cancellationToken);
 }

@@ -20,7 +20,7 @@ public sealed class ProducerTests : SingleNodeTest
 
         Client.Dispose();
 
-        LogAppendResult late = await producer.AppendAsync(new byte[1]);
+        LogAppendResult late = await producer.TryAppendAsync(new byte[1]);
         Assert.Equal((WriteOutcome.Rejected, RejectReason.Stopping), (late.Outcome, late.Reason));
     }
 
@@ -47,7 +47,7 @@ public sealed class ProducerTests : SingleNodeTest
         for (int i = 1; i <= count; i++)
         {
             Assert.True(BitConverter.TryWriteBytes(reused, i));
-            appends.Add(producer.AppendAsync(reused).AsTask());
+            appends.Add(producer.TryAppendAsync(reused).AsTask());
         }
 
         queued.SetResult();
@@ -128,7 +128,7 @@ public sealed class ProducerTests : SingleNodeTest
 
         int[] sizes = [600, 5_000, 1];
         Task[] calls = Array.ConvertAll(sizes, size => producer.EnqueueAsync(new byte[size]).AsTask());
-        Task<LogAppendResult> cancelled = producer.AppendAsync(new byte[2], impatient.Token).AsTask();
+        Task<LogAppendResult> cancelled = producer.TryAppendAsync(new byte[2], impatient.Token).AsTask();
         await impatient.CancelAsync();
         WriteOutcome outcome = (await cancelled).Outcome;
         bool[] admitted = Array.ConvertAll(calls, call => call.IsCompleted);

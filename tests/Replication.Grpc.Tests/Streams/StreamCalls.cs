@@ -12,7 +12,7 @@ internal static class StreamCalls
     public static TaskCompletionSource Signal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public static Task<LogAppendResult> SendAsync(this LogProducer producer, string text) =>
-        producer.AppendAsync(Encoding.UTF8.GetBytes(text)).AsTask();
+        producer.TryAppendAsync(Encoding.UTF8.GetBytes(text)).AsTask();
 
     public static async Task<string> TextAsync(this IReplicatedLog log) =>
         string.Join(' ', await log.ReadAsync(1).Select(record => record.ReadString()).ToArrayAsync());

@@ -56,12 +56,12 @@ public sealed class RequestMetricTests : IAsyncLifetime
         using Measurements metrics = new(_cluster.Id);
 
         KeyValueWriteResult written = await store.PutAsync(Key, new byte[1]);
-        await store.PutAsync(Key, new byte[200_000]);
-        await store.CompareAndSetAsync(Key, new byte[3], new byte[1]);
-        await store.CommitAsync(put);
-        TransactionResult rejected = await store.CommitAsync(put, new() { Durability = new(new CopyRule(2)) });
+        await store.TryPutAsync(Key, new byte[200_000]);
+        await store.TryCompareAndSetAsync(Key, new byte[3], new byte[1]);
+        await store.TryCommitAsync(put);
+        TransactionResult rejected = await store.TryCommitAsync(put, new() { Durability = new(new CopyRule(2)) });
         await store.GrantLeaseAsync(TimeSpan.FromMinutes(1));
-        await log.AppendAsync(Key);
+        await log.TryAppendAsync(Key);
         await store.GetAsync(Key);
         await store.GetAsync(Key, ReadConsistency.Session(written.SessionToken));
         await store.GetAsync(Key, ReadConsistency.BoundedStaleness(TimeSpan.FromMinutes(1)));

@@ -88,12 +88,12 @@ internal sealed class LinkScene(GeoWorld world)
             WriteDurability durability = isGeoAcked ? WriteDurability.GeoAcked(Name) : default;
             if (node.IsStore)
             {
-                TransactionResult put = await node.Store.CommitAsync(
+                TransactionResult put = await node.Store.TryCommitAsync(
                     new KeyValueTransaction().Then(TxnOperation.Put(key, "")), new() { Durability = durability });
                 return (put.Outcome, put.Reason);
             }
 
-            var append = await node.Log.WithDurability(durability).AppendAsync(Encoding.UTF8.GetBytes(key));
+            var append = await node.Log.WithDurability(durability).TryAppendAsync(Encoding.UTF8.GetBytes(key));
             return (append.Outcome, append.Reason);
         });
 

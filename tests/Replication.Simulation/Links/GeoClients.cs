@@ -101,7 +101,7 @@ internal sealed class GeoClients(GeoWorld world, int store = 0, string link = Ge
 
         async Task<HistoryValue?> CommitAsync()
         {
-            TransactionResult result = await node.Store.CommitAsync(transaction, options).ConfigureAwait(false);
+            TransactionResult result = await node.Store.TryCommitAsync(transaction, options).ConfigureAwait(false);
             if (result.Outcome != WriteOutcome.Committed)
             {
                 return result.Outcome == WriteOutcome.Rejected ? HistoryValue.Null : default(HistoryValue?);

@@ -43,7 +43,7 @@ internal sealed class MeshClients(GeoWorld world)
                 : rule.Type == MergeType.Counter ? TxnOperation.Increment(contended, number)
                 : TxnOperation.Put(contended, rule.Type == MergeType.Set ? "" : $"{number}"));
         _history.Record(node, "write", async () =>
-            (await node.Store.CommitAsync(transaction).ConfigureAwait(false)).Outcome switch
+            (await node.Store.TryCommitAsync(transaction).ConfigureAwait(false)).Outcome switch
             {
                 WriteOutcome.Committed => HistoryValue.FromText(site.Name),
                 WriteOutcome.Rejected => HistoryValue.Null,

@@ -42,7 +42,7 @@ internal sealed class WriteRequests(
 
         async Task<StoreReply> SendAsync(KeyValueStore store, RequestId _)
         {
-            KeyValueWriteResult result = await store.PutAsync(put.Key, put.Value).ConfigureAwait(false);
+            KeyValueWriteResult result = await store.TryPutAsync(put.Key, put.Value).ConfigureAwait(false);
             return Committed(user, result.Outcome, result.Reason, result.Position);
         }
     }
@@ -74,7 +74,7 @@ internal sealed class WriteRequests(
         async Task<StoreReply> SendAsync(KeyValueStore store, RequestId request)
         {
             TransactionResult result =
-                await store.CommitAsync(transaction, options with { Request = request }).ConfigureAwait(false);
+                await store.TryCommitAsync(transaction, options with { Request = request }).ConfigureAwait(false);
             StoreReply reply = Committed(user, result.Outcome, result.Reason, result.Position);
             CheckResults(result, guard, query);
             return result.Succeeded ? reply : new() { Kind = AnswerKind.Refused };

@@ -104,7 +104,8 @@ internal sealed class SimulatedProducer(GeoWorld world, OperationRecorder histor
         {
             (RequestId request, LogAppendCondition condition) = (_state.Request, _state.RenewalCondition);
             (bool isOk, LogAppendResult renewal) = await _connection
-                .CallAsync(log => log.AppendBatchAsync([new(new byte[1])], condition, request)).ConfigureAwait(false);
+                .CallAsync(log => log.TryAppendBatchAsync([new(new byte[1])], condition, request))
+                .ConfigureAwait(false);
             _state.OnRenewed(isOk ? renewal : new() { Outcome = WriteOutcome.Indeterminate });
             return;
         }
@@ -158,7 +159,7 @@ internal sealed class SimulatedProducer(GeoWorld world, OperationRecorder histor
 
             try
             {
-                return await log.WithDurability(batch.Durability).AppendBatchAsync(batch.Records, condition, request)
+                return await log.WithDurability(batch.Durability).TryAppendBatchAsync(batch.Records, condition, request)
                     .ConfigureAwait(false);
             }
             catch (NotPrimaryException)

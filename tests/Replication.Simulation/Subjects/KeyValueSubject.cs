@@ -189,8 +189,8 @@ internal sealed class KeyValueSubject : SimulationSubject
         // A delete passes the memory quota.
         public override async ValueTask WriteAnythingAsync() =>
             _ = replica.Process.Node.Cluster.Config.IndexBytesMax > 0
-                ? await _store.DeleteAsync(ProgressKey).ConfigureAwait(false)
-                : await _store.PutAsync(ProgressKey, KeyValueForms.OneByte).ConfigureAwait(false);
+                ? await _store.TryDeleteAsync(ProgressKey).ConfigureAwait(false)
+                : await _store.TryPutAsync(ProgressKey, KeyValueForms.OneByte).ConfigureAwait(false);
 
         public override ValueTask<ClientAnswer> ExecuteAsync(ClientCall call, int attempt) =>
             call.Record is StoreOperation

@@ -88,8 +88,9 @@ internal sealed class LogSubject : SimulationSubject
         private async ValueTask<ClientAnswer> WriteAsync(ClientCall call)
         {
             LogAppendResult result = call.Record.Kind == OperationKind.Delete
-                ? await _log.TrimAsync(call.Record.Value, call.Request).ConfigureAwait(false)
-                : await _log.AppendAsync(KeyValueForms.RegisterValue(call.Record.Value, _cluster.Config), call.Request)
+                ? await _log.TryTrimAsync(call.Record.Value, call.Request).ConfigureAwait(false)
+                : await _log.TryAppendAsync(
+                    KeyValueForms.RegisterValue(call.Record.Value, _cluster.Config), call.Request)
                     .ConfigureAwait(false);
             if (result.Outcome != WriteOutcome.Committed)
             {

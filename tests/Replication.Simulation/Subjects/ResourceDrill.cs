@@ -166,7 +166,7 @@ internal sealed class ResourceDrill(SimulatedCluster cluster)
     {
         for (int attempt = 0; attempt < AttemptsMax; attempt++)
         {
-            if (Group.Leader is { } leader && Await(KeyValueSubject.StoreOf(leader).WriteAsync(batch)) is { } result
+            if (Group.Leader is { } leader && Await(KeyValueSubject.StoreOf(leader).TryWriteAsync(batch)) is { } result
                 && result is { Outcome: WriteOutcome.Committed }
                     or { Reason: RejectReason.MemoryFull or RejectReason.DiskFull })
             {

@@ -98,7 +98,7 @@ public sealed class CatalogTests
         await AssertForeignAsync(store.GetStringAsync("k", ReadConsistency.Session(token)));
         await AssertForeignAsync(store.ReadChangesAsync(query).AsTask());
         Assert.Null(await store.KeepAliveAsync(lease));
-        KeyValueWriteResult write = await store.PutAsync(Bytes("k"), Bytes("v"), session.Next());
+        KeyValueWriteResult write = await store.TryPutAsync(Bytes("k"), Bytes("v"), session.Next());
         Assert.Equal(RejectReason.SessionExpired, write.Reason);
 
         // The same calls in the same order, so that counters would give the same ids.
@@ -109,7 +109,7 @@ public sealed class CatalogTests
             LeaseInfo granted = await created.GrantLeaseAsync(TimeSpan.FromHours(1));
             ClientSession opened = await created.OpenSessionAsync();
             RequestId request = opened.Next();
-            KeyValueWriteResult put = await created.PutAsync(Bytes("k"), Bytes("v"), request);
+            KeyValueWriteResult put = await created.TryPutAsync(Bytes("k"), Bytes("v"), request);
             Assert.Equal(WriteOutcome.Committed, put.Outcome);
             Assert.NotNull(await created.KeepAliveAsync(granted.Id));
             return (created, granted.Id, opened, put.SessionToken);

@@ -31,8 +31,8 @@ public sealed class CursorTests
         // The isolated leader stores a write that the majority then replaces.
         cluster.Network.Isolate(old.NodeId);
         await Task.WhenAll(
-            old.Kv().PutAsync(Bytes("orders/0"), Bytes("minority")).AsTask(),
-            old.ReplicatedLog("audit").AppendAsync(Bytes("minority")).AsTask());
+            old.Kv().TryPutAsync(Bytes("orders/0"), Bytes("minority")).AsTask(),
+            old.ReplicatedLog("audit").TryAppendAsync(Bytes("minority")).AsTask());
         await cluster.StopNodeAsync(old);
         clock.Shift(TimeSpan.FromSeconds(1));
         LogCursor lost = await AppendAsync((await cluster.LeaderAsync("audit")).ReplicatedLog("audit"), "majority");

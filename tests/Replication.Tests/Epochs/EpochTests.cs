@@ -205,7 +205,7 @@ public sealed class EpochTests
         KeyValueStore store = (await cluster.StartNodeAsync(1)).Kv();
         await UntilAsync(async () => (await store.GetAsync(Bytes("k"))).Position.Epoch == 2);
 
-        Task write = store.PutAsync(Bytes("k"), Bytes("v")).AsTask();
+        Task write = store.TryPutAsync(Bytes("k"), Bytes("v")).AsTask();
 
         await Assert.ThrowsAsync<TimeoutException>(() => write.WaitAsync(TimeSpan.FromSeconds(1)));
         holds = false;

@@ -46,7 +46,7 @@ public sealed class GeoAckedTests
         long before = site.Status.Revision;
         CommitOptions options = new() { Durability = WriteDurability.GeoAcked(Site.Link) };
         Task<TransactionResult[]> writes = Task.WhenAll(Enumerable.Range(0, 100).Select(async _ => await site.Store
-            .CommitAsync(new KeyValueTransaction().Then(TxnOperation.Increment("n", 1)), options, token)));
+            .TryCommitAsync(new KeyValueTransaction().Then(TxnOperation.Increment("n", 1)), options, token)));
         await site.UntilAsync(status => status.Revision == before + 100);
         return writes;
     }

@@ -86,7 +86,9 @@ public sealed class LogFailoverTests
         await east.AppendManyAsync(3);
         await west.FollowLogAsync(east);
         await west.LogLinks().PauseAsync(Site.Link);
-        var write = isTrim ? east.GeoLog().TrimAsync(3).AsTask() : east.GeoLog().AppendAsync(new byte[1]).AsTask();
+        var write = isTrim
+            ? east.GeoLog().TryTrimAsync(3).AsTask()
+            : east.GeoLog().TryAppendAsync(new byte[1]).AsTask();
         await Wait.UntilAsync(async () => (await east.Log().RecordsAsync()).Length != 3);
 
         await west.LogLinks().FailoverAsync(Site.Link);

@@ -37,7 +37,7 @@ public sealed class LogLinkTests
         Assert.Equal(await east.Log().RecordsAsync(), await follower.RecordsAsync());
         var refusal = await Assert.ThrowsAsync<NotPrimaryException>(() => follower.AppendStringAsync("x"));
         Assert.Equal(east.Address.Endpoints, refusal.Primary);
-        await Assert.ThrowsAsync<NotPrimaryException>(() => west.Log().TrimAsync(1).AsTask());
+        await Assert.ThrowsAsync<NotPrimaryException>(() => west.Log().TryTrimAsync(1).AsTask());
         await Assert.ThrowsAsync<NotPrimaryException>(() => CountAsync(west, ReadConsistency.Linearizable));
     }
 
@@ -108,7 +108,7 @@ public sealed class LogLinkTests
         });
 
         long full = (await west.LogLinks().GetStatusAsync()).Revision;
-        await east.Log().TrimAsync(full);
+        await east.Log().TryTrimAsync(full);
 
         await west.UntilLogAsync(status => status.Revision > full);
     }

@@ -120,8 +120,10 @@ public sealed class StreamLinkTests
         await using Sites sites = new();
         Site east = await sites.AddAsync("east");
         Site west = await sites.AddAsync("west", configure: options => options.HoldUpgrade = true);
-        await RefusedAsync(StoreError.UpgradePending, "HoldUpgrade", west.Log().AppendBatchAsync(Batch(1)).AsTask());
-        await (hasHeaders ? east.Log().AppendBatchAsync(Batch(1, 1, "")).AsTask() : (Task)east.Log().ConsumeAllAsync());
+        await RefusedAsync(StoreError.UpgradePending, "HoldUpgrade", west.Log().TryAppendBatchAsync(Batch(1)).AsTask());
+        await (hasHeaders
+            ? east.Log().TryAppendBatchAsync(Batch(1, 1, "")).AsTask()
+            : (Task)east.Log().ConsumeAllAsync());
 
         var refusal = await Assert.ThrowsAsync<LinkException>(() => west.LogLinks().CreateAsync(west.From(east)));
 
@@ -129,9 +131,9 @@ public sealed class StreamLinkTests
         ReplicatedLog log = east.Log();
         (await log.AppendBatchAsync(Batch(1, 1, ""))).EnsureCommitted();
         await log.DeleteConsumerAsync("c");
-        await log.TrimAsync(3);
+        await log.TryTrimAsync(3);
         await west.LogLinks().CreateAsync(west.From(east));
-        await RefusedAsync(StoreError.UpgradePending, "linked", log.AppendBatchAsync(Batch(1, 1, "")).AsTask());
+        await RefusedAsync(StoreError.UpgradePending, "linked", log.TryAppendBatchAsync(Batch(1, 1, "")).AsTask());
         await RefusedAsync(StoreError.UpgradePending, "linked", log.ConsumeAllAsync("new"));
         await RefusedAsync(
             StoreError.UpgradePending, "linked", log.SetRetentionAsync(new() { MaxAge = Hour }).AsTask());
@@ -139,7 +141,7 @@ public sealed class StreamLinkTests
         {
             request.Start();
             await using LogProducer producer = log.CreateProducer();
-            Task refused = producer.AppendAsync(Batch(1, 1, "")[0]).AsTask();
+            Task refused = producer.TryAppendAsync(Batch(1, 1, "")[0]).AsTask();
             (await producer.AppendAsync(new byte[1])).EnsureCommitted();
             await RefusedAsync(StoreError.UpgradePending, "linked", refused);
             await producer.EnqueueAsync(new byte[1]);
@@ -187,12 +189,12 @@ public sealed class StreamLinkTests
         await using LogProducer appending = east.GeoLog().CreateProducer(new() { MaxBufferedBytes = 1000 });
         await using LogProducer enqueuing = east.GeoLog().CreateProducer(new() { MaxBufferedBytes = 1000 });
         using CancellationTokenSource impatient = new();
-        Task append = appending.AppendAsync(new byte[2000], impatient.Token).AsTask();
+        Task append = appending.TryAppendAsync(new byte[2000], impatient.Token).AsTask();
         Task enqueue = enqueuing.EnqueueAsync(new byte[2000], impatient.Token).AsTask();
         await impatient.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(append, enqueue));
 
-        Task<LogAppendResult> rejected = appending.AppendAsync(new byte[1]).AsTask();
+        Task<LogAppendResult> rejected = appending.TryAppendAsync(new byte[1]).AsTask();
         Task stopped = Assert.ThrowsAsync<WriteFailedException>(async () => await enqueuing.EnqueueAsync(new byte[1]));
         await west.LogLinks().ResumeAsync(Site.Link);
 

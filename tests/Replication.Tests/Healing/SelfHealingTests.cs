@@ -40,7 +40,7 @@ public sealed class SelfHealingTests
         // The group tolerates a failure again.
         await cluster.StopNodeAsync(first);
         await UntilAsync(async () =>
-            (await spare.KeyValueStore(Store).PutAsync(Bytes("b"), Bytes("2"))).Outcome == WriteOutcome.Committed);
+            (await spare.KeyValueStore(Store).TryPutAsync(Bytes("b"), Bytes("2"))).Outcome == WriteOutcome.Committed);
         Assert.Equal("1", await spare.KeyValueStore(Store).GetStringAsync("a"));
         await CatalogCluster.CreateAsync(spare, "later");
     }

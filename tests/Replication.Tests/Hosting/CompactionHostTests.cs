@@ -36,7 +36,7 @@ public sealed class CompactionHostTests
 
         Assert.Equal(WriteOutcome.Committed, (await write!).Outcome);
         await UntilAsync(() => node.EngineOf(StoreName).Store.TopRuns < 2);
-        await node.Host.ReplicatedLog(LogName).AppendAsync(new byte[100_000]);
+        await node.Host.ReplicatedLog(LogName).TryAppendAsync(new byte[100_000]);
         await UntilAsync(() => node.EngineOf(LogName).UnwrittenBytes == 0);
         Assert.Equal(1, await node.Host.ReplicatedLog(LogName).ReadAsync(1).CountAsync());
         string[] instruments =
@@ -95,8 +95,8 @@ public sealed class CompactionHostTests
         ReplicatedLog log = node.Host.ReplicatedLog(LogName);
         for (int i = 0; i < 40; i++)
         {
-            await node.Store.PutAsync(Bytes($"{i}"), new byte[100_000]);
-            await log.AppendAsync(new byte[100_000]);
+            await node.Store.TryPutAsync(Bytes($"{i}"), new byte[100_000]);
+            await log.TryAppendAsync(new byte[100_000]);
         }
 
         LsmEngine engine = node.EngineOf(StoreName);
@@ -116,7 +116,7 @@ public sealed class CompactionHostTests
         await UntilAsync(() => node.FilesOf(StoreName) < 20);
         await UntilAsync(async () => (await PutAsync()).Outcome == WriteOutcome.Committed);
 
-        ValueTask<KeyValueWriteResult> PutAsync() => node.Store.PutAsync(Bytes("key"), Bytes("value"));
+        ValueTask<KeyValueWriteResult> PutAsync() => node.Store.TryPutAsync(Bytes("key"), Bytes("value"));
     }
 
     [Fact]
@@ -146,9 +146,9 @@ public sealed class CompactionHostTests
             () => log.ReadAsync(1, ReadConsistency.Eventual).CountAsync().AsTask(),
             () => store.KeepAliveAsync(lease).AsTask(),
             () => store.GetLeaseAsync(lease).AsTask(),
-            () => store.PutAsync(Bytes("large"), new byte[40_000]).AsTask(),
+            () => store.TryPutAsync(Bytes("large"), new byte[40_000]).AsTask(),
             () => Commit(TxnOperation.Put("leased", "value", leaseId: lease)),
-            () => store.DeleteAsync(Bytes("leased")).AsTask(),
+            () => store.TryDeleteAsync(Bytes("leased")).AsTask(),
             () => Commit(TxnOperation.Put("expiring", "value", TimeSpan.FromHours(1))),
             () => Commit(TxnOperation.Increment("counter")),
             () => store.WriteTentativeAsync(new KeyValueTransaction().Then(TxnOperation.Delete("0/1"))).AsTask(),
@@ -157,7 +157,7 @@ public sealed class CompactionHostTests
         {
             for (int round = 0; round < 3 * calls.Length; round++)
             {
-                await log.AppendAsync(new byte[20_000]);
+                await log.TryAppendAsync(new byte[20_000]);
                 await OverwriteAsync(store, round);
                 await calls[round % calls.Length]();
             }
@@ -166,10 +166,10 @@ public sealed class CompactionHostTests
         Assert.True(blocked is null, blocked);
         await UntilAsync(() => node.EngineOf(StoreName).Store.Folder.Cache.OpenFiles.Reads > 0);
 
-        Task Commit(TxnOperation operation) => store.CommitAsync(new KeyValueTransaction().Then(operation)).AsTask();
+        Task Commit(TxnOperation operation) => store.TryCommitAsync(new KeyValueTransaction().Then(operation)).AsTask();
     }
 
-    private static Task<KeyValueWriteResult> OverwriteAsync(KeyValueStore store, int prefix = 0) => store.WriteAsync(
+    private static Task<KeyValueWriteResult> OverwriteAsync(KeyValueStore store, int prefix = 0) => store.TryWriteAsync(
         Enumerable.Range(0, Keys).Aggregate(
             new KeyValueBatch(), (batch, key) => batch.Put(Bytes($"{prefix}/{key}"), new byte[ValueBytes]))).AsTask();
 

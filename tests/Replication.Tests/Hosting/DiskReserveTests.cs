@@ -24,7 +24,8 @@ public sealed class DiskReserveTests
         ReplicatedLog log = (await cluster.LeaderAsync("audit")).ReplicatedLog("audit");
         await log.AppendStringAsync("old");
         SetFree(cluster.DiskOf(1), BelowReserve);
-        await UntilAsync(async () => (await log.AppendBatchAsync(LogStreams.Batch(1))).Reason == RejectReason.DiskFull);
+        await UntilAsync(async () =>
+            (await log.TryAppendBatchAsync(LogStreams.Batch(1))).Reason == RejectReason.DiskFull);
 
         await log.ConsumeAllAsync();
         await log.SetRetentionAsync(new() { MaxAge = TimeSpan.FromMilliseconds(100), WaitUpToBytes = 1 << 20 });
@@ -38,7 +39,7 @@ public sealed class DiskReserveTests
     {
         await using TestCluster cluster = await StartAsync(founders: [Member(1)]);
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
-        await store.PutAsync(Bytes("old"), Bytes("value"));
+        await store.TryPutAsync(Bytes("old"), Bytes("value"));
         SetFree(cluster.DiskOf(1), BelowReserve);
         await UntilAsync(async () => (await PutAsync(store)).Reason == RejectReason.DiskFull);
 
@@ -46,12 +47,12 @@ public sealed class DiskReserveTests
         Task<KeyValueWriteResult> delete, put;
         using (ReplicaHost.HoldCalls())
         {
-            (delete, put) = (store.DeleteAsync(Bytes("old")).AsTask(), PutAsync(store));
+            (delete, put) = (store.TryDeleteAsync(Bytes("old")).AsTask(), PutAsync(store));
         }
 
         Assert.Equal((WriteOutcome.Committed, RejectReason.DiskFull), ((await delete).Outcome, (await put).Reason));
         SetFree(cluster.DiskOf(1), BelowFloor);
-        await UntilAsync(async () => (await store.DeleteAsync(Bytes("old"))).Reason == RejectReason.DiskFull);
+        await UntilAsync(async () => (await store.TryDeleteAsync(Bytes("old"))).Reason == RejectReason.DiskFull);
         Assert.False((await store.GetAsync(Bytes("old"))).Found);
         SetFree(cluster.DiskOf(1), Plenty);
         await UntilAsync(async () => (await PutAsync(store)).Outcome == WriteOutcome.Committed);
@@ -73,7 +74,7 @@ public sealed class DiskReserveTests
         SetFree(cluster.DiskOf(leader.NodeId.Value), BelowReserve);
         await Task.Delay(TimeSpan.FromSeconds(1.5));
 
-        KeyValueWriteResult delete = await store.DeleteAsync(Bytes("key"));
+        KeyValueWriteResult delete = await store.TryDeleteAsync(Bytes("key"));
         Assert.Equal((WriteOutcome.Committed, term), (delete.Outcome, delete.Id.Term));
     }
 
@@ -89,7 +90,7 @@ public sealed class DiskReserveTests
         KeyValueWriteResult last = default;
         for (int i = 0; i < 8; i++)
         {
-            last = await store.PutAsync(Bytes("large"), new byte[1 << 20]);
+            last = await store.TryPutAsync(Bytes("large"), new byte[1 << 20]);
         }
 
         Assert.Equal(WriteOutcome.Committed, last.Outcome);
@@ -107,7 +108,7 @@ public sealed class DiskReserveTests
         ReplicaHost follower = await cluster.FollowerAsync();
         for (int i = 0; i < 100; i++)
         {
-            await store.PutAsync(Bytes("key"), new byte[10_000]);
+            await store.TryPutAsync(Bytes("key"), new byte[10_000]);
         }
 
         Assert.True(follower.Status(Store).LogBytes > 900_000);
@@ -131,13 +132,13 @@ public sealed class DiskReserveTests
 
         SetFree(cluster.DiskOf(1), 18 << 20);
 
-        await UntilAsync(async () => (await machine.ProposeAsync(new byte[1])).Reason == RejectReason.DiskFull);
+        await UntilAsync(async () => (await machine.TryProposeAsync(new byte[1])).Reason == RejectReason.DiskFull);
         Assert.True(cluster.DiskOf(1).GetFreeBytes() > 16 << 20);
         Assert.Null(host.Fault);
     }
 
     private static Task<KeyValueWriteResult> PutAsync(KeyValueStore store) =>
-        store.PutAsync(Bytes("key"), Bytes("value")).AsTask();
+        store.TryPutAsync(Bytes("key"), Bytes("value")).AsTask();
 
     private static void SetFree(InMemoryFileSystem disk, long bytes) =>
         disk.CapacityBytes += bytes - disk.GetFreeBytes();

@@ -27,14 +27,14 @@ public sealed class FaultTests
 
         disk.FailsSyncs = true;
         ReplicaHost healthy = cluster.Hosts.First(host => host != victim);
-        KeyValueWriteResult written = await healthy.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v"));
+        KeyValueWriteResult written = await healthy.KeyValueStore(Store).TryPutAsync(Bytes("k"), Bytes("v"));
         await faulted.Task.WaitAsync(Patience);
 
         Assert.True(disk.Hits > 0);
         Assert.Equal(WriteOutcome.Committed, written.Outcome);
         Assert.IsType<StorageFailedException>(victim.Fault);
         await Assert.ThrowsAsync<StorageFailedException>(async () =>
-            await victim.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("w")));
+            await victim.KeyValueStore(Store).TryPutAsync(Bytes("k"), Bytes("w")));
         await Assert.ThrowsAsync<StorageFailedException>(async () =>
             await victim.KeyValueStore(Store).GetAsync(Bytes("k")));
         await Assert.ThrowsAsync<StorageFailedException>(async () =>
@@ -76,7 +76,7 @@ public sealed class FaultTests
         await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         KeyValueStore store = leader.KeyValueStore(Store);
-        await store.PutAsync(Bytes("k"), Bytes("v"));
+        await store.TryPutAsync(Bytes("k"), Bytes("v"));
 
         await cluster.StopNodeAsync(leader);
 
@@ -101,7 +101,7 @@ public sealed class FaultTests
 
         // With one node gone a write is on both disks that are left, and nobody writes after it.
         disk.FailsSyncsOf = "wal/state";
-        _ = healthy.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v")).AsTask();
+        _ = healthy.KeyValueStore(Store).TryPutAsync(Bytes("k"), Bytes("v")).AsTask();
         await faulted.Task.WaitAsync(Patience);
 
         Assert.True(disk.Hits > 0);
@@ -119,7 +119,7 @@ public sealed class FaultTests
         await cluster.LeaderAsync();
 
         disk.SyncsGoOn.Reset();
-        await cluster.Hosts.First(host => host != victim).KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v"));
+        await cluster.Hosts.First(host => host != victim).KeyValueStore(Store).TryPutAsync(Bytes("k"), Bytes("v"));
         await Assert.ThrowsAsync<StorageFailedException>(async () =>
             await cluster.StopNodeAsync(victim).WaitAsync(Patience));
         await Assert.ThrowsAsync<StorageFailedException>(() => victim.DisposeAsync().AsTask().WaitAsync(Patience));
@@ -141,7 +141,7 @@ public sealed class FaultTests
         await cluster.LeaderAsync();
 
         disk.SyncsGoOn.Reset();
-        await cluster.Hosts.First(host => host != victim).KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v"));
+        await cluster.Hosts.First(host => host != victim).KeyValueStore(Store).TryPutAsync(Bytes("k"), Bytes("v"));
         await disk.SyncHangs.Task.WaitAsync(Patience);
         Task first = cluster.StopNodeAsync(victim);
         Task second = victim.DisposeAsync().AsTask();
@@ -173,7 +173,7 @@ public sealed class FaultTests
 
     private static async Task<WriteOutcome> WriteAndStopAsync(ReplicaHost host)
     {
-        KeyValueWriteResult written = await host.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v"))
+        KeyValueWriteResult written = await host.KeyValueStore(Store).TryPutAsync(Bytes("k"), Bytes("v"))
             .ConfigureAwait(false);
         await host.DisposeAsync().ConfigureAwait(false);
         return written.Outcome;

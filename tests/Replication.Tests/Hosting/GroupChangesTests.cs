@@ -217,7 +217,7 @@ public sealed class GroupChangesTests
                 // that come and go never do.
                 Term term = host.Status(Store).Raft.CurrentTerm;
                 KeyValueWriteResult written = await host.KeyValueStore(Store)
-                    .PutAsync(Bytes("k"), Bytes("v"), default, CancellationToken.None);
+                    .TryPutAsync(Bytes("k"), Bytes("v"), default, CancellationToken.None);
                 Term after = host.Status(Store).Raft.CurrentTerm;
                 Assert.True(
                     written.Outcome == WriteOutcome.Committed || after > term, $"{written} in terms {term} to {after}");
@@ -263,7 +263,7 @@ public sealed class GroupChangesTests
 
         // Nobody else has them, so that nothing of this can end by itself.
         Task read = store.GetAsync(Bytes("k")).AsTask();
-        Task write = store.PutAsync(Bytes("k"), Bytes("v")).AsTask();
+        Task write = store.TryPutAsync(Bytes("k"), Bytes("v")).AsTask();
         IAsyncEnumerator<LogRecord> records = log.SubscribeAsync(1).GetAsyncEnumerator();
         Task next = records.MoveNextAsync().AsTask();
         Assert.False(read.IsCompleted || write.IsCompleted || next.IsCompleted);
@@ -274,13 +274,13 @@ public sealed class GroupChangesTests
         Assert.Equal("new", (await Assert.ThrowsAsync<GroupRemovedException>(() => read)).Group);
         await Assert.ThrowsAsync<GroupRemovedException>(() => write);
         await Assert.ThrowsAsync<GroupRemovedException>(() => next);
-        await Assert.ThrowsAsync<GroupRemovedException>(async () => await store.PutAsync(Bytes("k"), Bytes("v")));
+        await Assert.ThrowsAsync<GroupRemovedException>(async () => await store.TryPutAsync(Bytes("k"), Bytes("v")));
         await Assert.ThrowsAsync<GroupRemovedException>(async () => await store.GetAsync(Bytes("k")));
         await Assert.ThrowsAsync<GroupRemovedException>(async () =>
             await store.GetAsync(Bytes("k"), ReadConsistency.ConsistentPrefix));
         await Assert.ThrowsAsync<GroupRemovedException>(async () =>
             await store.ScanAsync(default, default, 9, ReadConsistency.ConsistentPrefix));
-        await Assert.ThrowsAsync<GroupRemovedException>(async () => await log.AppendAsync(Bytes("r")));
+        await Assert.ThrowsAsync<GroupRemovedException>(async () => await log.TryAppendAsync(Bytes("r")));
         Assert.Throws<ArgumentException>(() => host.KeyValueStore("new"));
         Assert.False(await host.RemoveGroupAsync("new"));
     }
@@ -377,7 +377,7 @@ public sealed class GroupChangesTests
     {
         // A group that nobody leads yet rejects, and may be asked again.
         using CancellationTokenSource patience = new(Patience);
-        while ((await store.PutAsync(Bytes("k"), Bytes(value), default, patience.Token)).Outcome
+        while ((await store.TryPutAsync(Bytes("k"), Bytes(value), default, patience.Token)).Outcome
             != WriteOutcome.Committed)
         {
             patience.Token.ThrowIfCancellationRequested();

@@ -56,7 +56,7 @@ public sealed class GroupCrashTests
             await WriteAsync(host, "new");
             while (host.Status("new").CheckpointId == LogId.Zero)
             {
-                await host.KeyValueStore("new").PutAsync(Bytes("large"), new byte[10_000]);
+                await host.KeyValueStore("new").TryPutAsync(Bytes("large"), new byte[10_000]);
             }
 
             _crashes.Clear();
@@ -136,7 +136,7 @@ public sealed class GroupCrashTests
         await Wait.UntilAsync(() => _disk.List("catalog").Contains(Id));
 
         fails = true;
-        _ = host.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v")).AsTask();
+        _ = host.KeyValueStore(Store).TryPutAsync(Bytes("k"), Bytes("v")).AsTask();
         await Assert.ThrowsAsync<StorageFailedException>(() => early);
         hasFailed.Set();
         await created;
@@ -156,7 +156,7 @@ public sealed class GroupCrashTests
 
     private static async Task WriteAsync(ReplicaHost host, string group)
     {
-        KeyValueWriteResult written = await host.KeyValueStore(group).PutAsync(Bytes("k"), Bytes("v"));
+        KeyValueWriteResult written = await host.KeyValueStore(group).TryPutAsync(Bytes("k"), Bytes("v"));
         Assert.Equal(WriteOutcome.Committed, written.Outcome);
     }
 

@@ -23,7 +23,7 @@ public sealed class LargeBatchTests
             await Task.WhenAll(Together(caller => WriteAndReadAsync(store, caller, (byte)round))).WaitAsync(Patience);
         }
 
-        Task<KeyValueWriteResult>[] last = Together(caller => store.WriteAsync(BatchOf(caller, Rounds)).AsTask());
+        Task<KeyValueWriteResult>[] last = Together(caller => store.TryWriteAsync(BatchOf(caller, Rounds)).AsTask());
         await Task.Run(() => cluster.StopNodeAsync(leader));
 
         KeyValueWriteResult[] results = await Task.WhenAll(last).WaitAsync(Patience);
@@ -50,7 +50,7 @@ public sealed class LargeBatchTests
     // Goes on where the answer is given: between two turns of the leader.
     private static async Task WriteAndReadAsync(KeyValueStore store, byte caller, byte round)
     {
-        KeyValueWriteResult write = await store.WriteAsync(BatchOf(caller, round)).ConfigureAwait(false);
+        KeyValueWriteResult write = await store.TryWriteAsync(BatchOf(caller, round)).ConfigureAwait(false);
         KeyValueReadResult read =
             await store.GetAsync(new[] { caller }, ReadConsistency.ConsistentPrefix).ConfigureAwait(false);
         Assert.Equal(

@@ -60,11 +60,11 @@ public sealed class LoneCallerTests
 
         async Task CallAsync()
         {
-            await store.PutAsync(Bytes("k"), Bytes("v")).ConfigureAwait(false);
+            await store.TryPutAsync(Bytes("k"), Bytes("v")).ConfigureAwait(false);
             behindAStep += IsBehindAStep() ? 1 : 0;
             for (int puts = 0; puts < 100; puts++)
             {
-                await rejecting.PutAsync(Bytes("k"), Bytes("v")).ConfigureAwait(false);
+                await rejecting.TryPutAsync(Bytes("k"), Bytes("v")).ConfigureAwait(false);
                 framesMax = Math.Max(framesMax, new StackTrace().FrameCount);
             }
         }
@@ -94,7 +94,7 @@ public sealed class LoneCallerTests
             {
                 if (IsBehindAStep())
                 {
-                    ValueTask<KeyValueWriteResult> call = rejecting.PutAsync(Bytes("k"), Bytes("v"));
+                    ValueTask<KeyValueWriteResult> call = rejecting.TryPutAsync(Bytes("k"), Bytes("v"));
                     endedAtOnce.Add(call.IsCompleted);
                     rejected = call.AsTask();
                 }
@@ -109,7 +109,7 @@ public sealed class LoneCallerTests
 
     // No async method in between: it would keep what is thrown.
     private static Task<KeyValueWriteResult> PutAsync(KeyValueStore store, Action goOn) =>
-        GoOnAfterAsync(store.PutAsync(Bytes("k"), Bytes("v")), goOn).WaitAsync(Patience);
+        GoOnAfterAsync(store.TryPutAsync(Bytes("k"), Bytes("v")), goOn).WaitAsync(Patience);
 
     private static Task<KeyValueWriteResult> GoOnAfterAsync(ValueTask<KeyValueWriteResult> call, Action goOn)
     {

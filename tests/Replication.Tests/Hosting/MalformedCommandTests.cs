@@ -30,7 +30,7 @@ public sealed class MalformedCommandTests
         // The repaired machine would refuse to propose this longer command, but must replay it.
         byte[] padded = [.. BitConverter.GetBytes(5L), 0];
         (await counter.ProposeAsync(padded)).EnsureCommitted();
-        Assert.Equal(WriteOutcome.Indeterminate, (await counter.ProposeAsync(new byte[3], session.Next())).Outcome);
+        Assert.Equal(WriteOutcome.Indeterminate, (await counter.TryProposeAsync(new byte[3], session.Next())).Outcome);
         await ExpectNoQuorumAsync();
         await RestartAsync();
         await ExpectNoQuorumAsync();
@@ -40,7 +40,7 @@ public sealed class MalformedCommandTests
 
         ReplicatedStateMachine<RepairedCounter> repaired =
             (await cluster.LeaderAsync(Group)).StateMachine<RepairedCounter>(Group);
-        await Assert.ThrowsAnyAsync<ArgumentException>(async () => await repaired.ProposeAsync(new byte[3]));
+        await Assert.ThrowsAnyAsync<ArgumentException>(async () => await repaired.TryProposeAsync(new byte[3]));
         (await repaired.ProposeAsync(BitConverter.GetBytes(2L), session.Next())).EnsureCommitted();
         foreach (ReplicaHost host in cluster.Hosts)
         {

@@ -57,7 +57,7 @@ public sealed class ManyStoresMemoryTests
         isStalled = true;
         foreach (string name in names)
         {
-            var put = await leader.KeyValueStore(name).PutAsync(Bytes("key"), new byte[1_000_000]);
+            var put = await leader.KeyValueStore(name).TryPutAsync(Bytes("key"), new byte[1_000_000]);
             Assert.Equal(WriteOutcome.Committed, put.Outcome);
         }
 
@@ -115,7 +115,7 @@ public sealed class ManyStoresMemoryTests
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
         long[] sessions = await Task.WhenAll(new int[40].Select(async _ => (await store.OpenSessionAsync()).Id));
         async Task<WriteOutcome> PutAsync(long session, long acknowledged) =>
-            (await store.PutAsync(Bytes("k"), Bytes("v"), new RequestId(session, 1000, acknowledged))).Outcome;
+            (await store.TryPutAsync(Bytes("k"), Bytes("v"), new RequestId(session, 1000, acknowledged))).Outcome;
 
         // Each write makes room for 1,024 results.
         List<long> refused = [];

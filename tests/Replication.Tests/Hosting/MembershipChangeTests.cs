@@ -15,7 +15,7 @@ public sealed class MembershipChangeTests
     {
         await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
-        await leader.KeyValueStore(Store).PutAsync(Bytes("a"), Bytes("1"));
+        await leader.KeyValueStore(Store).TryPutAsync(Bytes("a"), Bytes("1"));
         ReplicaHost lost = await cluster.FollowerAsync();
         await cluster.StopNodeAsync(lost);
         ReplicaHost joiner = await cluster.StartJoinerAsync(4);
@@ -40,7 +40,7 @@ public sealed class MembershipChangeTests
         await cluster.StopNodeAsync(joiner);
         joiner = await cluster.StartNodeAsync(4);
         ReplicaHost next = await cluster.LeaderAsync();
-        await next.KeyValueStore(Store).PutAsync(Bytes("b"), Bytes("2"));
+        await next.KeyValueStore(Store).TryPutAsync(Bytes("b"), Bytes("2"));
         KeyValueReadResult read = await joiner.KeyValueStore(Store).GetAsync(Bytes("b"));
         Assert.Equal("2", Text(read.Value));
     }

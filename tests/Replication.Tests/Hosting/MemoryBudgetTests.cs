@@ -89,14 +89,14 @@ public sealed class MemoryBudgetTests
         {
             await UntilAsync(async () =>
             {
-                await Task.WhenAll(Enumerable.Range(0, 1000).Select(_ => log.AppendAsync(new byte[20]).AsTask()));
+                await Task.WhenAll(Enumerable.Range(0, 1000).Select(_ => log.TryAppendAsync(new byte[20]).AsTask()));
                 return leader.Status("audit").Raft.CommitIndex.Value >= target;
             });
         }
 
         await UntilAsync(async () =>
         {
-            await log.AppendAsync(new byte[20]);
+            await log.TryAppendAsync(new byte[20]);
             return cluster.Hosts.All(host => host.Status("audit").LogBytes < 30_000 * (20 + StampHeader.SingleBytes));
         });
         long committed = leader.Status("audit").Raft.CommitIndex.Value;

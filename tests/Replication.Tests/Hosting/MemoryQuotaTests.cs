@@ -48,7 +48,7 @@ public sealed class MemoryQuotaTests
 
         Assert.InRange(await FillAsync(store), BatchKeys, 5500);
         Volatile.Write(ref quota, 0);
-        await UntilAsync(async () => (await store.WriteAsync(Puts(BatchesMax))).Outcome == WriteOutcome.Committed);
+        await UntilAsync(async () => (await store.TryWriteAsync(Puts(BatchesMax))).Outcome == WriteOutcome.Committed);
     }
 
     [Fact]
@@ -68,7 +68,7 @@ public sealed class MemoryQuotaTests
     {
         for (int batch = 0; batch < BatchesMax; batch++)
         {
-            KeyValueWriteResult result = await store.WriteAsync(Puts(batch));
+            KeyValueWriteResult result = await store.TryWriteAsync(Puts(batch));
             if (result.Outcome != WriteOutcome.Committed)
             {
                 Assert.Equal((WriteOutcome.Rejected, RejectReason.MemoryFull), (result.Outcome, result.Reason));

@@ -41,9 +41,9 @@ public sealed class OpenedHandleTests
 
         KeyValueBatch batch = new KeyValueBatch().Delete(keys[0]);
         KeyValueTransaction put = new KeyValueTransaction().Then(TxnOperation.Put("k", "v"));
-        Assert.Equal(RejectReason.CopyRuleUnmet, (await twice.DeleteAsync(keys[0])).Reason);
-        Assert.Equal(RejectReason.CopyRuleUnmet, (await twice.CommitBatchAsync(batch, default)).Reason);
-        Assert.Equal(RejectReason.CopyRuleUnmet, (await twice.CommitAsync(put)).Reason);
+        Assert.Equal(RejectReason.CopyRuleUnmet, (await twice.TryDeleteAsync(keys[0])).Reason);
+        Assert.Equal(RejectReason.CopyRuleUnmet, (await twice.TryCommitBatchAsync(batch, default)).Reason);
+        Assert.Equal(RejectReason.CopyRuleUnmet, (await twice.TryCommitAsync(put)).Reason);
         (await store.CommitBatchAsync(batch, default)).EnsureCommitted();
         TentativeWrite write = await store.WriteTentativeAsync(put);
         Assert.Equal(TentativeState.Committed, (await store.WaitForOutcomeAsync(write)).State);
@@ -73,7 +73,7 @@ public sealed class OpenedHandleTests
 
         await PlaceOnSecondNodeAsync(cluster, "audit");
 
-        Assert.Equal(RejectReason.CopyRuleUnmet, (await twice.AppendAsync(Bytes("x"))).Reason);
+        Assert.Equal(RejectReason.CopyRuleUnmet, (await twice.TryAppendAsync(Bytes("x"))).Reason);
         (await log.AppendBatchAsync([new(Bytes("b"))])).EnsureCommitted();
         Assert.True(await subscription.MoveNextAsync());
         Assert.Equal("b", subscription.Current.ReadString());

@@ -172,7 +172,7 @@ public sealed class PlacedReplicaTests : IAsyncLifetime
     {
         await AssertMovedAsync(() => ReadAsync(store));
         await AssertMovedAsync(() => store.GetStringAsync("k"));
-        await AssertMovedAsync(() => store.PutAsync(Bytes("k"), Bytes("refused")).AsTask());
+        await AssertMovedAsync(() => store.TryPutAsync(Bytes("k"), Bytes("refused")).AsTask());
     }
 
     private static Task<string?> ReadAsync(KeyValueStore store) => store.GetStringAsync("k", ReadConsistency.Eventual);

@@ -42,7 +42,7 @@ public sealed class PrefetchHostTests
         Assert.Equal(WriteOutcome.Committed, (await write).Outcome);
         Assert.Equal(3, (await node.Store.GetAsync(Bytes("115"))).Value.Length);
 
-        Task<KeyValueWriteResult> WriteAsync(int step, ReadOnlyMemory<byte> value) => node.Store.WriteAsync(
+        Task<KeyValueWriteResult> WriteAsync(int step, ReadOnlyMemory<byte> value) => node.Store.TryWriteAsync(
             Enumerable.Range(0, 120 / step).Aggregate(
                 new KeyValueBatch(), (batch, key) => batch.Put(Bytes($"{key * step:D3}"), value))).AsTask();
     }

@@ -25,7 +25,7 @@ public sealed class ReplicaHostTests
         using (ReplicaHost.HoldCalls())
         {
             puts = [.. Enumerable.Range(0, 500)
-                .Select(i => store.PutAsync(Bytes($"{i % keys}"), Bytes($"{i}")).AsTask())];
+                .Select(i => store.TryPutAsync(Bytes($"{i % keys}"), Bytes($"{i}")).AsTask())];
         }
 
         KeyValueWriteResult[] results = await Task.WhenAll(puts);
@@ -50,7 +50,7 @@ public sealed class ReplicaHostTests
         await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
 
-        KeyValueWriteResult written = await leader.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v"));
+        KeyValueWriteResult written = await leader.KeyValueStore(Store).TryPutAsync(Bytes("k"), Bytes("v"));
 
         Assert.Equal(WriteOutcome.Committed, written.Outcome);
         foreach (ReplicaHost host in cluster.Hosts)
@@ -66,7 +66,7 @@ public sealed class ReplicaHostTests
         await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost follower = await cluster.FollowerAsync();
 
-        KeyValueWriteResult written = await follower.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v"));
+        KeyValueWriteResult written = await follower.KeyValueStore(Store).TryPutAsync(Bytes("k"), Bytes("v"));
 
         Assert.Equal(WriteOutcome.Committed, written.Outcome);
         Assert.Equal("v", Text((await follower.KeyValueStore(Store).GetAsync(Bytes("k"))).Value));
@@ -79,7 +79,7 @@ public sealed class ReplicaHostTests
         ReplicaHost leader = await cluster.LeaderAsync();
         ReplicaHost follower = await cluster.FollowerAsync();
 
-        KeyValueWriteResult written = await follower.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v"));
+        KeyValueWriteResult written = await follower.KeyValueStore(Store).TryPutAsync(Bytes("k"), Bytes("v"));
 
         Assert.Equal(WriteOutcome.Rejected, written.Outcome);
         Assert.Equal(RejectReason.NotLeader, written.Reason);
@@ -112,7 +112,7 @@ public sealed class ReplicaHostTests
         await cluster.LeaderAsync();
 
         KeyValueWriteResult[] results = await Task.WhenAll(Enumerable.Range(0, 3000).Select(async i =>
-            await stores[i % 3].WriteAsync(new KeyValueBatch().Put(Bytes($"k{i}"),
+            await stores[i % 3].TryWriteAsync(new KeyValueBatch().Put(Bytes($"k{i}"),
                 Bytes($"v{i}")).Get(Bytes($"k{i}")))));
 
         Assert.All(results, result => Assert.Equal(WriteOutcome.Committed, result.Outcome));
@@ -127,14 +127,14 @@ public sealed class ReplicaHostTests
         await using TestCluster cluster = await TestCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         KeyValueStore store = leader.KeyValueStore(Store);
-        await store.PutAsync(Bytes("k"), Bytes("v"));
+        await store.TryPutAsync(Bytes("k"), Bytes("v"));
 
         await cluster.StopNodeAsync(leader);
 
         ReplicaHost next = await cluster.LeaderAsync();
         Assert.NotEqual(leader.NodeId, next.NodeId);
         Assert.Equal("v", Text((await next.KeyValueStore(Store).GetAsync(Bytes("k"))).Value));
-        await Assert.ThrowsAsync<ObjectDisposedException>(async () => await store.PutAsync(Bytes("k"), Bytes("w")));
+        await Assert.ThrowsAsync<ObjectDisposedException>(async () => await store.TryPutAsync(Bytes("k"), Bytes("w")));
     }
 
     [Fact]
@@ -147,7 +147,7 @@ public sealed class ReplicaHostTests
         KeyValueWriteResult result;
         do
         {
-            result = await store.PutAsync(TestCluster.Bytes("a"), TestCluster.Bytes("b"));
+            result = await store.TryPutAsync(TestCluster.Bytes("a"), TestCluster.Bytes("b"));
             Assert.Equal(WriteOutcome.Committed, result.Outcome);
         }
         while (result.Leader == leader.NodeId);
@@ -221,7 +221,7 @@ public sealed class ReplicaHostTests
         cluster.Network.Isolate(leader.NodeId);
         using CancellationTokenSource cancelled = new();
         LogIndex end = leader.Status(Store).Raft.LastLogId.Index;
-        Task<KeyValueWriteResult> pending = leader.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v"), default,
+        Task<KeyValueWriteResult> pending = leader.KeyValueStore(Store).TryPutAsync(Bytes("k"), Bytes("v"), default,
             cancelled.Token).AsTask();
         while (leader.Status(Store).Raft.LastLogId.Index == end && !pending.IsCompleted)
         {
@@ -232,12 +232,13 @@ public sealed class ReplicaHostTests
 
         Assert.Equal(WriteOutcome.Indeterminate, (await pending).Outcome);
         await Assert.ThrowsAnyAsync<OperationCanceledException>(
-            async () => await leader.KeyValueStore(Store).PutAsync(Bytes("k"), Bytes("v"), default, cancelled.Token));
+            async () =>
+                await leader.KeyValueStore(Store).TryPutAsync(Bytes("k"), Bytes("v"), default, cancelled.Token));
     }
 
     private static async Task<bool> EndsWithinAStepOfTheHostAsync(KeyValueStore store)
     {
-        await store.PutAsync(Bytes("k"), Bytes("v")).ConfigureAwait(false);
+        await store.TryPutAsync(Bytes("k"), Bytes("v")).ConfigureAwait(false);
 
         // Not the thread's name: a step also runs on the thread that brings its work (docs/adr/0010). One of these
         // frames is left in optimized code, too.

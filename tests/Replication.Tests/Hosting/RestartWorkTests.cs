@@ -96,7 +96,7 @@ public sealed class RestartWorkTests
             foreach (KeyValueBatch batch in batches)
             {
                 await Wait.UntilAsync(async () =>
-                    (await host.KeyValueStore("x").WriteAsync(batch)).Outcome == WriteOutcome.Committed);
+                    (await host.KeyValueStore("x").TryWriteAsync(batch)).Outcome == WriteOutcome.Committed);
             }
 
             LogIndex last = (await host.KeyValueStore("x").GetAsync(batches[^1].Operations[0].Key)).Version;

@@ -88,7 +88,7 @@ public sealed class RollbackTests
     private static async Task PutAsync(TestCluster cluster, string key)
     {
         ReplicaHost leader = await cluster.LeaderAsync();
-        KeyValueWriteResult result = await leader.KeyValueStore(Store).PutAsync(Bytes(key), Bytes("value"));
+        KeyValueWriteResult result = await leader.KeyValueStore(Store).TryPutAsync(Bytes(key), Bytes("value"));
         Assert.Equal(WriteOutcome.Committed, result.Outcome);
     }
 

@@ -62,9 +62,9 @@ internal sealed class SingleNode : IDisposable
         {
             Assert.Equal(WriteOutcome.Committed, kind switch
             {
-                GroupKind.KeyValueStore => (await host.KeyValueStore("x").PutAsync(key ?? [7], value)).Outcome,
-                GroupKind.ReplicatedLog => (await host.ReplicatedLog("x").AppendAsync(value)).Outcome,
-                _ => (await host.StateMachine<CountingMachine>("x").ProposeAsync(value)).Outcome,
+                GroupKind.KeyValueStore => (await host.KeyValueStore("x").TryPutAsync(key ?? [7], value)).Outcome,
+                GroupKind.ReplicatedLog => (await host.ReplicatedLog("x").TryAppendAsync(value)).Outcome,
+                _ => (await host.StateMachine<CountingMachine>("x").TryProposeAsync(value)).Outcome,
             });
         }
 

@@ -30,15 +30,15 @@ public sealed class SlowDependencyTests
         ReplicaHost leader = await cluster.LeaderAsync(Group);
         ReplicatedStateMachine<GatedMachine> slow = leader.StateMachine<GatedMachine>(Group);
         using Gate gate = _machines[leader.NodeId].Block(call);
-        Task<StateMachineResult> first = slow.ProposeAsync(Large).AsTask();
+        Task<StateMachineResult> first = slow.TryProposeAsync(Large).AsTask();
         Task<int> query = slow.QueryAsync(machine => machine.Query()).AsTask();
         await gate.Entered;
 
         await UntilAsync(() => leader.Status(Group).Raft.CommitIndex.Value >= 2);
         LogIndex committed = leader.Status(Group).Raft.CommitIndex;
-        Task<StateMachineResult> second = slow.ProposeAsync(Large).AsTask();
+        Task<StateMachineResult> second = slow.TryProposeAsync(Large).AsTask();
         await UntilAsync(() => leader.Status(Group).Raft.CommitIndex > committed);
-        KeyValueWriteResult put = await leader.KeyValueStore(Store).PutAsync(Bytes("k"), Large);
+        KeyValueWriteResult put = await leader.KeyValueStore(Store).TryPutAsync(Bytes("k"), Large);
         Assert.Equal(WriteOutcome.Committed, put.Outcome);
         await UntilAsync(() => leader.Status(Store).CheckpointId.Index >= put.Id.Index);
 
@@ -56,7 +56,7 @@ public sealed class SlowDependencyTests
         ReplicaHost leader = await cluster.LeaderAsync(Group);
         using Gate gate = _machines[leader.NodeId].Block("Apply");
 
-        StateMachineResult result = await leader.StateMachine<GatedMachine>(Group).ProposeAsync(Large);
+        StateMachineResult result = await leader.StateMachine<GatedMachine>(Group).TryProposeAsync(Large);
 
         Assert.Equal(WriteOutcome.Indeterminate, result.Outcome);
         await UntilAsync(() => leader.Status(Group).Raft is { Role: RaftRole.Follower, Leader.IsNone: false });
@@ -69,10 +69,10 @@ public sealed class SlowDependencyTests
         ReplicaHost host = await cluster.LeaderAsync(Group);
         ReplicatedStateMachine<GatedMachine> slow = host.StateMachine<GatedMachine>(Group);
         using Gate gate = _machines[host.NodeId].Block("Apply");
-        Assert.Equal(WriteOutcome.Indeterminate, (await slow.ProposeAsync(Large)).Outcome);
+        Assert.Equal(WriteOutcome.Indeterminate, (await slow.TryProposeAsync(Large)).Outcome);
         await gate.Entered;
 
-        Assert.Equal(RejectReason.Overloaded, (await slow.ProposeAsync(Large)).Reason);
+        Assert.Equal(RejectReason.Overloaded, (await slow.TryProposeAsync(Large)).Reason);
 
         gate.Dispose();
         Assert.Equal(1, await slow.QueryAsync(machine => machine.Query()));
@@ -85,7 +85,7 @@ public sealed class SlowDependencyTests
         ReplicaHost host = await cluster.LeaderAsync(Group);
         ReplicatedStateMachine<GatedMachine> slow = host.StateMachine<GatedMachine>(Group);
         using Gate gate = _machines[host.NodeId].Block("Apply");
-        Task<StateMachineResult> write = slow.ProposeAsync(Large).AsTask();
+        Task<StateMachineResult> write = slow.TryProposeAsync(Large).AsTask();
         await gate.Entered;
         Task<int> query = slow.QueryAsync(machine => machine.Query(), ReadConsistency.ConsistentPrefix).AsTask();
 
@@ -118,9 +118,9 @@ public sealed class SlowDependencyTests
         try
         {
             LogIndex deleted = host.Status(Store).Raft.CommitIndex.Next();
-            Task<KeyValueWriteResult> delete = store.DeleteAsync(Bytes("b")).AsTask();
+            Task<KeyValueWriteResult> delete = store.TryDeleteAsync(Bytes("b")).AsTask();
             await UntilAsync(() => host.Status(Store).Raft.CommitIndex >= deleted);
-            swap = store.CompareAndSetAsync(Bytes("a"), Large, Bytes("new")).AsTask();
+            swap = store.TryCompareAndSetAsync(Bytes("a"), Large, Bytes("new")).AsTask();
             await UntilAsync(() => host.Status(Store).Raft.CommitIndex > deleted);
             Assert.False(swap.IsCompleted || delete.IsCompleted);
         }

@@ -45,7 +45,7 @@ public sealed class SpillOnFullDiskTests
         }
 
         isSmall = true;
-        _ = host.Kv().WriteAsync(appends).AsTask();
+        _ = host.Kv().TryWriteAsync(appends).AsTask();
         await UntilAsync(() => isFull);
         await cluster.StopNodeAsync(host);
         Assert.Null(host.Fault);

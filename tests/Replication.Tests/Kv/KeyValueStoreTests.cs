@@ -25,7 +25,7 @@ public sealed class KeyValueStoreTests : IDisposable
     [Fact]
     public async Task What_was_put_is_read_with_its_version_and_what_was_served()
     {
-        KeyValueWriteResult put = await _store.PutAsync(Bytes("k"), Bytes("v"));
+        KeyValueWriteResult put = await _store.TryPutAsync(Bytes("k"), Bytes("v"));
         KeyValueReadResult read = await _store.GetAsync(Bytes("k"));
 
         Assert.Equal((WriteOutcome.Committed, -1, 1L, KeyValueFailure.None),
@@ -44,7 +44,7 @@ public sealed class KeyValueStoreTests : IDisposable
         KeyValueReadResult read = await _store.GetAsync(Bytes("k"));
         Assert.Equal((true, 0, 1L), (read.Found, read.Value.Length, read.Version.Value));
         Assert.Equal(WriteOutcome.ConditionFailed,
-            (await _store.CompareAndSetAsync(Bytes("k"), default(ReadOnlyMemory<byte>?), Bytes("a"))).Outcome);
+            (await _store.TryCompareAndSetAsync(Bytes("k"), default(ReadOnlyMemory<byte>?), Bytes("a"))).Outcome);
         Assert.Equal(WriteOutcome.Committed,
             (await _store.CompareAndSetAsync(Bytes("k"), Bytes(""), Bytes("a"))).Outcome);
     }
@@ -53,7 +53,7 @@ public sealed class KeyValueStoreTests : IDisposable
     public async Task Every_operation_ends_as_it_should()
     {
         Assert.Equal(WriteOutcome.Committed, (await _store.CompareAndSetAsync(Bytes("k"), null, Bytes("a"))).Outcome);
-        KeyValueWriteResult failed = await _store.CompareAndSetAsync(Bytes("k"), Bytes("b"), Bytes("c"));
+        KeyValueWriteResult failed = await _store.TryCompareAndSetAsync(Bytes("k"), Bytes("b"), Bytes("c"));
         Assert.Equal((WriteOutcome.ConditionFailed, 0, KeyValueFailure.Condition),
             (failed.Outcome, failed.FailedAt, failed.Failure));
         Assert.Empty(failed.Operations);
@@ -122,7 +122,7 @@ public sealed class KeyValueStoreTests : IDisposable
     {
         await _store.PutAsync(Bytes("k"), Bytes("0"));
         int writes = 0;
-        MeddlingKeys keys = new(() => _store.PutAsync(Bytes("k"), Bytes($"{++writes}")).AsTask());
+        MeddlingKeys keys = new(() => _store.TryPutAsync(Bytes("k"), Bytes($"{++writes}")).AsTask());
 
         IReadOnlyList<KeyValueReadResult> reads = await _store.MultiGetAsync(keys);
 
@@ -144,7 +144,7 @@ public sealed class KeyValueStoreTests : IDisposable
     [Fact]
     public async Task A_read_that_no_quorum_confirms_fails_and_never_answers_with_less()
     {
-        await _store.PutAsync(Bytes("k"), Bytes("v"));
+        await _store.TryPutAsync(Bytes("k"), Bytes("v"));
         _group.ReadFailure = new QuorumUnavailableException("no quorum", RejectReason.NoQuorum, default);
         await Assert.ThrowsAsync<QuorumUnavailableException>(async () => await _store.GetAsync(Bytes("k")));
         await Assert.ThrowsAsync<QuorumUnavailableException>(async () => await _store.MultiGetAsync([Bytes("k")]));
@@ -182,7 +182,7 @@ public sealed class KeyValueStoreTests : IDisposable
         foreach (ProposalCompletion ending in endings)
         {
             _group.NextInstead = ending;
-            KeyValueWriteResult result = await _store.PutAsync(Bytes("k"), Bytes("v"));
+            KeyValueWriteResult result = await _store.TryPutAsync(Bytes("k"), Bytes("v"));
             Assert.Equal((ending.Outcome, ending.Reason, ending.Leader, ending.Id),
                 (result.Outcome, result.Reason, result.Leader, result.Id));
             Assert.Empty(result.Operations);
@@ -199,9 +199,10 @@ public sealed class KeyValueStoreTests : IDisposable
         RequestId request = session.Next();
         _group.CommitsWhatItLoses = true;
         _group.NextInstead = new ProposalCompletion { Outcome = WriteOutcome.Indeterminate };
-        Assert.Equal(WriteOutcome.Indeterminate, (await _store.AppendAsync(Bytes("k"), Bytes("x"), request)).Outcome);
+        Assert.Equal(
+            WriteOutcome.Indeterminate, (await _store.TryAppendAsync(Bytes("k"), Bytes("x"), request)).Outcome);
 
-        KeyValueWriteResult settled = await _store.AppendAsync(Bytes("k"), Bytes("x"), request);
+        KeyValueWriteResult settled = await _store.TryAppendAsync(Bytes("k"), Bytes("x"), request);
         session.Complete(request);
         Assert.Equal((WriteOutcome.Committed, 2L), (settled.Outcome, settled.Id.Index.Value));
         Assert.Equal("x", Text((await _store.GetAsync(Bytes("k"))).Value));
@@ -212,10 +213,10 @@ public sealed class KeyValueStoreTests : IDisposable
     {
         ClientSession session = await _store.OpenSessionAsync(TimeSpan.FromSeconds(5));
         RequestId request = session.Next();
-        await _store.PutAsync(Bytes("k"), Bytes("a"), request);
+        await _store.TryPutAsync(Bytes("k"), Bytes("a"), request);
         async Task<(WriteOutcome, RejectReason)> Put(string value, RequestId id)
         {
-            KeyValueWriteResult result = await _store.PutAsync(Bytes("k"), Bytes(value), id);
+            KeyValueWriteResult result = await _store.TryPutAsync(Bytes("k"), Bytes(value), id);
             return (result.Outcome, result.Reason);
         }
 
@@ -272,27 +273,28 @@ public sealed class KeyValueStoreTests : IDisposable
             return batch;
         }
 
-        await Refused("The key is empty", async () => await store.PutAsync(default, Bytes("v")));
+        await Refused("The key is empty", async () => await store.TryPutAsync(default, Bytes("v")));
         await Refused("The key is empty", async () => await store.GetAsync(default));
         await Refused("The key has 5 bytes; KeyBytesMax is 4", async () => await store.GetAsync(Bytes("abcde")));
         await Refused("The value has 9 bytes; ValueBytesMax is 8", async () =>
-            await store.PutAsync(Bytes("k"), new byte[9]));
+            await store.TryPutAsync(Bytes("k"), new byte[9]));
         await Refused("The value of operation 0 has 9 bytes", async () =>
-            await store.CompareAndSetAsync(Bytes("k"), new byte[9], default));
-        await Refused("101 operations; BatchOperationsMax is 100", async () => await store.WriteAsync(Puts(101, 1, 1)));
-        await Refused("bytes encoded; BatchBytesMax is 1024", async () => await store.WriteAsync(Puts(80, 4, 8)));
-        await Refused("no operation", async () => await store.WriteAsync(new KeyValueBatch()));
+            await store.TryCompareAndSetAsync(Bytes("k"), new byte[9], default));
+        await Refused(
+            "101 operations; BatchOperationsMax is 100", async () => await store.TryWriteAsync(Puts(101, 1, 1)));
+        await Refused("bytes encoded; BatchBytesMax is 1024", async () => await store.TryWriteAsync(Puts(80, 4, 8)));
+        await Refused("no operation", async () => await store.TryWriteAsync(new KeyValueBatch()));
         await Refused("not a valid request id",
-            async () => await store.PutAsync(Bytes("k"), default, new RequestId(1, 0, 0)));
+            async () => await store.TryPutAsync(Bytes("k"), default, new RequestId(1, 0, 0)));
         await Refused("not a valid request id",
-            async () => await store.PutAsync(Bytes("k"), default, new RequestId(1, 2, 3)));
+            async () => await store.TryPutAsync(Bytes("k"), default, new RequestId(1, 2, 3)));
         await Refused("not a valid request id",
-            async () => await store.PutAsync(Bytes("k"), default, new RequestId(0, 2, 1)));
+            async () => await store.TryPutAsync(Bytes("k"), default, new RequestId(0, 2, 1)));
         Assert.Empty(_group.LastPayload);
 
         Assert.Equal(WriteOutcome.Committed, (await store.PutAsync(Bytes("four"), new byte[8])).Outcome);
         Assert.Equal(WriteOutcome.Committed, (await store.PutAsync(Bytes("k"), default)).Outcome);
-        KeyValueWriteResult grown = await store.AppendAsync(Bytes("four"), new byte[1]);
+        KeyValueWriteResult grown = await store.TryAppendAsync(Bytes("four"), new byte[1]);
         Assert.Equal((WriteOutcome.ConditionFailed, KeyValueFailure.ValueTooLarge, 0),
             (grown.Outcome, grown.Failure, grown.FailedAt));
     }
@@ -320,7 +322,7 @@ public sealed class KeyValueStoreTests : IDisposable
         using var cancelled = new CancellationTokenSource();
         await cancelled.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(
-            async () => await _store.PutAsync(Bytes("k"), Bytes("v"), default, cancelled.Token));
+            async () => await _store.TryPutAsync(Bytes("k"), Bytes("v"), default, cancelled.Token));
         await Assert.ThrowsAnyAsync<OperationCanceledException>(
             async () => await _store.GetAsync(Bytes("k"), default, cancelled.Token));
         Assert.Equal(0, _replica.AppliedId.Index.Value);

@@ -104,7 +104,7 @@ public sealed class LargeRecordTests : IAsyncDisposable
         await AppendAsync(batches: 1);
         for (int i = 0; i < 8; i++)
         {
-            LogAppendResult result = await LogOf(1).AppendBatchAsync(BatchAt(0), new() { ExpectedPosition = 1 });
+            LogAppendResult result = await LogOf(1).TryAppendBatchAsync(BatchAt(0), new() { ExpectedPosition = 1 });
             Assert.NotEqual(WriteOutcome.Committed, result.Outcome);
         }
 
@@ -301,7 +301,7 @@ public sealed class LargeRecordTests : IAsyncDisposable
         {
             // An attempt whose outcome is unknown cannot append twice.
             await Wait.UntilAsync(async () => (await (await _cluster.LeaderAsync(Name)).ReplicatedLog(Name)
-                .AppendBatchAsync(BatchAt(_count), new() { ExpectedPosition = _count + 1 })).Outcome
+                .TryAppendBatchAsync(BatchAt(_count), new() { ExpectedPosition = _count + 1 })).Outcome
                 == WriteOutcome.Committed);
         }
     }

@@ -32,7 +32,7 @@ public sealed class ReplicatedLogTests : IDisposable
         for (int i = 1; i <= 3; i++)
         {
             _group.NowMilliseconds = 100 * i;
-            LogAppendResult result = await _log.AppendAsync(Bytes($"r{i}"));
+            LogAppendResult result = await _log.TryAppendAsync(Bytes($"r{i}"));
             Assert.Equal((WriteOutcome.Committed, (long)i), (result.Outcome, result.Position));
         }
 
@@ -217,9 +217,9 @@ public sealed class ReplicatedLogTests : IDisposable
 
         Assert.Equal((1L, 1L, first.Id), (first.Position, again.Position, again.Id));
         Assert.Equal(2, (await ReadAll(1)).Count);
-        Assert.Equal(RejectReason.SequenceReused, (await _log.AppendAsync(Bytes("twice"), request)).Reason);
+        Assert.Equal(RejectReason.SequenceReused, (await _log.TryAppendAsync(Bytes("twice"), request)).Reason);
         Assert.True(await _log.CloseSessionAsync(session));
-        Assert.Equal(RejectReason.SessionExpired, (await _log.AppendAsync(Bytes("once"), request)).Reason);
+        Assert.Equal(RejectReason.SessionExpired, (await _log.TryAppendAsync(Bytes("once"), request)).Reason);
     }
 
     [Fact]
@@ -291,12 +291,12 @@ public sealed class ReplicatedLogTests : IDisposable
     [Fact]
     public async Task Bad_arguments_are_refused_with_the_bounds()
     {
-        var e = await Assert.ThrowsAsync<ArgumentException>(async () => await _log.AppendAsync(default));
+        var e = await Assert.ThrowsAsync<ArgumentException>(async () => await _log.TryAppendAsync(default));
         Assert.Contains("0 bytes; it must have 1 to 1048576", e.Message, StringComparison.Ordinal);
-        await Assert.ThrowsAsync<ArgumentException>(async () => await _log.AppendAsync(new byte[(1 << 20) + 1]));
+        await Assert.ThrowsAsync<ArgumentException>(async () => await _log.TryAppendAsync(new byte[(1 << 20) + 1]));
         Assert.Throws<ArgumentOutOfRangeException>(() => _log.ReadAsync(0));
         Assert.Throws<ArgumentOutOfRangeException>(() => _log.SubscribeAsync(-1));
-        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(async () => await _log.TrimAsync(0));
+        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(async () => await _log.TryTrimAsync(0));
         Assert.Equal(0, _replica.AppliedId.Index.Value);
     }
 

@@ -165,12 +165,12 @@ public sealed class StreamMachineTests : IDisposable
         _group.Delay = delay.Task;
         ReplicatedLog log =
             new(_group, _replica.Log!, 100, Hour, gate: new LogDuties(_replica.Log!, new(1), () => 1, 7));
-        Task<LogAppendResult> first = log.AppendBatchAsync(Batch(1)).AsTask();
+        Task<LogAppendResult> first = log.TryAppendBatchAsync(Batch(1)).AsTask();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(
-            () => log.AppendAsync(new byte[1], default, new(true)).AsTask());
+            () => log.TryAppendAsync(new byte[1], default, new(true)).AsTask());
         await UpgradeAsync();
         Task<LogAppendResult[]> all =
-            Task.WhenAll(first, log.AppendAsync(new byte[1]).AsTask(), log.AppendBatchAsync(Batch(1)).AsTask());
+            Task.WhenAll(first, log.TryAppendAsync(new byte[1]).AsTask(), log.TryAppendBatchAsync(Batch(1)).AsTask());
 
         delay.SetResult();
 
@@ -271,13 +271,13 @@ public sealed class StreamMachineTests : IDisposable
         await UpgradeAsync();
         byte[] large = new byte[100_000];
         new Random(1).NextBytes(large);
-        await _log.AppendAsync(large);
+        await _log.TryAppendAsync(large);
         Reopen();
         Func<Task>[] calls =
         [
-            () => _log.AppendBatchAsync(Batch(1)).AsTask(), () => _log.ClaimConsumerAsync("d", "a", Hour).AsTask(),
+            () => _log.TryAppendBatchAsync(Batch(1)).AsTask(), () => _log.ClaimConsumerAsync("d", "a", Hour).AsTask(),
             () => _log.ConsumeAllAsync(), () => _log.DeleteConsumerAsync("c").AsTask(),
-            () => _log.SetRetentionAsync(default).AsTask(), RetainAsync, () => _log.TrimAsync(1).AsTask(),
+            () => _log.SetRetentionAsync(default).AsTask(), RetainAsync, () => _log.TryTrimAsync(1).AsTask(),
         ];
         foreach (Func<Task> call in calls)
         {
@@ -321,7 +321,7 @@ public sealed class StreamMachineTests : IDisposable
                 new(() => Task.FromResult<IReplicatedLog>(log)) { RequiresEventStreams = isSupported };
             await suite.RunAsync(name);
 
-            await RefusedAsync(StoreError.UpgradePending, "custom engine", log.AppendBatchAsync(Batch(1)).AsTask());
+            await RefusedAsync(StoreError.UpgradePending, "custom engine", log.TryAppendBatchAsync(Batch(1)).AsTask());
         }
     }
 

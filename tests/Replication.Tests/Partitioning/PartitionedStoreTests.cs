@@ -44,13 +44,13 @@ public sealed class PartitionedStoreTests : PartitionTestBase
         [
             async () => await first.GetAsync(key),
             async () => await first.MultiGetAsync([own, key]),
-            async () => await first.PutAsync(key, key),
-            async () => await first.DeleteAsync(key),
-            async () => await first.AppendAsync(key, key),
-            async () => await first.CompareAndSetAsync(key, key, key),
-            async () => await first.CommitBatchAsync(new KeyValueBatch().Put(own, key).Put(key, key), default),
-            async () => await first.CommitAsync(Put(own).If(TxnCondition.Absent(key))),
-            async () => await first.CommitAsync(Put(own).Else(TxnOperation.Increment(key))),
+            async () => await first.TryPutAsync(key, key),
+            async () => await first.TryDeleteAsync(key),
+            async () => await first.TryAppendAsync(key, key),
+            async () => await first.TryCompareAndSetAsync(key, key, key),
+            async () => await first.TryCommitBatchAsync(new KeyValueBatch().Put(own, key).Put(key, key), default),
+            async () => await first.TryCommitAsync(Put(own).If(TxnCondition.Absent(key))),
+            async () => await first.TryCommitAsync(Put(own).Else(TxnOperation.Increment(key))),
             async () => await first.WriteTentativeAsync(Put(key)),
         ];
 
@@ -81,10 +81,10 @@ public sealed class PartitionedStoreTests : PartitionTestBase
         (string a, string b) = (KeyIn(0, 4), KeyIn(1, 4));
         Func<Task>[] spanning =
         [
-            async () => await store.CommitAsync(Put(a).Else(TxnOperation.Delete(b))),
-            async () => await store.CommitAsync(Put(a).If(TxnCondition.Absent(b))),
-            async () => await store.CommitAsync(Put(a).Then(TxnOperation.DeleteRange(KeyRange.Prefix(a)))),
-            async () => await store.CommitBatchAsync(new KeyValueBatch().Put(Bytes(a), Bytes(a)).Get(Bytes(b))),
+            async () => await store.TryCommitAsync(Put(a).Else(TxnOperation.Delete(b))),
+            async () => await store.TryCommitAsync(Put(a).If(TxnCondition.Absent(b))),
+            async () => await store.TryCommitAsync(Put(a).Then(TxnOperation.DeleteRange(KeyRange.Prefix(a)))),
+            async () => await store.TryCommitBatchAsync(new KeyValueBatch().Put(Bytes(a), Bytes(a)).Get(Bytes(b))),
         ];
         foreach (Func<Task> call in spanning)
         {

@@ -48,6 +48,6 @@ public sealed class FullNodeTests
         await Task.WhenAll(partitions.Select(partition => UntilAsync(() => TryWriteAsync(partition))));
 
         async Task<bool> TryWriteAsync(IReplicatedLog log) =>
-            (await log.AppendAsync(value)).Outcome == WriteOutcome.Committed;
+            (await log.TryAppendAsync(value)).Outcome == WriteOutcome.Committed;
     }
 }

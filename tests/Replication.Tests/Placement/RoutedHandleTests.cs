@@ -32,7 +32,7 @@ public sealed class RoutedHandleTests
 
         // The write waits for a replica, and must not see the caller's buffer change.
         byte[] value = [4];
-        var waiting = store.CommitAsync(new KeyValueTransaction().Then(TxnOperation.Put("k", value))).AsTask();
+        var waiting = store.TryCommitAsync(new KeyValueTransaction().Then(TxnOperation.Put("k", value))).AsTask();
         value[0] = 9;
         cluster.Network.Heal();
         Assert.Equal(WriteOutcome.Committed, (await waiting).Outcome);
@@ -44,7 +44,8 @@ public sealed class RoutedHandleTests
             KeyValueTransaction once =
                 new KeyValueTransaction().If(TxnCondition.Absent(bytes)).Then(TxnOperation.Put(bytes, bytes));
             await Wait.UntilAsync(
-                async () => (await store.CommitAsync(once, default, patience.Token)).Outcome == WriteOutcome.Committed);
+                async () =>
+                    (await store.TryCommitAsync(once, default, patience.Token)).Outcome == WriteOutcome.Committed);
 
             Assert.True(await changes.MoveNextAsync());
             Assert.Equal(key, changes.Current.Item.Key.Span[0]);

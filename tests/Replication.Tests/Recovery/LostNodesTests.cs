@@ -253,7 +253,7 @@ public sealed class LostNodesTests : IDisposable
         string[] stores = [.. PartitionName.GroupsOf("p", 3).Except(one.Groups)];
         string[] logs = [.. PartitionName.GroupsOf("log", 3).Except(one.Groups)];
         await WriteAsync(cluster, stores);
-        await one.OpenLog(logs[0]).AppendAsync(Bytes("record"));
+        await one.OpenLog(logs[0]).TryAppendAsync(Bytes("record"));
         DirectoryBackupStorage backups = new(_root);
         await RetryAsync(() => one.BackupAsync(backups));
         await LoseAsync(cluster, 2, 3);

@@ -74,11 +74,11 @@ public sealed class PeerRepairTests : RepairTest
         await PutAsync(2, "later", Value);
         await UntilAsync(async () =>
         {
-            await StoreAt(2).PutAsync(Bytes("later"), Value);
+            await StoreAt(2).TryPutAsync(Bytes("later"), Value);
             return Node(1).Status(Store).LogBytes > 1 << 20;
         });
 
-        KeyValueWriteResult refused = await StoreAt(2).PutAsync(Bytes("later"), Value);
+        KeyValueWriteResult refused = await StoreAt(2).TryPutAsync(Bytes("later"), Value);
         Assert.NotEqual(WriteOutcome.Committed, refused.Outcome);
 
         Volatile.Write(ref version, 6);

@@ -65,7 +65,7 @@ public abstract class RepairTest : IAsyncLifetime
     protected Task RestartAsync(int node, IFileSystem? disk = null) => Cluster.StartNodeAsync(node, disk ?? Disk(node));
 
     protected Task PutAsync(int node, string key, ReadOnlyMemory<byte> value) =>
-        UntilAsync(async () => (await StoreAt(node).PutAsync(Bytes(key), value)).Outcome == WriteOutcome.Committed);
+        UntilAsync(async () => (await StoreAt(node).TryPutAsync(Bytes(key), value)).Outcome == WriteOutcome.Committed);
 
     /// <summary>Waits until a node serves a linearizable read, and checks its value.</summary>
     protected Task ServesAsync(int node, string key = "key") => UntilAsync(async () =>

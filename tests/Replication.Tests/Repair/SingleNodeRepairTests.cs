@@ -28,7 +28,7 @@ public sealed class SingleNodeRepairTests : RepairTest
 
         Assert.Contains(path, Node(1).Status(Store).Damage, StringComparison.Ordinal);
         await RefusesAsync(ReadAsync(), path);
-        Assert.Equal(WriteOutcome.Rejected, (await StoreAt(1).PutAsync(Bytes("other"), Value)).Outcome);
+        Assert.Equal(WriteOutcome.Rejected, (await StoreAt(1).TryPutAsync(Bytes("other"), Value)).Outcome);
         await AppendAsync();
 
         Flip(1, path);
@@ -49,7 +49,7 @@ public sealed class SingleNodeRepairTests : RepairTest
         await PutAsync(1, "before", Value);
         disk.FailOn(call => call.Operation == FileOperation.Read && call.Path == path, 0, DiskError.InputOutput);
 
-        KeyValueWriteResult result = await StoreAt(1).WriteAsync(
+        KeyValueWriteResult result = await StoreAt(1).TryWriteAsync(
             new KeyValueBatch().Append(Bytes("first"), Value).Put(Bytes("key"), Value).Append(Bytes("last"), Value));
 
         Assert.Equal(WriteOutcome.Indeterminate, result.Outcome);
@@ -87,6 +87,6 @@ public sealed class SingleNodeRepairTests : RepairTest
     private Task AppendAsync()
     {
         ReplicatedLog log = Node(1).ReplicatedLog(Audit);
-        return UntilAsync(async () => (await log.AppendAsync(Value)).Outcome == WriteOutcome.Committed);
+        return UntilAsync(async () => (await log.TryAppendAsync(Value)).Outcome == WriteOutcome.Committed);
     }
 }

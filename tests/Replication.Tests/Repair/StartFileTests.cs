@@ -24,7 +24,8 @@ public sealed class StartFileTests : RepairTest
         Define = node => node.StateMachines.Add("x", new CountingMachine());
         await StartAsync(1);
         await UntilAsync(async () =>
-            (await Node(1).StateMachine<CountingMachine>("x").ProposeAsync(Value)).Outcome == WriteOutcome.Committed);
+            (await Node(1).StateMachine<CountingMachine>("x").TryProposeAsync(Value)).Outcome
+                == WriteOutcome.Committed);
         ((HostedGroupClient)Node(1).FindGroup("x")!.Client).RequestCheckpoint();
         await UntilAsync(() => Node(1).Status("x").CheckpointId.Index.Value > 0);
         await PutAsync(1, "only in the log", Value);

@@ -137,7 +137,7 @@ public sealed class TableDropTests : RepairTest
         for (int i = 0; i < count; i++)
         {
             await (group == Store ? PutAsync(1, $"key{_written++}", Value) : UntilAsync(async () =>
-                (await Node(1).ReplicatedLog(Audit).AppendAsync(Value)).Outcome == WriteOutcome.Committed));
+                (await Node(1).ReplicatedLog(Audit).TryAppendAsync(Value)).Outcome == WriteOutcome.Committed));
         }
     }
 }

@@ -26,7 +26,7 @@ public sealed class SalvagePropertyTests
         Dictionary<long, string> records = await ReadRecordsAsync(node);
 
         // Damage in the last flush looks like a torn write.
-        await node.Host.ReplicatedLog(Audit).TrimAsync(1);
+        await node.Host.ReplicatedLog(Audit).TryTrimAsync(1);
         await node.CrashAsync();
         InMemoryFileSystem original = node.Disk;
         string[] folders = [FolderOf(Store), FolderOf(Store), FolderOf(Store), FolderOf(Audit), "wal", "catalog", ""];
@@ -118,7 +118,7 @@ public sealed class SalvagePropertyTests
             {
                 string value = random.GetHexString(random.Next(8) == 0 ? 300 : 20);
                 await WriteAsync(node.Orders, random, value, lease);
-                await node.Host.ReplicatedLog(Audit).AppendAsync(Bytes(value));
+                await node.Host.ReplicatedLog(Audit).TryAppendAsync(Bytes(value));
             }
 
             if (round < 3)
@@ -144,17 +144,17 @@ public sealed class SalvagePropertyTests
         KeyValueTransaction write = new();
         await (random.Next(10) switch
         {
-            0 => store.DeleteAsync(Bytes(key)).AsTask(),
-            1 => store.AppendAsync(Bytes(key), Bytes(value)).AsTask(),
+            0 => store.TryDeleteAsync(Bytes(key)).AsTask(),
+            1 => store.TryAppendAsync(Bytes(key), Bytes(value)).AsTask(),
             2 => Commit(write.If(TxnCondition.ModRevision(other, TxnComparison.Equal, revision))
                 .Then(TxnOperation.Put(key, value)).Else(TxnOperation.Delete(other))),
             3 => Commit(write.If(TxnCondition.Value(other, TxnComparison.Less, "8"))
                 .Then(TxnOperation.Put(key, value))),
             4 => Commit(write.Then(TxnOperation.Put(key, value, leaseId: lease))),
             5 => Commit(write.Then(TxnOperation.Put(key, value, TimeSpan.FromHours(1)))),
-            _ => store.PutAsync(Bytes(key), Bytes(value)).AsTask(),
+            _ => store.TryPutAsync(Bytes(key), Bytes(value)).AsTask(),
         });
 
-        Task Commit(KeyValueTransaction transaction) => store.CommitAsync(transaction).AsTask();
+        Task Commit(KeyValueTransaction transaction) => store.TryCommitAsync(transaction).AsTask();
     }
 }

@@ -47,7 +47,7 @@ public sealed class StandbyFormatTests : IDisposable
         ReplicaHost host = await cluster.StartNodeAsync(1);
 
         await Assert.ThrowsAsync<NotPrimaryException>(() => host.OpenStore(Store).PutAsync("k", "2"));
-        await host.OpenLog("audit").AppendAsync(Bytes("excluded"));
+        await host.OpenLog("audit").TryAppendAsync(Bytes("excluded"));
         StandbyStatus status = await host.Standby.GetStatusAsync();
         Assert.Equal((GeoRole.Fenced, 5L, Peer.ClusterId), (status.Role, status.Epoch, status.Peer?.ClusterId));
         Assert.Equal(["audit"], status.Excluded);

@@ -75,7 +75,7 @@ public sealed class ContainerTests(ITestOutputHelper output) : IClassFixture<Con
     {
         using ReplicationClient client = Connect(cluster, node, TimeSpan.FromSeconds(2));
         RemoteKeyValueStore store = client.KeyValueStore(cluster.Program.Group);
-        Assert.NotEqual(WriteOutcome.Committed, (await store.PutAsync(Key, new byte[] { 1 })).Outcome);
+        Assert.NotEqual(WriteOutcome.Committed, (await store.TryPutAsync(Key, new byte[] { 1 })).Outcome);
         await Assert.ThrowsAnyAsync<ReplicationException>(async () => await store.GetAsync(Key));
     }
 

@@ -34,7 +34,7 @@ internal sealed class LockClient(IKeyValueStore store, Incidents incidents)
         for (int write = 0; write < 2; write++)
         {
             FencingToken before = Highest();
-            TransactionResult result = await store.CommitAsync(
+            TransactionResult result = await store.TryCommitAsync(
                 new KeyValueTransaction().If(held.Guard).Then(TxnOperation.Put("holder", $"{token}")),
                 cancellationToken: stop);
             if (!result.EnsureCommitted().Succeeded || held.Lost.IsCancellationRequested)

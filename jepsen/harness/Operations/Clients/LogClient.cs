@@ -57,7 +57,7 @@ internal sealed class LogClient(IReplicatedLog log, CallRecorder recorder, Incid
 
         async ValueTask<(WriteOutcome, string)> AppendAsync(string record)
         {
-            LogAppendResult result = await producer.AppendAsync(Encoding.UTF8.GetBytes(record), stop);
+            LogAppendResult result = await producer.TryAppendAsync(Encoding.UTF8.GetBytes(record), stop);
             return (result.Outcome, $"{result.Reason}. {result.Detail}");
         }
     }

@@ -61,7 +61,7 @@ internal sealed class StoreClient(
         string slot = KeysOf("slot").ElementAt(++_writes / 4 % Slots);
         TxnOperation change = _writes % 3 == 0 ? TxnOperation.Delete(slot) : TxnOperation.Put(slot, key);
         TransactionResult result = _writes % 4 == 0
-            ? await store.CommitAsync(
+            ? await store.TryCommitAsync(
                 new KeyValueTransaction().Then(TxnOperation.Put(key, ValueOf(key)), change), cancellationToken: stop)
             : await store.PutAsync(key, ValueOf(key), cancellationToken: stop);
         return (result.Outcome, $"{result.Reason}. {result.Detail}");

@@ -3,6 +3,7 @@ using Replication;
 using Replication.Coordination;
 using Replication.Grpc;
 using Replication.Kv;
+using Replication.Primitives;
 using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Histories;
 
@@ -57,10 +58,11 @@ internal sealed class LockClients
         WorkloadClient client, HistoryValue name, LockHandle handle, CancellationToken cancellationToken) =>
         client.WriteAsync("fenced", name, handle.FencingToken.Revision, async () =>
         {
-            TransactionResult result = await client.Store.CommitAsync(
+            TransactionResult result = await client.Store.TryCommitAsync(
                 new KeyValueTransaction().If(handle.Guard).Then(TxnOperation.Put($"fenced/{name.Text}", handle.Key)),
                 default, cancellationToken);
+            bool isHeld = result.Outcome == WriteOutcome.Committed && result.Succeeded;
             return new Receipt(
-                result.Outcome, HistoryValue.FromBoolean(result.Succeeded), result.Revision, result.Reason.ToString());
+                result.Outcome, HistoryValue.FromBoolean(isHeld), result.Revision, result.Reason.ToString());
         });
 }

@@ -145,11 +145,11 @@ internal abstract class StoreWorkload : IWorkload
         // Plain puts can share a log entry, and must still get a revision each.
         if (writes is [{ LeaseId: 0, Ttl: null } only])
         {
-            KeyValueWriteResult put = await client.Store.PutAsync(only.Key, only.Value, default, cancellationToken);
+            KeyValueWriteResult put = await client.Store.TryPutAsync(only.Key, only.Value, default, cancellationToken);
             return (put.Outcome, put.Reason, put.Position);
         }
 
-        TransactionResult result = await client.Store.CommitAsync(
+        TransactionResult result = await client.Store.TryCommitAsync(
             new KeyValueTransaction().Then(writes), new CommitOptions { Session = token }, cancellationToken);
         return (result.Outcome, result.Reason, result.Position);
     }

@@ -48,8 +48,8 @@ internal static class LogAppendCommand
         LogAppendResult result = await context.Client.WaitAsync(
             "Appending",
             records is [var only] && headers.Count == 0 && expected is null
-                ? log.AppendAsync(only.Value).AsTask()
-                : log.AppendBatchAsync(records, new() { ExpectedPosition = expected }).AsTask());
+                ? log.TryAppendAsync(only.Value).AsTask()
+                : log.TryAppendBatchAsync(records, new() { ExpectedPosition = expected }).AsTask());
         if (result.Outcome == WriteOutcome.ConditionFailed)
         {
             if (context.IsJson)

@@ -141,7 +141,7 @@ internal static class LogCommands
 
         foreach ((LogPart part, long before) in parts.Zip(firsts))
         {
-            LogAppendResult result = await part.Log.TrimAsync(before);
+            LogAppendResult result = await part.Log.TryTrimAsync(before);
             KeyCommands.RequireCommitted(result.Outcome, result.Reason);
             context.Print(
                 $"{part.Label}The log now starts at position {result.Position}.",

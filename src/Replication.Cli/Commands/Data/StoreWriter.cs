@@ -31,7 +31,9 @@ internal static class StoreWriter
         CommitOptions options = OptionsOf(context);
         KeyValueWriteResult result = await context.Client.WaitAsync(
             "Writing",
-            options == default ? store.WriteAsync(batch).AsTask() : store.CommitBatchAsync(batch, options).AsTask());
+            options == default
+                ? store.TryWriteAsync(batch).AsTask()
+                : store.TryCommitBatchAsync(batch, options).AsTask());
         KeyCommands.RequireCommitted(result.Outcome, result.Reason);
         ReportDurability(context, result.Durability);
         context.Print("OK", ResultJson.Of(result, context.Session));
@@ -69,7 +71,7 @@ internal static class StoreWriter
         }
 
         TransactionResult result =
-            await context.Client.WaitAsync("Writing", store.CommitAsync(transaction, OptionsOf(context)).AsTask());
+            await context.Client.WaitAsync("Writing", store.TryCommitAsync(transaction, OptionsOf(context)).AsTask());
         KeyCommands.RequireCommitted(result.Outcome, result.Reason);
         ReportDurability(context, result.Durability);
         return result;

@@ -70,8 +70,8 @@ internal sealed class GuardedStore(IServedStore store, string name, Caller calle
     public ValueTask<KeyValueWriteResult> WriteAsync(
         KeyValueBatch batch, RequestId request, CopyRule? acknowledgement, CancellationToken cancellationToken) =>
         acknowledgement is null
-            ? _authorized.WriteAsync(batch, request, cancellationToken)
-            : _authorized.CommitBatchAsync(
+            ? _authorized.TryWriteAsync(batch, request, cancellationToken)
+            : _authorized.TryCommitBatchAsync(
                 batch, new() { Request = request, Durability = new(acknowledgement) }, cancellationToken);
 
     public PutFrame? OpenFrame(int capacity, int capacityBytes)

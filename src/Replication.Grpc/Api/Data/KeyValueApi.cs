@@ -153,10 +153,9 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
     public ValueTask<WriteResponse> CompareAndSetAsync(
         CompareAndSetRequest request, CancellationToken cancellationToken)
     {
-        // A plain null in the conditional would turn into empty memory, by way of byte[]: empty is not absent.
-        ReadOnlyMemory<byte>? expected = request.HasExpected ? request.Expected.Memory : (ReadOnlyMemory<byte>?)null;
         KeyValueBatch batch = new KeyValueBatch()
-            .RequireValue(request.Key.Memory, expected)
+            .RequireValue(
+                request.Key.Memory, request.HasExpected ? OptionalValue.Present(request.Expected.Memory) : null)
             .Put(request.Key.Memory, request.Value.Memory);
         return WriteAsync(
             request.Group, batch, request.Request, request.Acknowledgement, ResultForm.None, cancellationToken);
@@ -179,7 +178,7 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
                 Durability = batch.Acknowledgement is null ? request.Durability.ToStore() : throw new ArgumentException(
                     "CommitBatch does not take batch.acknowledgement. Set durability.copies instead."),
             };
-            return store.CommitBatchAsync(BatchOf(batch), options, token);
+            return store.TryCommitBatchAsync(BatchOf(batch), options, token);
         }).ConfigureAwait(false);
         WriteResponse response = ResponseOf(batch.Group, result, FormOf(batch), batch.Request);
         response.Header.Reaching(result.Durability, request.Durability?.Fallback);

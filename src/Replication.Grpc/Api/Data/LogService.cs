@@ -16,7 +16,7 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
     public override Task<LogWriteResponse> Append(LogAppendRequest request, ServerCallContext context) => WriteAsync(
         request.Group, request.Request, request.Acknowledgement, request.GeoLink, request.Fallback, context,
         log => log.CheckRecord(request.Value.Memory),
-        log => log.AppendAsync(request.Value.Memory, context.RequestOf(request.Request), context.ShortWorkToken()));
+        log => log.TryAppendAsync(request.Value.Memory, context.RequestOf(request.Request), context.ShortWorkToken()));
 
     public override async Task<LogWriteResponse> AppendBatch(LogAppendBatchRequest request, ServerCallContext context)
     {
@@ -32,7 +32,7 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
         calls.ValidateWrite(group, request.Request, rule: null, () => log.CheckBatch(records, condition));
         LogAppendResult result = await calls.RunAsync(
             group, WriteOutcome.Rejected,
-            () => log.AppendBatchAsync(records, condition, context.RequestOf(request.Request), token))
+            () => log.TryAppendBatchAsync(records, condition, context.RequestOf(request.Request), token))
             .ConfigureAwait(false);
         return ResponseOf(group, result, request.Durability?.Fallback);
     }
@@ -40,7 +40,7 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
     public override Task<LogWriteResponse> Trim(LogTrimRequest request, ServerCallContext context) => WriteAsync(
         request.Group, request.Request, request.Acknowledgement, request.GeoLink, request.Fallback, context,
         _ => CheckPosition(request.Before),
-        log => log.TrimAsync(request.Before, context.RequestOf(request.Request), context.ShortWorkToken()));
+        log => log.TryTrimAsync(request.Before, context.RequestOf(request.Request), context.ShortWorkToken()));
 
     public override Task<LogReadResponse> Read(LogReadRequest request, ServerCallContext context)
     {

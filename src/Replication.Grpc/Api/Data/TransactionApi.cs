@@ -12,7 +12,7 @@ internal sealed class TransactionApi(GroupCalls calls)
     {
         await calls.RequireLinkAsync(request.Group, request.Durability, token).ConfigureAwait(false);
         TransactionResult result = await calls
-            .WriteStoreAsync(request.Group, store => store.CommitAsync(request.ToStore(), OptionsOf(request), token))
+            .WriteStoreAsync(request.Group, store => store.TryCommitAsync(request.ToStore(), OptionsOf(request), token))
             .ConfigureAwait(false);
         return new TxnResponse
         {

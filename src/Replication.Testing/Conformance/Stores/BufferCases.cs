@@ -18,12 +18,12 @@ internal static class BufferCases
         KeyValueTransaction transaction = Txn(TxnOperation.Put(keys[5..6], one));
         Task<TentativeWrite> tentative = store.WriteTentativeAsync(Txn(TxnOperation.Put(keys[6..7], one))).AsTask();
         Task writes = Task.WhenAll(
-            store.PutAsync(keys[..1], one).AsTask(),
-            store.AppendAsync(keys[1..2], one).AsTask(),
-            store.CompareAndSetAsync(keys[2..3], null, one).AsTask(),
-            store.WriteAsync(batch).AsTask(),
-            store.CommitBatchAsync(new KeyValueBatch().Put(keys[4..5], one), default).AsTask(),
-            store.CommitAsync(transaction).AsTask());
+            store.TryPutAsync(keys[..1], one).AsTask(),
+            store.TryAppendAsync(keys[1..2], one).AsTask(),
+            store.TryCompareAndSetAsync(keys[2..3], null, one).AsTask(),
+            store.TryWriteAsync(batch).AsTask(),
+            store.TryCommitBatchAsync(new KeyValueBatch().Put(keys[4..5], one), default).AsTask(),
+            store.TryCommitAsync(transaction).AsTask());
         text.Span.Fill((byte)'x');
         batch.Put(keys, one);
         transaction.Then(TxnOperation.Put("late", "1"));
@@ -33,8 +33,8 @@ internal static class BufferCases
 
         "ab12"u8.CopyTo(text.Span);
         writes = Task.WhenAll(
-            store.DeleteAsync(keys[..1]).AsTask(),
-            store.CompareAndSetAsync(keys[1..2], keys[2..3], keys[3..4]).AsTask());
+            store.TryDeleteAsync(keys[..1]).AsTask(),
+            store.TryCompareAndSetAsync(keys[1..2], keys[2..3], keys[3..4]).AsTask());
         text.Span.Fill((byte)'x');
         await writes;
         Expect.Equal("b=2 c=1 d=1 e=1 f=1 g=1", await store.DumpAsync());
@@ -45,7 +45,7 @@ internal static class BufferCases
         byte[] value = [(byte)'a'];
         Dictionary<string, string> headers = new() { ["id"] = "1" };
         List<LogMessage> batch = [new(value, headers)];
-        Task writes = Task.WhenAll(log.AppendBatchAsync(batch).AsTask(), log.AppendAsync(value).AsTask());
+        Task writes = Task.WhenAll(log.TryAppendBatchAsync(batch).AsTask(), log.TryAppendAsync(value).AsTask());
         (value[0], headers["id"]) = ((byte)'x', "2");
         batch.Add(new(value));
         await writes;

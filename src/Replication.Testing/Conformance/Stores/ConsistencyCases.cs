@@ -67,7 +67,8 @@ internal static class ConsistencyCases
         foreach (HybridTimestamp future in new[] { tomorrow, new(long.MaxValue) })
         {
             CommitOptions forged = new() { Session = SessionToken.At(real with { Timestamp = future }) };
-            await RefusedAsync(StoreError.FutureTimestamp, () => store.CommitAsync(Txn(Delete("a")), forged).AsTask());
+            await RefusedAsync(
+                StoreError.FutureTimestamp, () => store.TryCommitAsync(Txn(Delete("a")), forged).AsTask());
             await RefusedAsync(StoreError.FutureTimestamp, () => store.DumpAsync(ReadConsistency.Snapshot(future)));
         }
 
@@ -82,8 +83,8 @@ internal static class ConsistencyCases
             await RefusedAsync(error, () => store.DumpAsync(ReadConsistency.Session(options.Session)));
             await RefusedAsync(error, () => store.DumpAsync(ReadConsistency.Snapshot(at.Revision, at.HistoryId)));
             await RefusedAsync(error, () => store.WatchAsync(AllChanges.ContinueAfter(at)).FirstAsync().AsTask());
-            await RefusedAsync(error, () => store.CommitAsync(Txn(Delete("a")), options).AsTask());
-            await RefusedAsync(error, () => store.CommitBatchAsync(batch, options).AsTask());
+            await RefusedAsync(error, () => store.TryCommitAsync(Txn(Delete("a")), options).AsTask());
+            await RefusedAsync(error, () => store.TryCommitBatchAsync(batch, options).AsTask());
         }
     }
 
@@ -96,12 +97,12 @@ internal static class ConsistencyCases
         Expect.Equal(TentativeState.Unknown, (await store.SettledAsync(write with { HistoryId = 1 })).State);
 
         KeyValueBatch batch = new KeyValueBatch().Append("a"u8.ToArray(), "+"u8.ToArray());
-        KeyValueWriteResult all = await store.CommitBatchAsync(batch, new() { Durability = WriteDurability.All });
+        KeyValueWriteResult all = await store.TryCommitBatchAsync(batch, new() { Durability = WriteDurability.All });
         Expect.Equal((WriteOutcome.Committed, WriteDurability.All, 3L), (all.Outcome, all.Durability, all.Revision));
         CommitOptions nowhere = new() { Durability = WriteDurability.Regions("nowhere") };
-        Expect.Equal(RejectReason.CopyRuleUnmet, (await store.CommitBatchAsync(batch, nowhere)).Reason);
-        Expect.That(await store.CommitAsync(Txn(Delete("a")), nowhere)
-            is { Outcome: WriteOutcome.Rejected, Reason: RejectReason.CopyRuleUnmet, Succeeded: false });
+        Expect.Equal(RejectReason.CopyRuleUnmet, (await store.TryCommitBatchAsync(batch, nowhere)).Reason);
+        Expect.That(await store.TryCommitAsync(Txn(Delete("a")), nowhere)
+            is { Outcome: WriteOutcome.Rejected, Reason: RejectReason.CopyRuleUnmet });
         await store.ExpectStateAsync(3, "a=1+");
     }
 }

@@ -28,7 +28,7 @@ internal static class EventStreamCases
 
     private static async Task BatchAsync(IReplicatedLog log)
     {
-        LogAppendResult[] results = await Task.WhenAll(Enumerable.Range(1, 20).Select(i => log.AppendBatchAsync(
+        LogAppendResult[] results = await Task.WhenAll(Enumerable.Range(1, 20).Select(i => log.TryAppendBatchAsync(
             [.. Batch(2, i, new() { ["id"] = $"{i}", ["Id"] = "", ["größe"] = "a\r\n\0😀" }), new(new byte[i])])
             .AsTask()));
         LogRecord[] records = await log.ReadAsync(1).ToArrayAsync();
@@ -47,7 +47,7 @@ internal static class EventStreamCases
     private static async Task ConditionAsync(IReplicatedLog log)
     {
         LogAppendResult[] results = await Task.WhenAll(Enumerable.Range(0, 8)
-            .Select(_ => log.AppendBatchAsync(Batch(2), new() { ExpectedPosition = 1 }).AsTask()));
+            .Select(_ => log.TryAppendBatchAsync(Batch(2), new() { ExpectedPosition = 1 }).AsTask()));
         Expect.Equal(1, results.Count(result => result is { Outcome: WriteOutcome.Committed, Position: 1 }));
         Expect.Equal(7, results.Count(result => result is { Outcome: WriteOutcome.ConditionFailed, Position: 3 }));
         Expect.Equal(2, await log.ReadAsync(1).CountAsync());
@@ -62,15 +62,16 @@ internal static class EventStreamCases
         Dictionary<string, string>[] orders = [new() { ["a"] = "1", ["b"] = "2" }, new() { ["b"] = "2", ["a"] = "1" }];
         foreach (Dictionary<string, string> headers in orders)
         {
-            LogAppendResult result = await log.AppendBatchAsync(Batch(2, 1, headers), condition, request);
+            LogAppendResult result = await log.TryAppendBatchAsync(Batch(2, 1, headers), condition, request);
             Expect.Equal((WriteOutcome.Committed, 2), (result.Outcome, result.Position));
         }
 
         await log.CloseSessionAsync(session);
-        Expect.Equal(RejectReason.SessionExpired, (await log.AppendBatchAsync(Batch(1), condition, request)).Reason);
+        Expect.Equal(RejectReason.SessionExpired, (await log.TryAppendBatchAsync(Batch(1), condition, request)).Reason);
         foreach (RequestId id in (RequestId[])[default, session.Next()])
         {
-            LogAppendResult other = await log.AppendBatchAsync(Batch(1), new() { ExpectedHistoryId = history + 1 }, id);
+            LogAppendResult other =
+                await log.TryAppendBatchAsync(Batch(1), new() { ExpectedHistoryId = history + 1 }, id);
             Expect.Equal((WriteOutcome.ConditionFailed, 4, history), (other.Outcome, other.Position, other.HistoryId));
         }
     }
@@ -92,7 +93,7 @@ internal static class EventStreamCases
         ];
         foreach (LogMessage[] batch in invalid)
         {
-            await Expect.ThrowsAsync<ArgumentException>(() => log.AppendBatchAsync(batch).AsTask());
+            await Expect.ThrowsAsync<ArgumentException>(() => log.TryAppendBatchAsync(batch).AsTask());
         }
 
         Expect.Equal(2 + LogLimits.MaxBatchRecords, await log.ReadAsync(1).CountAsync());

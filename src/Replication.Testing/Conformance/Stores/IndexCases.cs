@@ -64,9 +64,9 @@ internal static class IndexCases
         (byte[] key, byte[] value) = (ValueFormats.Encode("u/4"), ValueFormats.Encode(Taken));
         KeyValueBatch batch = new KeyValueBatch().Put(ValueFormats.Encode("other"), value).Put(key, value);
         foreach (Func<Task> write in (Func<Task>[])[
-            () => store.PutAsync(key, value).AsTask(), () => store.AppendAsync(key, value).AsTask(),
-            () => store.CompareAndSetAsync(key, null, value).AsTask(), () => store.WriteAsync(batch).AsTask(),
-            () => store.CommitBatchAsync(batch, new() { Durability = WriteDurability.All }).AsTask(),
+            () => store.TryPutAsync(key, value).AsTask(), () => store.TryAppendAsync(key, value).AsTask(),
+            () => store.TryCompareAndSetAsync(key, null, value).AsTask(), () => store.TryWriteAsync(batch).AsTask(),
+            () => store.TryCommitBatchAsync(batch, new() { Durability = WriteDurability.All }).AsTask(),
             () => store.RunAsync(Put(key, value, Hour))])
         {
             await RefusedByAsync(Email, StoreError.UniqueViolation, write);

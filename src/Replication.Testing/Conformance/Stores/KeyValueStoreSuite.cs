@@ -53,7 +53,7 @@ public sealed class KeyValueStoreSuite : ConformanceSuite
     private static async Task ReadsAsync(IKeyValueStore store)
     {
         byte[] buffer = [5];
-        ValueTask<KeyValueWriteResult> put = store.PutAsync(Key, buffer);
+        ValueTask<KeyValueWriteResult> put = store.TryPutAsync(Key, buffer);
         buffer[0] = 0;
         (await put).EnsureCommitted();
         KeyValueWriteResult append = await store.AppendAsync(Key, Value);
@@ -69,20 +69,20 @@ public sealed class KeyValueStoreSuite : ConformanceSuite
     {
         byte[]? absent = null;
         byte[] empty = [];
-        Expect.Equal(WriteOutcome.ConditionFailed, (await store.CompareAndSetAsync(Key, empty, Value)).Outcome);
-        Expect.Equal(WriteOutcome.Committed, (await store.CompareAndSetAsync(Key, absent, empty)).Outcome);
-        Expect.Equal(WriteOutcome.ConditionFailed, (await store.CompareAndSetAsync(Key, absent, Value)).Outcome);
-        Expect.Equal(WriteOutcome.ConditionFailed, (await store.CompareAndSetAsync(Key, null, Value)).Outcome);
-        Expect.Equal(WriteOutcome.Committed, (await store.CompareAndSetAsync(Key, empty, Value)).Outcome);
+        Expect.Equal(WriteOutcome.ConditionFailed, (await store.TryCompareAndSetAsync(Key, empty, Value)).Outcome);
+        Expect.Equal(WriteOutcome.Committed, (await store.TryCompareAndSetAsync(Key, absent, empty)).Outcome);
+        Expect.Equal(WriteOutcome.ConditionFailed, (await store.TryCompareAndSetAsync(Key, absent, Value)).Outcome);
+        Expect.Equal(WriteOutcome.ConditionFailed, (await store.TryCompareAndSetAsync(Key, null, Value)).Outcome);
+        Expect.Equal(WriteOutcome.Committed, (await store.TryCompareAndSetAsync(Key, empty, Value)).Outcome);
     }
 
     private static async Task BatchAsync(IKeyValueStore store)
     {
         KeyValueWriteResult result =
-            await store.WriteAsync(new KeyValueBatch().Put(Key, Value).RequireValue(Other, Value));
+            await store.TryWriteAsync(new KeyValueBatch().Put(Key, Value).RequireValue(Other, Value));
         Expect.Equal((WriteOutcome.ConditionFailed, 1), (result.Outcome, result.FailedAt));
         Expect.That(!(await store.GetAsync(Key)).Found);
-        result = await store.WriteAsync(new KeyValueBatch().Put(Key, Value).Get(Key).Delete(Other));
+        result = await store.TryWriteAsync(new KeyValueBatch().Put(Key, Value).Get(Key).Delete(Other));
         Expect.Sequence([false, true, false], result.Operations.Select(operation => operation.Found));
         Expect.Bytes(Value, result.Operations[1].Value.Span);
     }
@@ -118,7 +118,7 @@ public sealed class KeyValueStoreSuite : ConformanceSuite
         KeyValueWriteResult first = await store.AppendAsync(Key, Value, request);
         Expect.Equal(first.Id, (await store.AppendAsync(Key, Value, request)).Id);
         Expect.That(await store.CloseSessionAsync(session));
-        KeyValueWriteResult late = await store.AppendAsync(Key, Value, session.Next());
+        KeyValueWriteResult late = await store.TryAppendAsync(Key, Value, session.Next());
         Expect.Equal((WriteOutcome.Rejected, RejectReason.SessionExpired), (late.Outcome, late.Reason));
         Expect.Sequence(Value, (await store.GetAsync(Key)).Value.ToArray());
     }

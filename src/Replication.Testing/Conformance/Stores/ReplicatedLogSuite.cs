@@ -111,7 +111,7 @@ public sealed class ReplicatedLogSuite : ConformanceSuite
         Expect.Equal(1, (await log.AppendAsync(Value, request)).Position);
         Expect.Equal(1, (await log.AppendAsync(Value, request)).Position);
         Expect.That(await log.CloseSessionAsync(session));
-        LogAppendResult late = await log.TrimAsync(2, session.Next());
+        LogAppendResult late = await log.TryTrimAsync(2, session.Next());
         Expect.Equal((WriteOutcome.Rejected, RejectReason.SessionExpired), (late.Outcome, late.Reason));
         Expect.Equal(1, await log.ReadAsync(1).CountAsync());
     }
@@ -123,7 +123,7 @@ public sealed class ReplicatedLogSuite : ConformanceSuite
             await Expect.ThrowsAsync<ArgumentException>(() => log.AppendBytesAsync(new byte[size]));
         }
 
-        await Expect.ThrowsAsync<ArgumentException>(() => log.TrimAsync(0).AsTask());
+        await Expect.ThrowsAsync<ArgumentException>(() => log.TryTrimAsync(0).AsTask());
         await Expect.ThrowsAsync<ArgumentException>(() => log.ReadAsync(0).CountAsync().AsTask());
         await Expect.ThrowsAsync<OperationCanceledException>(() => log.AppendBytesAsync(Value, new(true)));
         Expect.Equal(0, await log.ReadAsync(1).CountAsync());

@@ -21,7 +21,7 @@ internal static class RevisionCases
         Expect.Equal(2, (await store.SetAsync(a, "1")).Revision);
         Expect.Equal(3, (await store.SetAsync(a, "1")).Revision);
         Expect.Equal(3, (await store.DeleteAsync(b)).Revision);
-        KeyValueWriteResult failed = await store.CompareAndSetAsync(a, b, b);
+        KeyValueWriteResult failed = await store.TryCompareAndSetAsync(a, b, b);
         Expect.Equal((WriteOutcome.ConditionFailed, 3L), (failed.Outcome, failed.Revision));
         Expect.Equal(3, (await store.RunAsync(Get(a), DeleteRange(KeyRange.Prefix(b)))).Revision);
         Expect.Equal(4, (await store.WriteAsync(new KeyValueBatch().Put(a, a).Append(a, b).Put(b, b))).Revision);

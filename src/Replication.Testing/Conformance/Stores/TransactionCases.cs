@@ -81,7 +81,7 @@ internal static class TransactionCases
         await RefusedAsync(StoreError.TransactionTooLarge, () => store.RunAsync(write, read, read, read, read));
         await InvalidAsync(() => store.RunAsync([.. Enumerable.Repeat(write, 1025)]));
         await InvalidAsync(() => store.RunAsync(Put("a", large), Put("b", large), Put("c", large)));
-        await InvalidAsync(() => store.CommitAsync(Txn(write).If(TxnCondition.Absent(""))).AsTask());
+        await InvalidAsync(() => store.TryCommitAsync(Txn(write).If(TxnCondition.Absent(""))).AsTask());
         TxnOperation[] invalid =
         [
             Put("", ""), Delete(""), Get(new byte[4097]), Put("a", new byte[large.Length + 1]),
@@ -90,12 +90,12 @@ internal static class TransactionCases
         ];
         foreach ((int index, TxnOperation operation) in invalid.Index())
         {
-            await InvalidAsync(() => store.CommitAsync(Txn(write).Else(operation)).AsTask(), $"operation {index}");
+            await InvalidAsync(() => store.TryCommitAsync(Txn(write).Else(operation)).AsTask(), $"operation {index}");
             await InvalidAsync(() => store.WriteTentativeAsync(Txn(write, operation)).AsTask(), $"tentative {index}");
         }
 
         await Expect.ThrowsAsync<OperationCanceledException>(
-            () => store.CommitAsync(Txn(write), default, new(true)).AsTask());
+            () => store.TryCommitAsync(Txn(write), default, new(true)).AsTask());
         await store.RunAsync(Delete("large"));
         await store.ExpectStateAsync(3, $"max={long.MaxValue} text=1.5");
     }

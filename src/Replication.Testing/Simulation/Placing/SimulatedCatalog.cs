@@ -50,7 +50,7 @@ internal sealed class SimulatedCatalog : SubjectReplica
     {
         try
         {
-            await _replicated.ProposeAsync(command).ConfigureAwait(false);
+            await _replicated.TryProposeAsync(command).ConfigureAwait(false);
         }
         catch (ReplicationException)
         {

@@ -73,7 +73,7 @@ internal sealed class StateMachineSubject<TMachine>(StateMachineWorkload<TMachin
             StateMachineResult result;
             try
             {
-                result = await _replicated.ProposeAsync(operation.Command, call.Request).ConfigureAwait(false);
+                result = await _replicated.TryProposeAsync(operation.Command, call.Request).ConfigureAwait(false);
             }
             catch (ArgumentException) when (machine is IValidatingStateMachine)
             {

@@ -124,27 +124,25 @@ internal static class StoreCalls
                 return replica.Frames.PutAsync(store, KeyValueForms.RegisterKey(record.Key, config),
                     KeyValueForms.RegisterValue(record.Value, config), call.Request);
             case OperationKind.Write:
-                return store.PutAsync(KeyValueForms.RegisterKey(record.Key, config),
+                return store.TryPutAsync(KeyValueForms.RegisterKey(record.Key, config),
                     KeyValueForms.RegisterValue(record.Value, config), call.Request);
             case OperationKind.Delete:
-                return store.DeleteAsync(KeyValueForms.RegisterKey(record.Key, config), call.Request);
+                return store.TryDeleteAsync(KeyValueForms.RegisterKey(record.Key, config), call.Request);
             case OperationKind.CompareAndSet when record.ExpectedVersion > 0:
                 byte[] key = KeyValueForms.RegisterKey(record.Key, config);
-                return store.WriteAsync(
+                return store.TryWriteAsync(
                     new KeyValueBatch().RequireVersion(key, new LogIndex(record.ExpectedVersion))
                         .Put(key, KeyValueForms.RegisterValue(record.Value, config)),
                     call.Request);
             case OperationKind.CompareAndSet:
-                // A bare null would be taken for an array, and that for an empty value.
-                ReadOnlyMemory<byte>? expected = record.Expected == 0
-                    ? default(ReadOnlyMemory<byte>?)
-                    : KeyValueForms.RegisterValue(record.Expected, config);
-                return store.CompareAndSetAsync(KeyValueForms.RegisterKey(record.Key, config), expected,
+                ReadOnlyMemory<byte>? expected =
+                    record.Expected == 0 ? null : KeyValueForms.RegisterValue(record.Expected, config);
+                return store.TryCompareAndSetAsync(KeyValueForms.RegisterKey(record.Key, config), expected,
                     KeyValueForms.RegisterValue(record.Value, config), call.Request);
             case OperationKind.Increment:
-                return store.AppendAsync(KeyValueForms.CounterKey(record.Key), KeyValueForms.OneByte, call.Request);
+                return store.TryAppendAsync(KeyValueForms.CounterKey(record.Key), KeyValueForms.OneByte, call.Request);
             default:
-                return store.WriteAsync(KeyValueForms.Transaction(record.Steps), call.Request);
+                return store.TryWriteAsync(KeyValueForms.Transaction(record.Steps), call.Request);
         }
     }
 

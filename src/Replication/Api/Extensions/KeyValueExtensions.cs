@@ -1,11 +1,96 @@
+using System.Runtime.CompilerServices;
 using Replication.Kv;
+using Replication.Sessions;
 using static Replication.ValueFormats;
 
 namespace Replication;
 
-/// <summary>String keys, encoded as UTF-8. Writes throw unless they commit.</summary>
+/// <summary>Writes that throw if they fail, and string keys, encoded as UTF-8.</summary>
 public static class KeyValueExtensions
 {
+    // The priority keeps a target-typed key, such as new(...) or default, from being ambiguous with a string.
+
+    /// <summary>Sets a key.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    [OverloadResolutionPriority(1)]
+    public static ValueTask<KeyValueWriteResult> PutAsync(
+        this IKeyValueStore store, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request = default,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        return store.TryPutAsync(key, value, request, cancellationToken).OrThrow();
+    }
+
+    /// <summary>Removes a key. The write commits even if the key is absent.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    [OverloadResolutionPriority(1)]
+    public static ValueTask<KeyValueWriteResult> DeleteAsync(
+        this IKeyValueStore store, ReadOnlyMemory<byte> key, RequestId request = default,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        return store.TryDeleteAsync(key, request, cancellationToken).OrThrow();
+    }
+
+    /// <summary>Sets a key if it holds <paramref name="expected"/>, and otherwise returns ConditionFailed. Null or
+    /// default memory means that the key must be absent, and an empty array means an empty value.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    public static ValueTask<KeyValueWriteResult> CompareAndSetAsync(
+        this IKeyValueStore store, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value,
+        RequestId request = default, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        return store.TryCompareAndSetAsync(key, expected, value, request, cancellationToken)
+            .OrThrowUnlessConditionFailed();
+    }
+
+    /// <summary>Adds bytes to the end of a value. An absent key counts as empty.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected or exceeded a size limit, or its outcome is
+    /// unknown.</exception>
+    public static ValueTask<KeyValueWriteResult> AppendAsync(
+        this IKeyValueStore store, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request = default,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        return store.TryAppendAsync(key, suffix, request, cancellationToken).OrThrow();
+    }
+
+    /// <summary>Executes a batch atomically, or returns ConditionFailed. Only this method is sure to fill <see
+    /// cref="KeyValueWriteResult.Operations"/>.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected or exceeded a size limit, or its outcome is
+    /// unknown.</exception>
+    public static ValueTask<KeyValueWriteResult> WriteAsync(
+        this IKeyValueStore store, KeyValueBatch batch, RequestId request = default,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        return store.TryWriteAsync(batch, request, cancellationToken).OrThrowUnlessConditionFailed();
+    }
+
+    /// <summary>Executes a batch atomically with a durability level or a session token, or returns
+    /// ConditionFailed.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected or exceeded a size limit, or its outcome is
+    /// unknown.</exception>
+    /// <exception cref="KeyValueStoreException">The session token cannot be honored.</exception>
+    public static ValueTask<KeyValueWriteResult> CommitBatchAsync(
+        this IKeyValueStore store, KeyValueBatch batch, CommitOptions options,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        return store.TryCommitBatchAsync(batch, options, cancellationToken).OrThrowUnlessConditionFailed();
+    }
+
+    /// <summary>Executes a transaction. <see cref="TransactionResult.Succeeded"/> says which branch ran.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    /// <exception cref="KeyValueStoreException">The store refused it, and nothing changed.</exception>
+    public static ValueTask<TransactionResult> CommitAsync(
+        this IKeyValueStore store, KeyValueTransaction transaction, CommitOptions options = default,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        return store.TryCommitAsync(transaction, options, cancellationToken).OrThrow();
+    }
+
     /// <summary>Sets a key, and returns the revision and session token of the write.</summary>
     /// <param name="store">The store.</param>
     /// <param name="key">The key. It loses any earlier lease or time to live.</param>
@@ -29,7 +114,7 @@ public static class KeyValueExtensions
 
         // Unlike a transaction, a batch also works on a store without revisions.
         KeyValueWriteResult result = await store
-            .CommitBatchAsync(new KeyValueBatch(1).Put(Encode(key), value.Memory), options, cancellationToken)
+            .TryCommitBatchAsync(new KeyValueBatch(1).Put(Encode(key), value.Memory), options, cancellationToken)
             .ConfigureAwait(false);
         return new TransactionResult
         {
@@ -51,7 +136,7 @@ public static class KeyValueExtensions
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(store);
-        (await store.PutAsync(Encode(key), value, default, cancellationToken).ConfigureAwait(false)).EnsureCommitted();
+        await store.PutAsync(Encode(key), value, default, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Sets a key to a UTF-8 string.</summary>
@@ -81,7 +166,7 @@ public static class KeyValueExtensions
     {
         ArgumentNullException.ThrowIfNull(store);
         KeyValueWriteResult result = await store
-            .WriteAsync(new KeyValueBatch().Delete(Encode(key)), default, cancellationToken).ConfigureAwait(false);
+            .TryWriteAsync(new KeyValueBatch().Delete(Encode(key)), default, cancellationToken).ConfigureAwait(false);
         return result.EnsureCommitted().Operations[0].Found;
     }
 

@@ -57,7 +57,7 @@ public static class KeyValueTransactionExtensions
         this IKeyValueStore store, TxnOperation operation, CommitOptions options, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return (await store.CommitAsync(new KeyValueTransaction().Then(operation), options, cancellationToken)
+        return (await store.TryCommitAsync(new KeyValueTransaction().Then(operation), options, cancellationToken)
             .ConfigureAwait(false)).EnsureCommitted();
     }
 
@@ -94,7 +94,7 @@ public static class KeyValueTransactionExtensions
             StorePosition written = read.Position with { Revision = read.ModRevision, Timestamp = default };
             CommitOptions options = new() { Session = SessionToken.PinnedAt(written) };
             TransactionResult result =
-                await store.CommitAsync(transaction, options, cancellationToken).ConfigureAwait(false);
+                await store.TryCommitAsync(transaction, options, cancellationToken).ConfigureAwait(false);
             if (result.EnsureCommitted().Succeeded)
             {
                 return value;

@@ -2,21 +2,56 @@ using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Replication.Log;
+using Replication.Sessions;
 using Replication.Values;
 using static Replication.ValueFormats;
 
 namespace Replication;
 
-/// <summary>String and JSON records. Appends throw unless they commit.</summary>
+/// <summary>Writes that throw if they fail, and string and JSON records.</summary>
 public static class ReplicatedLogExtensions
 {
+    /// <summary>Appends a record, which is copied before the call returns. The result has its position.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    /// <exception cref="ArgumentException">The record is empty or too large (over 1 MiB by default).</exception>
+    public static ValueTask<LogAppendResult> AppendAsync(
+        this IReplicatedLog log, ReadOnlyMemory<byte> record, RequestId request = default,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(log);
+        return log.TryAppendAsync(record, request, cancellationToken).OrThrow();
+    }
+
+    /// <summary>Appends records at consecutive positions, all or none.</summary>
+    /// <returns>The first record's position; or ConditionFailed, with the next free position and the current history
+    /// id. In another history, an earlier attempt of the same request may still have been committed.</returns>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    /// <exception cref="ArgumentException">The batch is empty or exceeds <see cref="LogLimits"/>.</exception>
+    public static ValueTask<LogAppendResult> AppendBatchAsync(
+        this IReplicatedLog log, IReadOnlyList<LogMessage> records, LogAppendCondition condition = default,
+        RequestId request = default, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(log);
+        return log.TryAppendBatchAsync(records, condition, request, cancellationToken).OrThrowUnlessConditionFailed();
+    }
+
+    /// <summary>Removes all records before a position. The result has the first position kept.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    public static ValueTask<LogAppendResult> TrimAsync(
+        this IReplicatedLog log, long before, RequestId request = default,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(log);
+        return log.TryTrimAsync(before, request, cancellationToken).OrThrow();
+    }
+
     /// <summary>Appends a binary record, and returns its position.</summary>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public static async Task<long> AppendBytesAsync(
         this IReplicatedLog log, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(log);
-        LogAppendResult result = await log.AppendAsync(value, default, cancellationToken).ConfigureAwait(false);
+        LogAppendResult result = await log.TryAppendAsync(value, default, cancellationToken).ConfigureAwait(false);
         return result.EnsureCommitted().Position;
     }
 

@@ -1,4 +1,3 @@
-using System.Numerics;
 using Replication.Raft.Primitives;
 
 namespace Replication.Kv;
@@ -52,21 +51,13 @@ public sealed class KeyValueBatch
 
     /// <summary>Demands that a key holds exactly a value.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="value">The value; null demands that the key is not there.</param>
+    /// <param name="value">The value. Null or default memory demands that the key is absent, and an empty array
+    /// demands an empty value.</param>
     /// <returns>This batch.</returns>
     public KeyValueBatch RequireValue(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? value) =>
-        Add(value is { } expected
+        Add(OptionalValue.Of(value) is { } expected
             ? new KeyValueOperation(KeyValueOperationKind.RequireValue, key) { Value = expected }
             : new KeyValueOperation(KeyValueOperationKind.RequireAbsent, key));
-
-    /// <summary>Demands that a key holds exactly the contents of an array.</summary>
-    /// <typeparam name="TByte">Always <see cref="byte"/>. The overload is generic so that only an argument typed as an
-    /// array selects it; a target-typed <c>new(...)</c> still selects the other overload.</typeparam>
-    /// <param name="key">The key.</param>
-    /// <param name="value">The value. Null means absent; an empty array means an empty value.</param>
-    /// <returns>This batch.</returns>
-    public KeyValueBatch RequireValue<TByte>(ReadOnlyMemory<byte> key, TByte[]? value)
-        where TByte : struct, IBinaryInteger<byte> => RequireValue(key, KeyValueChecks.ExpectedValueOf(value));
 
     /// <summary>Demands that a key was last written by a certain entry.</summary>
     /// <param name="key">The key.</param>

@@ -11,7 +11,7 @@ public readonly record struct KeyValueItem
     public ReadOnlyMemory<byte> Key { get; init; }
 
     /// <summary>Gets the value.</summary>
-    public ReadOnlyMemory<byte> Value { get; init; }
+    public ReadOnlyMemory<byte> Value { get => OptionalValue.Present(field); init; }
 
     /// <summary>Gets the index of the entry that wrote it.</summary>
     public LogIndex Version { get; init; }

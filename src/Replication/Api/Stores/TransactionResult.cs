@@ -1,3 +1,5 @@
+using System.Globalization;
+using System.Text;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
@@ -15,8 +17,13 @@ public sealed record TransactionResult
     /// <summary>Gets the last error of a remote write that failed, such as a refused connection; or null.</summary>
     public string? Detail => (Results as NoResults<TxnOperationResult>)?.Detail;
 
-    /// <summary>Gets whether it committed and all conditions held.</summary>
-    public bool Succeeded { get; init; }
+    /// <summary>Gets whether all conditions held, so that the Then branch ran.</summary>
+    /// <exception cref="WriteFailedException">The transaction was rejected, or its outcome is unknown.</exception>
+    public bool Succeeded
+    {
+        get => HasFailed ? throw new WriteFailedException(Outcome, Reason, Detail) : field;
+        init;
+    }
 
     /// <summary>Gets one result for each operation of the branch that ran.</summary>
     public IReadOnlyList<TxnOperationResult> Results { get; init; } = [];
@@ -41,6 +48,19 @@ public sealed record TransactionResult
 
     /// <inheritdoc cref="KeyValueWriteResult.Leader"/>
     public NodeId Leader { get; init; }
+
+    private bool HasFailed => Outcome is WriteOutcome.Rejected or WriteOutcome.Indeterminate;
+
+    // The generated method would read Succeeded, so ToString would throw.
+    private bool PrintMembers(StringBuilder builder)
+    {
+        builder.Append(CultureInfo.InvariantCulture, $"Outcome = {Outcome}, ")
+            .Append(HasFailed
+                ? $"Reason = {Reason}, Detail = {Detail}"
+                : $"Succeeded = {Succeeded}, Position = {Position}, Durability = {Durability}")
+            .Append(CultureInfo.InvariantCulture, $", DataCopies = {DataCopies}, Node = {Node}, Leader = {Leader}");
+        return true;
+    }
 }
 
 /// <summary>What one operation of a transaction read or did.</summary>

@@ -27,7 +27,7 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
         TransactionResult result = await writer.CommitAsync(command, options, cancellationToken).ConfigureAwait(false);
         return await ConfirmAsync(link, options, result.Position, cancellationToken).ConfigureAwait(false) is bool isGeo
             ? result with { Durability = options.Durability.Reached(usedFallback: !isGeo) }
-            : result with { Outcome = WriteOutcome.Indeterminate, Succeeded = false, Results = [] };
+            : result with { Outcome = WriteOutcome.Indeterminate, Results = [] };
     }
 
     public async ValueTask<KeyValueWriteResult> CommitAsync(

@@ -80,7 +80,7 @@ internal static class StoreArbiter
         string AttemptIn(long primaryEpoch) => $"{Sortable(primaryEpoch)} {Sortable(claim.Attempt)}";
 
         async Task<TransactionResult> CommitAsync(KeyValueTransaction transaction) =>
-            await store.CommitAsync(transaction, Options, cancellationToken).ConfigureAwait(false) is var done
+            await store.TryCommitAsync(transaction, Options, cancellationToken).ConfigureAwait(false) is var done
             && done.Outcome == WriteOutcome.Committed ? done : throw new QuorumUnavailableException(
                 $"The arbiter could not commit ({done.Outcome}).", RejectReason.NoQuorum, done.Leader);
     }

@@ -120,6 +120,6 @@ internal sealed class CollectionCommit
         return await SendWith([.. _conditions]).ConfigureAwait(false);
 
         ValueTask<TransactionResult> SendWith(TxnCondition[] conditions) =>
-            partition.CommitAsync(new KeyValueTransaction().If(conditions).Then(operations), options, token);
+            partition.TryCommitAsync(new KeyValueTransaction().If(conditions).Then(operations), options, token);
     }
 }

@@ -188,7 +188,7 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger, T
         try
         {
             LogAppendCondition never = new() { ExpectedPosition = long.MaxValue };
-            await log.AppendBatchAsync([new(new byte[bytes])], never, default, stop).ConfigureAwait(false);
+            await log.TryAppendBatchAsync([new(new byte[bytes])], never, default, stop).ConfigureAwait(false);
             return false;
         }
         catch (ArgumentException)
@@ -214,7 +214,7 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger, T
         LogAppendResult result;
         try
         {
-            result = await log.AppendBatchAsync(records, condition, request, stop).ConfigureAwait(false);
+            result = await log.TryAppendBatchAsync(records, condition, request, stop).ConfigureAwait(false);
         }
         catch (ArgumentException)
         {
@@ -244,7 +244,7 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger, T
         return new([.. batch.Select(each => each.Row)], result.EnsureCommitted());
 
         async Task WriteNothingAsync() =>
-            (await log.TrimAsync(before: 1, default, stop).ConfigureAwait(false)).EnsureCommitted();
+            (await log.TryTrimAsync(before: 1, default, stop).ConfigureAwait(false)).EnsureCommitted();
     }
 
     private sealed record Appended(KeyValueItem[] Rows, LogAppendResult Result);

@@ -66,7 +66,7 @@ internal static class OutboxRows
         try
         {
             var deletes = new KeyValueTransaction().Then(Array.ConvertAll(rows, row => TxnOperation.Delete(row.Key)));
-            (await store.CommitAsync(deletes, default, stop).ConfigureAwait(false)).EnsureCommitted();
+            (await store.TryCommitAsync(deletes, default, stop).ConfigureAwait(false)).EnsureCommitted();
         }
         catch (ArgumentException) when (rows.Length > 1)
         {

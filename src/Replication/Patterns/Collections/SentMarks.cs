@@ -51,7 +51,7 @@ internal sealed class SentMarks(IKeyValueStore store, IReplicatedLog log)
         MayExist = true;
         KeyValueTransaction write = new KeyValueTransaction()
             .If(TxnCondition.Exists(mark.Last)).Then(TxnOperation.Put(mark.Key, mark.Encode()));
-        (await store.CommitAsync(write, default, stop).ConfigureAwait(false)).EnsureCommitted();
+        (await store.TryCommitAsync(write, default, stop).ConfigureAwait(false)).EnsureCommitted();
     }
 
     private async ValueTask<bool> IsInLogAsync(SentMark mark, CancellationToken stop)
@@ -66,7 +66,7 @@ internal sealed class SentMarks(IKeyValueStore store, IReplicatedLog log)
             // The refusal of an append says how much of the expected history has survived.
             LogAppendCondition never = new() { ExpectedHistoryId = mark.HistoryId, ExpectedPosition = long.MaxValue };
             LogAppendResult result =
-                await log.AppendBatchAsync([new(new byte[1])], never, default, stop).ConfigureAwait(false);
+                await log.TryAppendBatchAsync([new(new byte[1])], never, default, stop).ConfigureAwait(false);
             if (result.Outcome != WriteOutcome.ConditionFailed)
             {
                 throw new WriteFailedException(result.Outcome, result.Reason, result.Detail);

@@ -43,7 +43,7 @@ internal sealed class LockQueue
         byte[] key = ValueFormats.Encode($"{_prefix}{Guid.NewGuid():N}");
         KeyValueTransaction join =
             new KeyValueTransaction().Then(TxnOperation.Put(key, value, leaseId: leaseId).StampedAt(StampOffset));
-        TransactionResult result = await Store.CommitAsync(join, default, cancellationToken).ConfigureAwait(false);
+        TransactionResult result = await Store.TryCommitAsync(join, default, cancellationToken).ConfigureAwait(false);
         key = result.EnsureCommitted().Results is [{ Number: > 0 and long revision }]
             ? KeyStamp.Apply(key, StampOffset, revision)
             : key;

@@ -7,8 +7,7 @@ namespace Replication.Partitioning;
 
 /// <summary>A log whose records are spread over partitions by a partition key. Thread-safe.</summary>
 /// <remarks>Records with the same key keep their order. There is no order across partitions. A call fails if a
-/// partition that it needs is unavailable. These methods return a failed append as a result; those of
-/// <see cref="PartitionedLogExtensions"/> throw instead.</remarks>
+/// partition that it needs is unavailable.</remarks>
 public sealed class PartitionedLog
 {
     /// <summary>The header in which a record keeps its partition key.</summary>
@@ -42,20 +41,42 @@ public sealed class PartitionedLog
         new(Name, [.. Partitions.Select(partition => partition.WithDurability(durability))]);
 
     /// <summary>Appends a record to the partition of a key. The result has its position there.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<LogAppendResult> AppendAsync(
         string partitionKey, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
-        AppendAsync(partitionKey, new LogMessage(value), cancellationToken);
+        TryAppendAsync(partitionKey, value, cancellationToken).OrThrow();
+
+    /// <summary>Like <see cref="AppendAsync(string, ReadOnlyMemory{byte}, CancellationToken)"/>,
+    /// but returns a rejected or unknown outcome.</summary>
+    public ValueTask<LogAppendResult> TryAppendAsync(
+        string partitionKey, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
+        TryAppendAsync(partitionKey, new LogMessage(value), cancellationToken);
 
     /// <summary>Appends a record with headers to the partition of a key.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<LogAppendResult> AppendAsync(
         string partitionKey, LogMessage message, CancellationToken cancellationToken = default) =>
-        AppendBatchAsync(partitionKey, [message], default, cancellationToken);
+        TryAppendAsync(partitionKey, message, cancellationToken).OrThrow();
+
+    /// <summary>Like <see cref="AppendAsync(string, LogMessage, CancellationToken)"/>,
+    /// but returns a rejected or unknown outcome.</summary>
+    public ValueTask<LogAppendResult> TryAppendAsync(
+        string partitionKey, LogMessage message, CancellationToken cancellationToken = default) =>
+        TryAppendBatchAsync(partitionKey, [message], default, cancellationToken);
 
     /// <summary>Appends records of one key, all or none. The condition refers to that key's partition.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<LogAppendResult> AppendBatchAsync(
         string partitionKey, IReadOnlyList<LogMessage> records, LogAppendCondition condition = default,
         CancellationToken cancellationToken = default) =>
-        PartitionFor(partitionKey).AppendBatchAsync(
+        TryAppendBatchAsync(partitionKey, records, condition, cancellationToken).OrThrowUnlessConditionFailed();
+
+    /// <summary>Like <see cref="AppendBatchAsync"/>,
+    /// but returns a rejected or unknown outcome.</summary>
+    public ValueTask<LogAppendResult> TryAppendBatchAsync(
+        string partitionKey, IReadOnlyList<LogMessage> records, LogAppendCondition condition = default,
+        CancellationToken cancellationToken = default) =>
+        PartitionFor(partitionKey).TryAppendBatchAsync(
             [.. records.Select(record => WithKey(partitionKey, record))], condition, default, cancellationToken);
 
     /// <summary>Finds the position before the beginning, the end or a time, in every partition.</summary>

@@ -16,7 +16,7 @@ public static class PartitionedLogExtensions
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(log);
-        return (await log.AppendAsync(partitionKey, value, cancellationToken).ConfigureAwait(false))
+        return (await log.TryAppendAsync(partitionKey, value, cancellationToken).ConfigureAwait(false))
             .EnsureCommitted().Position;
     }
 

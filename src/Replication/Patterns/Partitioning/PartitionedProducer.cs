@@ -25,16 +25,30 @@ public sealed class PartitionedProducer : IAsyncDisposable
         _producers = [.. log.Partitions.Select(partition => partition.CreateProducer(share))];
     }
 
-    /// <summary>Appends a record, and returns its outcome and its position in the key's partition.</summary>
+    /// <summary>Appends a record, and returns its position in the key's partition.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<LogAppendResult> AppendAsync(
         string partitionKey, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
         AppendAsync(partitionKey, new LogMessage(value), cancellationToken);
+
+    /// <summary>Like <see cref="AppendAsync(string, ReadOnlyMemory{byte}, CancellationToken)"/>,
+    /// but returns a rejected or unknown outcome.</summary>
+    public ValueTask<LogAppendResult> TryAppendAsync(
+        string partitionKey, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
+        TryAppendAsync(partitionKey, new LogMessage(value), cancellationToken);
 
     /// <inheritdoc cref="AppendAsync(string, ReadOnlyMemory{byte}, CancellationToken)"/>
     public ValueTask<LogAppendResult> AppendAsync(
         string partitionKey, LogMessage message, CancellationToken cancellationToken = default) =>
         _producers[_log.PartitionOf(partitionKey)]
             .AppendAsync(PartitionedLog.WithKey(partitionKey, message), cancellationToken);
+
+    /// <summary>Like <see cref="AppendAsync(string, LogMessage, CancellationToken)"/>,
+    /// but returns a rejected or unknown outcome.</summary>
+    public ValueTask<LogAppendResult> TryAppendAsync(
+        string partitionKey, LogMessage message, CancellationToken cancellationToken = default) =>
+        _producers[_log.PartitionOf(partitionKey)]
+            .TryAppendAsync(PartitionedLog.WithKey(partitionKey, message), cancellationToken);
 
     /// <summary>Buffers a record, and waits only for space. A failure is thrown by the next call for that partition,
     /// by <see cref="FlushAsync"/> or by disposal.</summary>

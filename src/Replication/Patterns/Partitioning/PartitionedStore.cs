@@ -1,4 +1,3 @@
-using System.Numerics;
 using System.Runtime.CompilerServices;
 using Replication.Errors;
 using Replication.Kv;
@@ -9,8 +8,7 @@ namespace Replication.Partitioning;
 /// <summary>A key-value store whose keys are spread over partitions by <see cref="PartitionKey"/>. Thread-safe.
 /// </summary>
 /// <remarks>Each partition has its own leader, revisions and leases. There is no order, snapshot or transaction across
-/// partitions. A call fails if a partition that it needs is unavailable. These methods return a failed write as a
-/// result; those of <see cref="PartitionedStoreExtensions"/> throw instead.</remarks>
+/// partitions. A call fails if a partition that it needs is unavailable.</remarks>
 public sealed class PartitionedStore
 {
     private readonly StoreSession[] _sessions;
@@ -89,49 +87,83 @@ public sealed class PartitionedStore
         PartitionFor(key).GetAsync(key.Memory, consistency, cancellationToken);
 
     /// <summary>Sets a key.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<KeyValueWriteResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
-        PartitionFor(key).PutAsync(key, value, default, cancellationToken);
+        TryPutAsync(key, value, cancellationToken).OrThrow();
+
+    /// <summary>Like <see cref="PutAsync"/>, but returns a rejected or unknown outcome.</summary>
+    public ValueTask<KeyValueWriteResult> TryPutAsync(
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
+        PartitionFor(key).TryPutAsync(key, value, default, cancellationToken);
 
     /// <summary>Removes a key. The write commits even if the key is absent.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<KeyValueWriteResult> DeleteAsync(
         ReadOnlyMemory<byte> key, CancellationToken cancellationToken = default) =>
-        PartitionFor(key).DeleteAsync(key, default, cancellationToken);
+        TryDeleteAsync(key, cancellationToken).OrThrow();
 
-    /// <summary>Sets a key if it holds <paramref name="expected"/>. Null means that the key must be absent.</summary>
+    /// <summary>Like <see cref="DeleteAsync"/>, but returns a rejected or unknown outcome.</summary>
+    public ValueTask<KeyValueWriteResult> TryDeleteAsync(
+        ReadOnlyMemory<byte> key, CancellationToken cancellationToken = default) =>
+        PartitionFor(key).TryDeleteAsync(key, default, cancellationToken);
+
+    /// <summary>Sets a key if it holds <paramref name="expected"/>, and otherwise returns ConditionFailed. Null or
+    /// default memory means that the key must be absent, and an empty array means an empty value.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<KeyValueWriteResult> CompareAndSetAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value,
         CancellationToken cancellationToken = default) =>
-        PartitionFor(key).CompareAndSetAsync(key, expected, value, default, cancellationToken);
+        TryCompareAndSetAsync(key, expected, value, cancellationToken).OrThrowUnlessConditionFailed();
 
-    /// <inheritdoc cref="IKeyValueStore.CompareAndSetAsync{TByte}"/>
-    public ValueTask<KeyValueWriteResult> CompareAndSetAsync<TByte>(
-        ReadOnlyMemory<byte> key, TByte[]? expected, ReadOnlyMemory<byte> value,
-        CancellationToken cancellationToken = default)
-        where TByte : struct, IBinaryInteger<byte> =>
-        CompareAndSetAsync(key, KeyValueChecks.ExpectedValueOf(expected), value, cancellationToken);
+    /// <summary>Like <see cref="CompareAndSetAsync"/>,
+    /// but returns a rejected or unknown outcome.</summary>
+    public ValueTask<KeyValueWriteResult> TryCompareAndSetAsync(
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value,
+        CancellationToken cancellationToken = default) =>
+        PartitionFor(key).TryCompareAndSetAsync(key, expected, value, default, cancellationToken);
 
     /// <summary>Adds bytes to the end of a value. An absent key counts as empty.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<KeyValueWriteResult> AppendAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, CancellationToken cancellationToken = default) =>
-        PartitionFor(key).AppendAsync(key, suffix, default, cancellationToken);
+        TryAppendAsync(key, suffix, cancellationToken).OrThrow();
+
+    /// <summary>Like <see cref="AppendAsync"/>, but returns a rejected or unknown outcome.</summary>
+    public ValueTask<KeyValueWriteResult> TryAppendAsync(
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, CancellationToken cancellationToken = default) =>
+        PartitionFor(key).TryAppendAsync(key, suffix, default, cancellationToken);
 
     /// <summary>Executes a batch atomically in the partition of its keys.</summary>
     /// <exception cref="ArgumentException">It spans partitions. Nothing was sent.</exception>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<KeyValueWriteResult> CommitBatchAsync(
+        KeyValueBatch batch, CommitOptions options = default, CancellationToken cancellationToken = default) =>
+        TryCommitBatchAsync(batch, options, cancellationToken).OrThrowUnlessConditionFailed();
+
+    /// <summary>Like <see cref="CommitBatchAsync"/>,
+    /// but returns a rejected or unknown outcome.</summary>
+    public ValueTask<KeyValueWriteResult> TryCommitBatchAsync(
         KeyValueBatch batch, CommitOptions options = default, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(batch);
         return Only("batch", batch.Operations.Select(operation => PartitionOf(operation.Key)))
-            .CommitBatchAsync(batch, options, cancellationToken);
+            .TryCommitBatchAsync(batch, options, cancellationToken);
     }
 
     /// <summary>Executes a transaction in the partition of its keys. A range must lie within one tag.</summary>
     /// <exception cref="ArgumentException">It spans partitions. Nothing was sent.</exception>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<TransactionResult> CommitAsync(
         KeyValueTransaction transaction, CommitOptions options = default,
         CancellationToken cancellationToken = default) =>
-        PartitionForTransaction(transaction).CommitAsync(transaction, options, cancellationToken);
+        TryCommitAsync(transaction, options, cancellationToken).OrThrow();
+
+    /// <summary>Like <see cref="CommitAsync"/>, but returns a rejected or unknown outcome.</summary>
+    public ValueTask<TransactionResult> TryCommitAsync(
+        KeyValueTransaction transaction, CommitOptions options = default,
+        CancellationToken cancellationToken = default) =>
+        PartitionForTransaction(transaction).TryCommitAsync(transaction, options, cancellationToken);
 
     /// <summary>Lists a range in key order. Each partition is read at one revision of its own.</summary>
     /// <param name="query">The range. Its limit caps the page size; two pages per partition may be in memory.</param>

@@ -178,7 +178,7 @@ internal sealed class LogImport : Import
     private async Task ConfirmAsync(CancellationToken stop)
     {
         await RetryAsync(
-            async () => (await _log.TrimAsync(1, default, stop).ConfigureAwait(false)).EnsureCommitted(), stop)
+            async () => (await _log.TryTrimAsync(1, default, stop).ConfigureAwait(false)).EnsureCommitted(), stop)
             .ConfigureAwait(false);
         if ((await GetInfoAsync(stop).ConfigureAwait(false)).HistoryId != _historyId)
         {
@@ -229,7 +229,7 @@ internal sealed class LogImport : Import
 
         async Task<LogAppendResult> SendAsync()
         {
-            var result = await _log.AppendBatchAsync(messages, condition, default, stop).ConfigureAwait(false);
+            var result = await _log.TryAppendBatchAsync(messages, condition, default, stop).ConfigureAwait(false);
             return result.Outcome == WriteOutcome.ConditionFailed ? result : result.EnsureCommitted();
         }
     }

@@ -148,7 +148,7 @@ internal sealed class StoreImport : Import
 
         async Task<KeyValueWriteResult> SendAsync()
         {
-            var result = await _store.WriteAsync(probe, default, cancellationToken).ConfigureAwait(false);
+            var result = await _store.TryWriteAsync(probe, default, cancellationToken).ConfigureAwait(false);
             return result.Outcome == WriteOutcome.ConditionFailed ? result : result.EnsureCommitted();
         }
     }
@@ -200,14 +200,14 @@ internal sealed class StoreImport : Import
         {
             KeyValueBatch batch = new(records.Count);
             records.ForEach(record => batch.Put(record.Label, record.Value));
-            return (await _store.WriteAsync(batch, request, stop).ConfigureAwait(false)).EnsureCommitted().Position;
+            return (await _store.TryWriteAsync(batch, request, stop).ConfigureAwait(false)).EnsureCommitted().Position;
         }
 
         KeyValueTransaction transaction = new();
         records.ForEach(record => transaction.Then(record.Expiry.Deadline is { } deadline
             ? TxnOperation.PutUntil(record.Label, record.Value, deadline)
             : TxnOperation.Put(record.Label, record.Value, record.Expiry.Ttl)));
-        return (await _store.CommitAsync(transaction, new() { Request = request }, stop).ConfigureAwait(false))
+        return (await _store.TryCommitAsync(transaction, new() { Request = request }, stop).ConfigureAwait(false))
             .EnsureCommitted().Position;
     }
 

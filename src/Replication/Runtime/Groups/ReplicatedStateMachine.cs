@@ -62,10 +62,16 @@ public sealed class ReplicatedStateMachine<TMachine>
     /// <param name="request">Makes a retry exactly-once; see <see cref="OpenSessionAsync"/>.</param>
     /// <param name="cancellationToken">Before the command was queued: OperationCanceledException; after that:
     /// Indeterminate.</param>
-    /// <returns>How it ended, and what <see cref="IStateMachine.Apply"/> returned if committed.</returns>
+    /// <returns>What <see cref="IStateMachine.Apply"/> returned.</returns>
     /// <exception cref="ArgumentException">The command is too large, or an <see cref="IValidatingStateMachine"/>
     /// refused it. Nothing was written.</exception>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<StateMachineResult> ProposeAsync(
+        ReadOnlyMemory<byte> command, RequestId request = default, CancellationToken cancellationToken = default) =>
+        TryProposeAsync(command, request, cancellationToken).OrThrow();
+
+    /// <summary>Like <see cref="ProposeAsync"/>, but returns a rejected or unknown outcome.</summary>
+    public ValueTask<StateMachineResult> TryProposeAsync(
         ReadOnlyMemory<byte> command, RequestId request = default, CancellationToken cancellationToken = default)
     {
         CheckCommand(command);

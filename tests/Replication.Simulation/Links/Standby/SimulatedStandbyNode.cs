@@ -129,7 +129,7 @@ internal sealed class SimulatedStandbyNode : IStandbyNode
     private async ValueTask<bool> CommitAsync(KeyValueTransaction change, CancellationToken cancellationToken)
     {
         TransactionResult result =
-            await _catalog!.Store.CommitAsync(change, new(), cancellationToken).ConfigureAwait(false);
+            await _catalog!.Store.TryCommitAsync(change, new(), cancellationToken).ConfigureAwait(false);
         if (result.Outcome != WriteOutcome.Committed)
         {
             throw new QuorumUnavailableException(

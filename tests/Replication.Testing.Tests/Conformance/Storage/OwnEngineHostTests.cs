@@ -27,11 +27,11 @@ public sealed class OwnEngineHostTests
         await using (ReplicaHost host = await StartAsync(disk))
         {
             KeyValueStore orders = host.KeyValueStore("orders");
-            await WriteAsync(orders.PutAsync(Bytes("kept"), Bytes("1")));
-            await WriteAsync(orders.PutAsync(Bytes("gone"), Bytes("2")));
+            await WriteAsync(orders.TryPutAsync(Bytes("kept"), Bytes("1")));
+            await WriteAsync(orders.TryPutAsync(Bytes("gone"), Bytes("2")));
             await WriteUntilCheckpointsAsync(disk, host);
-            await WriteAsync(orders.DeleteAsync(Bytes("gone")));
-            await WriteAsync(orders.PutAsync(Bytes("late"), Bytes("3")));
+            await WriteAsync(orders.TryDeleteAsync(Bytes("gone")));
+            await WriteAsync(orders.TryPutAsync(Bytes("late"), Bytes("3")));
             last = (await host.ReplicatedLog("audit").AppendAsync(Bytes("last"))).Position;
             disk = disk.CrashClone();
         }
@@ -73,7 +73,7 @@ public sealed class OwnEngineHostTests
         while (disk.List("groups").Count(group => disk.List($"groups/{group}").Contains("state")) < 2)
         {
             Assert.True(++writes < WritesMax, $"There is no checkpoint after {writes} writes.");
-            await WriteAsync(host.KeyValueStore("orders").PutAsync(Bytes("filler"), filler));
+            await WriteAsync(host.KeyValueStore("orders").TryPutAsync(Bytes("filler"), filler));
             Assert.Equal(WriteOutcome.Committed, (await host.ReplicatedLog("audit").AppendAsync(filler)).Outcome);
         }
     }

@@ -64,10 +64,10 @@ public sealed class ActiveActiveTests
             () => store.GetStringAsync("r"), () => store.CountAsync(), () => store.RunAsync(Get("r")),
             () => store.GetStringAsync("r", ReadConsistency.BoundedStaleness(StoreSteps.Hour)),
             () => store.MultiGetAsync([Bytes("own"), Bytes("r")]).AsTask(),
-            () => store.CompareAndSetAsync(Bytes("r"), null, Bytes("1")).AsTask(),
-            () => store.CommitAsync(StoreSteps.Txn(Put("own", "1")).If(TxnCondition.Absent("r"))).AsTask(),
+            () => store.TryCompareAndSetAsync(Bytes("r"), null, Bytes("1")).AsTask(),
+            () => store.TryCommitAsync(StoreSteps.Txn(Put("own", "1")).If(TxnCondition.Absent("r"))).AsTask(),
             () => store.PutAsync("r", "1", StoreSteps.Hour), () => store.PutAsync("s", "", leaseId: lease),
-            () => store.AppendAsync(Bytes("r"), Bytes("1")).AsTask(), () => store.IncrementAsync("r"),
+            () => store.TryAppendAsync(Bytes("r"), Bytes("1")).AsTask(), () => store.IncrementAsync("r"),
             () => store.PutAsync("s", "1"), () => store.RunAsync(Put("own", "1"), Delete("c"), Increment("c")),
         ];
         foreach (Func<Task> call in refused)

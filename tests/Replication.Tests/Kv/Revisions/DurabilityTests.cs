@@ -29,7 +29,7 @@ public sealed class DurabilityTests
             levels.Select(WriteDurability.Parse).SelectMany(_ => new[] { leader, follower }, async (level, host) =>
             {
                 TransactionResult result =
-                    await host.Kv().CommitAsync(Txn(Increment("n")), new() { Durability = level });
+                    await host.Kv().TryCommitAsync(Txn(Increment("n")), new() { Durability = level });
                 Assert.Equal((outcome, level, copies), (result.Outcome, result.Durability, result.DataCopies));
             }));
     }

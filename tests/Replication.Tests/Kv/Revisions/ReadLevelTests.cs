@@ -109,7 +109,7 @@ public sealed class ReadLevelTests
         CommitOptions options = new() { Session = SessionToken.At(lost) };
         await RefusedAsync(StoreError.SessionLost, () => store.DumpAsync(ReadConsistency.Session(options.Session)));
         await RefusedAsync(StoreError.SessionLost, () => store.DumpAsync(ReadConsistency.Snapshot(3, lost.HistoryId)));
-        await RefusedAsync(StoreError.SessionLost, () => store.CommitAsync(Txn(Delete("a")), options).AsTask());
+        await RefusedAsync(StoreError.SessionLost, () => store.TryCommitAsync(Txn(Delete("a")), options).AsTask());
         await RefusedAsync(StoreError.SessionLost, store.Watch(AllChanges.ContinueAfter(lost)).NextAsync);
         Assert.Equal(TentativeState.Unknown, (await store.SettledAsync(tentative)).State);
         Assert.Equal("a=new", await store.DumpAsync(ReadConsistency.Session(kept.SessionToken)));

@@ -130,7 +130,9 @@ public sealed class RetentionTests
             return;
         }
 
-        await (method == "batch" ? (Task)store.WriteAsync(deletes).AsTask() : store.RevokeLeaseAsync(lease).AsTask());
+        await (method == "batch"
+            ? (Task)store.TryWriteAsync(deletes).AsTask()
+            : store.RevokeLeaseAsync(lease).AsTask());
         await store.ExpectStateAsync(11, "");
         Assert.Equal(12, (await RefusedAsync(StoreError.Compacted, watch.NextAsync)).AvailableRevision);
         await store.SetAsync("a", "1");
@@ -168,15 +170,17 @@ public sealed class RetentionTests
         await store.HoldHistoryAsync(7, 1, Hour);
         (int keys, byte[] large) = (0, new byte[1 << 20]);
         new Random(1).NextBytes(large);
-        await UntilAsync(async () => (await store.PutAsync(Bytes($"{keys++}"), large)).Reason == RejectReason.DiskFull);
+        await UntilAsync(async () =>
+            (await store.TryPutAsync(Bytes($"{keys++}"), large)).Reason == RejectReason.DiskFull);
 
         foreach (int key in Enumerable.Range(0, keys))
         {
             await UntilAsync(async () =>
-                (await store.CommitAsync(Txn(DeleteRange(KeyRange.Key($"{key}"))))).Succeeded);
+                (await store.TryCommitAsync(Txn(DeleteRange(KeyRange.Key($"{key}"))))).Outcome
+                    == WriteOutcome.Committed);
         }
 
-        await UntilAsync(async () => (await store.PutAsync(Bytes("a"), large)).Outcome == WriteOutcome.Committed);
+        await UntilAsync(async () => (await store.TryPutAsync(Bytes("a"), large)).Outcome == WriteOutcome.Committed);
     }
 
     [Fact]

@@ -54,7 +54,7 @@ public sealed class RevisionGateTests
 
     private static async Task AssertOnlyOldOperationsAsync(KeyValueStore store)
     {
-        KeyValueWriteResult write = await store.CommitBatchAsync(
+        KeyValueWriteResult write = await store.TryCommitBatchAsync(
             new KeyValueBatch().Put(Bytes("a"), Bytes("1")), new() { Durability = WriteDurability.All });
         Assert.Equal((WriteOutcome.Committed, default(StorePosition)), (write.Outcome, write.Position));
         Func<Task>[] calls =

@@ -15,16 +15,16 @@ public sealed class BadRequestTests
         byte[] key = ClusterCalls.Bytes("key");
         await cluster.PutAsync("key", "value");
 
-        await AssertMistakeAsync("4096", () => cluster.Client.Store.PutAsync(new byte[4097], key));
-        await AssertMistakeAsync("1048576", () => cluster.Client.Store.PutAsync(key, new byte[(1 << 20) + 1]));
-        await AssertMistakeAsync("is empty", () => cluster.Client.Store.PutAsync(ReadOnlyMemory<byte>.Empty, key));
+        await AssertMistakeAsync("4096", () => cluster.Client.Store.TryPutAsync(new byte[4097], key));
+        await AssertMistakeAsync("1048576", () => cluster.Client.Store.TryPutAsync(key, new byte[(1 << 20) + 1]));
+        await AssertMistakeAsync("is empty", () => cluster.Client.Store.TryPutAsync(ReadOnlyMemory<byte>.Empty, key));
         await AssertMistakeAsync("is empty", async () => await ReadAsync(cluster.Client.Store, []));
-        await AssertMistakeAsync("is empty", () => cluster.Client.Store.DeleteAsync(ReadOnlyMemory<byte>.Empty));
+        await AssertMistakeAsync("is empty", () => cluster.Client.Store.TryDeleteAsync(ReadOnlyMemory<byte>.Empty));
         await AssertMistakeAsync(
-            "BatchOperationsMax is 1024", () => cluster.Client.Store.WriteAsync(TooManyOperations()));
+            "BatchOperationsMax is 1024", () => cluster.Client.Store.TryWriteAsync(TooManyOperations()));
         using ReplicationClient client = NewClient(cluster);
         RemoteKeyValueStore unknown = client.KeyValueStore("nobody");
-        await AssertMistakeAsync("nobody", () => unknown.PutAsync(key, key));
+        await AssertMistakeAsync("nobody", () => unknown.TryPutAsync(key, key));
         await AssertMistakeAsync("nobody", async () => await ReadAsync(unknown, key));
 
         Assert.Equal("value", await cluster.GetAsync("key"));

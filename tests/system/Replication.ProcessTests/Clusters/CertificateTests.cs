@@ -122,7 +122,7 @@ public sealed class CertificateTests : IDisposable
             try
             {
                 KeyValueWriteResult result =
-                    await store.PutAsync(ClusterCalls.Bytes("intruder"), ClusterCalls.Bytes("x"));
+                    await store.TryPutAsync(ClusterCalls.Bytes("intruder"), ClusterCalls.Bytes("x"));
                 Assert.NotEqual(WriteOutcome.Committed, result.Outcome);
             }
             catch (ReplicationException)
@@ -142,7 +142,7 @@ public sealed class CertificateTests : IDisposable
         KeyValueWriteResult result;
         do
         {
-            result = await store.PutAsync(
+            result = await store.TryPutAsync(
                 ClusterCalls.Bytes("key"), ClusterCalls.Bytes("value"), cancellationToken: patience.Token);
         }
         while (result.Outcome != WriteOutcome.Committed);

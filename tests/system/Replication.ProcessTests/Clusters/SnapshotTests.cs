@@ -45,7 +45,7 @@ public sealed class SnapshotTests
             KeyValueBatch batch = new KeyValueBatch()
                 .Put(ClusterCalls.Bytes($"key{written}"), ClusterCalls.Bytes($"{written}"))
                 .Put(ClusterCalls.Bytes("filler"), filler);
-            KeyValueWriteResult result = await cluster.Client.Store.WriteAsync(batch);
+            KeyValueWriteResult result = await cluster.Client.Store.TryWriteAsync(batch);
             Assert.NotEqual(RejectReason.LogFull, result.Reason);
             written += result.Outcome == WriteOutcome.Committed ? 1 : 0;
         }

@@ -71,7 +71,7 @@ public sealed class GatewayCommandTests : ToolTestBase
         PartitionedStore parts = await cluster.OpenPartitionedStoreAsync("p");
         byte[] json = "{}"u8.ToArray();
         await Task.WhenAll(
-            Enumerable.Range(0, 1100).Select(i => parts.PutAsync(Encoding.UTF8.GetBytes($"{i}"), json).AsTask()));
+            Enumerable.Range(0, 1100).Select(i => parts.TryPutAsync(Encoding.UTF8.GetBytes($"{i}"), json).AsTask()));
         JsonCollection<JsonObject> items = new(client.KeyValueStore("kv"), "p/");
         string[] ids = [.. Enumerable.Range(1080, 20).Select(i => $"{i}")];
         Assert.Equal(20, (await items.GetManyAsync(ids)).Items.Count);

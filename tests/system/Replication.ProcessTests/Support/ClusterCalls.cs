@@ -16,7 +16,7 @@ internal static class ClusterCalls
 
     /// <summary>Repeats a put until it commits.</summary>
     public static Task PutAsync(this NodeCluster cluster, string key, string value) => UntilAsync(async () =>
-        (await cluster.Client.Store.PutAsync(Bytes(key), Bytes(value))).Outcome == WriteOutcome.Committed);
+        (await cluster.Client.Store.TryPutAsync(Bytes(key), Bytes(value))).Outcome == WriteOutcome.Committed);
 
     public static Task<string?> GetAsync(this NodeCluster cluster, string key) =>
         cluster.Client.Store.GetStringAsync(key);

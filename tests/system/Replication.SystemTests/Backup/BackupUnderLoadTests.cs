@@ -73,7 +73,7 @@ public sealed class BackupUnderLoadTests(ITestOutputHelper output) : BackupToolT
             _ = seed == 0 ? batch.Delete(KeyOf(key)) : batch.Put(KeyOf(key), ValueOf(seed));
         }
 
-        KeyValueWriteResult result = await client.KeyValueStore("kv").WriteAsync(batch);
+        KeyValueWriteResult result = await client.KeyValueStore("kv").TryWriteAsync(batch);
         Assert.Equal(WriteOutcome.Committed, result.Outcome);
         _writes.AddRange(keys.Zip(seeds, (key, seed) => (result.Revision, key, seed)));
     }

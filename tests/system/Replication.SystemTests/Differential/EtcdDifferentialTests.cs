@@ -84,8 +84,8 @@ public sealed class EtcdDifferentialTests(ITestOutputHelper output) : IDisposabl
         write.Kind == TxnOperationKind.Put ? "put" : "delete",
         async () => _revision = (await _etcd.CommitAsync(new KeyValueTransaction().Then(write))).Revision,
         async () => (write.Kind == TxnOperationKind.Put
-            ? await _store.PutAsync(write.Key, write.Value)
-            : await _store.DeleteAsync(write.Key)).EnsureCommitted().Revision);
+            ? await _store.TryPutAsync(write.Key, write.Value)
+            : await _store.TryDeleteAsync(write.Key)).EnsureCommitted().Revision);
 
     private Task CommitAsync(KeyValueTransaction transaction)
     {

@@ -39,7 +39,8 @@ public sealed class NginxTests
             byte[] key = "large"u8.ToArray();
             Assert.Equal(WriteOutcome.Committed, (await store.PutAsync(key, new byte[1_000_000])).Outcome);
             ReplicationException refused =
-                await Assert.ThrowsAsync<ReplicationException>(() => store.PutAsync(key, new byte[1 << 20]).AsTask());
+                await Assert.ThrowsAsync<ReplicationException>(
+                    () => store.TryPutAsync(key, new byte[1 << 20]).AsTask());
             Assert.Contains("client_max_body_size", refused.Message, StringComparison.Ordinal);
             Assert.Equal(1_000_000, (await store.GetAsync(key)).Value.Length);
         }

@@ -113,7 +113,7 @@ public sealed class ResourceLimitTests : IDisposable
 
             await Wait.UntilAsync("space returns and a put is accepted", async () =>
                 new DriveInfo(_directory.Path).AvailableFreeSpace > 350 << 20
-                && (await store.PutAsync(Key(0), new byte[1])).Outcome == WriteOutcome.Committed);
+                && (await store.TryPutAsync(Key(0), new byte[1])).Outcome == WriteOutcome.Committed);
         }
         finally
         {
@@ -128,7 +128,7 @@ public sealed class ResourceLimitTests : IDisposable
         Random.Shared.NextBytes(value);
         for (int batch = 0; batch < 1000; batch++)
         {
-            KeyValueWriteResult result = await store.WriteAsync(Enumerable.Range(batch * batchKeys, batchKeys)
+            KeyValueWriteResult result = await store.TryWriteAsync(Enumerable.Range(batch * batchKeys, batchKeys)
                 .Aggregate(new KeyValueBatch(), (puts, key) => puts.Put(Key(key), value)));
             if (result.Outcome != WriteOutcome.Committed)
             {

@@ -164,7 +164,7 @@ public sealed class OverloadTests(ITestOutputHelper output) : IDisposable
         try
         {
             _writes[(store, number)] =
-                (await client.KeyValueStore(store).PutAsync(KeyOf(number), ValueOf(number))).Outcome;
+                (await client.KeyValueStore(store).TryPutAsync(KeyOf(number), ValueOf(number))).Outcome;
             return _writes[(store, number)] == WriteOutcome.Committed;
         }
         catch (ReplicationException error) when (error.IsSafeToRetry)

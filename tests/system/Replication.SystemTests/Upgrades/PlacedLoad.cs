@@ -41,8 +41,8 @@ internal sealed class PlacedLoad(ReplicationClient client, IReadOnlyList<int> et
         PartitionedLog events = await client.OpenPartitionedLogAsync(Events);
         _writers =
         [
-            RepeatAsync(Placed, async key => (await placed.PutAsync(key, key)).Outcome == WriteOutcome.Committed),
-            RepeatAsync(Shop, async key => (await shop.PutAsync(key, key)).Outcome == WriteOutcome.Committed),
+            RepeatAsync(Placed, async key => (await placed.TryPutAsync(key, key)).Outcome == WriteOutcome.Committed),
+            RepeatAsync(Shop, async key => (await shop.TryPutAsync(key, key)).Outcome == WriteOutcome.Committed),
             RepeatAsync(Etcd, PutThroughEtcdAsync),
             ProduceAsync(events),
         ];

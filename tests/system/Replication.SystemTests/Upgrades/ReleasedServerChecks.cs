@@ -64,7 +64,7 @@ internal static class ReleasedServerChecks
         }
 
         KeyValueTransaction put = new KeyValueTransaction().Then(TxnOperation.Put(key, "changed", hour));
-        yield return ("ttl", () => store.CommitAsync(put).AsTask());
+        yield return ("ttl", () => store.TryCommitAsync(put).AsTask());
         yield return ("tentative", () => store.WriteTentativeAsync(put).AsTask());
         yield return ("grant", () => store.GrantLeaseAsync(hour).AsTask());
         yield return ("keep-alive", () => store.KeepAliveAsync(1).AsTask());

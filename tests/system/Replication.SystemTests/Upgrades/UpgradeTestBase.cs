@@ -199,7 +199,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
         for (int i = 0; i < 100_000 && !_stop.IsCancellationRequested; i++)
         {
             byte[] key = Encoding.ASCII.GetBytes($"insert-{i}");
-            KeyValueWriteResult result = await Cluster.Client.Store.PutAsync(key, key);
+            KeyValueWriteResult result = await Cluster.Client.Store.TryPutAsync(key, key);
             if (result.Outcome == WriteOutcome.Committed)
             {
                 acknowledged.Add($"insert-{i}");

@@ -117,7 +117,7 @@ internal sealed class CatalogClient(CatalogContext host, CatalogFounder founder,
         ReplicatedStateMachine<CatalogMachine> machine =
             new(catalog.Client, host.Groups.CatalogMachine, host.Definition.Options.SessionTimeout);
         RequestId request = new() { Stamp = WriteStamp.Unstamped };
-        StateMachineResult result = await machine.ProposeAsync(command, request, token).ConfigureAwait(false);
+        StateMachineResult result = await machine.TryProposeAsync(command, request, token).ConfigureAwait(false);
         await catalog.Client.LeaveStepAsync();
         if (result.Outcome != WriteOutcome.Committed)
         {

@@ -86,7 +86,7 @@ internal sealed class RecordDispatcher(
         MessageHeaders.TrySet(headers, "dead-letter-consumer", consumer);
         MessageHeaders.TrySet(headers, "dead-letter-error", failure.GetType().ToString());
         LogAppendResult result = await deadLetters
-            .AppendBatchAsync([new(record.Value, headers)], cancellationToken: token).ConfigureAwait(false);
+            .TryAppendBatchAsync([new(record.Value, headers)], cancellationToken: token).ConfigureAwait(false);
         if (result.Outcome != WriteOutcome.Committed)
         {
             throw new WriteFailedException(result.Outcome, result.Reason, result.Detail);

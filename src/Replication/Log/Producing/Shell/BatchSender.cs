@@ -185,7 +185,7 @@ internal sealed class BatchSender(
     {
         if (!_state.AwaitsEarlyAttempt)
         {
-            var call = log.AppendBatchAsync(records, _state.Condition, _state.Request, token).AsTask();
+            var call = log.TryAppendBatchAsync(records, _state.Condition, _state.Request, token).AsTask();
 
             // Later batches must not pass the other parts of a split one. An application's wrapper may not expect
             // concurrent calls, and may throw for a batch that is stored, whose successors would then be sent twice.
@@ -220,7 +220,7 @@ internal sealed class BatchSender(
         if (_state.Next == ProducerStep.RenewSession)
         {
             LogAppendResult renewal = await log
-                .AppendBatchAsync(Probe, _state.RenewalCondition, _state.Request, token).ConfigureAwait(false);
+                .TryAppendBatchAsync(Probe, _state.RenewalCondition, _state.Request, token).ConfigureAwait(false);
             _state.OnRenewed(renewal);
             if (_state.Next == ProducerStep.RenewSession)
             {
@@ -232,7 +232,7 @@ internal sealed class BatchSender(
         {
             // A failed condition names the history. Unlike GetInfoAsync, it needs no permission to read.
             LogAppendResult probe = await log
-                .AppendBatchAsync(Probe, _state.ProbeCondition, default, token)
+                .TryAppendBatchAsync(Probe, _state.ProbeCondition, default, token)
                 .ConfigureAwait(false);
             if (probe.Outcome != WriteOutcome.ConditionFailed)
             {

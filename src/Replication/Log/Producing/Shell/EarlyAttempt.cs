@@ -18,7 +18,7 @@ internal sealed class EarlyAttempt : IAsyncDisposable
         {
             try
             {
-                return await log.AppendBatchAsync(records, condition, request, _end.Token).ConfigureAwait(false);
+                return await log.TryAppendBatchAsync(records, condition, request, _end.Token).ConfigureAwait(false);
             }
             catch (Exception error)
             {

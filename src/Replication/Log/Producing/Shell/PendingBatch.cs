@@ -33,7 +33,8 @@ internal readonly record struct SendOutcome(LogAppendResult Result, ExceptionDis
 }
 
 /// <summary>Copies of records that are sent together, and the source of their results.</summary>
-/// <remarks>A task's token is the index of its record, so an append allocates no task.</remarks>
+/// <remarks>A task's token is the index of its record, so an append allocates no task. The index is
+/// complemented if the task throws for a failed write.</remarks>
 internal sealed class PendingBatch : IValueTaskSource<LogAppendResult>
 {
     private const int ChunkBytes = 64 << 10;
@@ -111,19 +112,22 @@ internal sealed class PendingBatch : IValueTaskSource<LogAppendResult>
         _done.SetResult();
     }
 
+    public ValueTask<LogAppendResult> ResultOf(short index, bool throws) => new(this, throws ? (short)~index : index);
+
     public LogAppendResult GetResult(short token)
     {
         Done.GetAwaiter().GetResult();
         (LogAppendResult result, ExceptionDispatchInfo? error) = OutcomeOf(token);
         error?.Throw();
         return _outcomes.Length == 1 && result.Outcome == WriteOutcome.Committed
-            ? result with { Position = result.Position + token }
-            : result;
+            ? result with { Position = result.Position + IndexOf(token) }
+            : token < 0 ? result.EnsureCommitted() : result;
     }
 
     public ValueTaskSourceStatus GetStatus(short token) => !Done.IsCompleted ? ValueTaskSourceStatus.Pending
-        : OutcomeOf(token).Error is null ? ValueTaskSourceStatus.Succeeded
-        : ValueTaskSourceStatus.Faulted;
+        : OutcomeOf(token).Error is null && (token >= 0 || OutcomeOf(token).IsCommitted)
+            ? ValueTaskSourceStatus.Succeeded
+            : ValueTaskSourceStatus.Faulted;
 
     public void OnCompleted(
         Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags)
@@ -140,5 +144,8 @@ internal sealed class PendingBatch : IValueTaskSource<LogAppendResult>
         }
     }
 
-    private ref readonly SendOutcome OutcomeOf(short index) => ref _outcomes[_outcomes.Length == 1 ? 0 : index];
+    private static int IndexOf(short token) => token < 0 ? ~token : token;
+
+    private ref readonly SendOutcome OutcomeOf(short token) =>
+        ref _outcomes[_outcomes.Length == 1 ? 0 : IndexOf(token)];
 }

@@ -216,7 +216,7 @@ internal sealed class ReportReplay(
             // Only the nodes know their size limits. They check them even if a condition cannot hold.
             KeyValueTransaction probe = TransactionOf(steps, now, canHold: false);
             await Import.RetryAsync(
-                async () => (await store.CommitAsync(probe, default, stop).ConfigureAwait(false)).EnsureCommitted(),
+                async () => (await store.TryCommitAsync(probe, default, stop).ConfigureAwait(false)).EnsureCommitted(),
                 stop).ConfigureAwait(false);
         }
 
@@ -240,7 +240,7 @@ internal sealed class ReportReplay(
         try
         {
             return await Import.RetryAsync(
-                async () => (await store.CommitAsync(transaction, options, stop).ConfigureAwait(false))
+                async () => (await store.TryCommitAsync(transaction, options, stop).ConfigureAwait(false))
                     .EnsureCommitted(),
                 stop).ConfigureAwait(false);
         }
