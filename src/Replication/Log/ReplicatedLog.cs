@@ -113,6 +113,22 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
 
     IReplicatedLog IReplicatedLog.WithDurability(WriteDurability durability) => WithDurability(durability);
 
+    /// <inheritdoc cref="ReplicatedLogExtensions.AppendAsync"/>
+    public ValueTask<LogAppendResult> AppendAsync(
+        ReadOnlyMemory<byte> record, RequestId request = default, CancellationToken cancellationToken = default) =>
+        ReplicatedLogExtensions.AppendAsync(this, record, request, cancellationToken);
+
+    /// <inheritdoc cref="ReplicatedLogExtensions.AppendBatchAsync"/>
+    public ValueTask<LogAppendResult> AppendBatchAsync(
+        IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,
+        CancellationToken cancellationToken = default) =>
+        ReplicatedLogExtensions.AppendBatchAsync(this, records, condition, request, cancellationToken);
+
+    /// <inheritdoc cref="ReplicatedLogExtensions.TrimAsync"/>
+    public ValueTask<LogAppendResult> TrimAsync(
+        long before, RequestId request = default, CancellationToken cancellationToken = default) =>
+        ReplicatedLogExtensions.TrimAsync(this, before, request, cancellationToken);
+
     /// <summary>Appends a record.</summary>
     /// <param name="record">Its bytes, 1 to the largest value of a store; copied before the call returns.</param>
     /// <param name="request">Makes a retry exactly-once.</param>

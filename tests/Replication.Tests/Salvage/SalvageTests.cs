@@ -150,9 +150,9 @@ public sealed class SalvageTests
         Assert.Equal("kept", await node.Orders.GetStringAsync("second"));
         Assert.InRange((await PutAsync("k", "v", null)).Revision - last.Revision, 1L << 35, long.MaxValue);
 
-        ValueTask<TransactionResult> PutAsync(string key, string value, SessionToken? token) => node.Orders
-            .TryCommitAsync(
-            new KeyValueTransaction().Then(TxnOperation.Put(key, value)), new() { Session = token });
+        ValueTask<TransactionResult> PutAsync(string key, string value, SessionToken? token) =>
+            node.Orders.TryCommitAsync(
+                new KeyValueTransaction().Then(TxnOperation.Put(key, value)), new() { Session = token });
     }
 
     [Fact]

@@ -103,6 +103,8 @@ internal static class ConsistencyCases
         Expect.Equal(RejectReason.CopyRuleUnmet, (await store.TryCommitBatchAsync(batch, nowhere)).Reason);
         Expect.That(await store.TryCommitAsync(Txn(Delete("a")), nowhere)
             is { Outcome: WriteOutcome.Rejected, Reason: RejectReason.CopyRuleUnmet });
+        await Expect.ThrowsAsync<WriteFailedException>(() => store.CommitBatchAsync(batch, nowhere).AsTask());
+        await Expect.ThrowsAsync<WriteFailedException>(() => store.CommitAsync(Txn(Delete("a")), nowhere).AsTask());
         await store.ExpectStateAsync(3, "a=1+");
     }
 }

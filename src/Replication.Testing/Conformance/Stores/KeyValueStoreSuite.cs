@@ -15,7 +15,7 @@ public sealed class KeyValueStoreSuite : ConformanceSuite
     {
         ArgumentNullException.ThrowIfNull(create);
         Case("Reads see puts, appends and deletes with their versions", ReadsAsync);
-        Case("A null array means absent and an empty array means empty", AbsentAsync);
+        Case("Null means absent and an empty array means empty", AbsentAsync);
         Case("A batch is atomic and sees its own writes", BatchAsync);
         Case("A scan respects byte order, bounds and its limit", ScanAsync);
         Case("An enumeration continues across pages", EnumerateAsync);
@@ -74,6 +74,21 @@ public sealed class KeyValueStoreSuite : ConformanceSuite
         Expect.Equal(WriteOutcome.ConditionFailed, (await store.TryCompareAndSetAsync(Key, absent, Value)).Outcome);
         Expect.Equal(WriteOutcome.ConditionFailed, (await store.TryCompareAndSetAsync(Key, null, Value)).Outcome);
         Expect.Equal(WriteOutcome.Committed, (await store.TryCompareAndSetAsync(Key, empty, Value)).Outcome);
+
+        // This null becomes default memory. The key is first absent, and then has an empty value.
+        for (int round = 0; round < 2; round++)
+        {
+            KeyValueReadResult read = await store.GetAsync(Other);
+            KeyValueWriteResult write = await store.CompareAndSetAsync(Other, read.Found ? read.Value : null, default);
+            Expect.Equal(WriteOutcome.Committed, write.Outcome);
+        }
+
+        KeyValueItem item = (await store.ReadRangeAsync(new(KeyRange.Key(Other)))).Items[0];
+        KeyValueWriteResult batch =
+            await store.WriteAsync(new KeyValueBatch().RequireValue(Other, item.Value).Get(Other));
+        Expect.Equal(WriteOutcome.Committed, batch.Outcome);
+        batch = await store.CompareAndSetAsync(Other, batch.Operations[1].Value, Value);
+        Expect.Equal(WriteOutcome.Committed, batch.Outcome);
     }
 
     private static async Task BatchAsync(IKeyValueStore store)
