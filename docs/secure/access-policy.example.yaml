@@ -12,8 +12,6 @@ principals:
 
 gateways: [gateway.example.com]
 
-bindToPrincipal: true
-
 rules:
   - principals: [orders]
     stores: [kv]

@@ -10,8 +10,8 @@ namespace Replication.Access;
 /// <remarks>Ranges omit hidden keys, and values omit masked fields. Any other request that exceeds the principal's
 /// rights throws <see cref="AccessDeniedException"/> before it has an effect. This class implements the interface
 /// itself, so that a new member cannot be forwarded without a check.</remarks>
-/// <param name="store">The store, which is not owned. Unless it is a <see cref="KeyValueStore"/>, using a lease needs
-/// rights on all keys, and a policy with <c>bindToPrincipal</c> denies leases and retry sessions.</param>
+/// <param name="store">The store, which is not owned. Leases and retry sessions are denied unless it is a
+/// <see cref="KeyValueStore"/> with a replica on this node, because no other store can check their owners.</param>
 /// <param name="access">Supplies the policy.</param>
 /// <param name="principal">The caller.</param>
 public sealed class AuthorizedStore(IKeyValueStore store, AccessController access, Principal principal) : IKeyValueStore

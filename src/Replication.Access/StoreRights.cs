@@ -10,7 +10,11 @@ public sealed class StoreRights
     // In key order, without gaps, from the empty key to no upper bound.
     private readonly Segment[] _segments;
 
-    internal StoreRights(Segment[] segments) => _segments = segments;
+    internal StoreRights(Segment[] segments) =>
+        (_segments, RestrictsPuts) = (segments, Array.Exists(segments, segment => segment.RestrictsPuts));
+
+    /// <summary>Gets whether <see cref="Segment.RestrictsPuts"/> holds for some key.</summary>
+    internal bool RestrictsPuts { get; }
 
     /// <summary>Tells whether the principal has all the given rights on a key.</summary>
     public bool Allows(AccessRights rights, ReadOnlySpan<byte> key) => At(key).Allows(rights);

@@ -81,6 +81,35 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Under_a_mask_a_value_can_be_created_and_deleted_but_not_replaced()
+    {
+        const string Order = """{"item":"tea","pin":1}""";
+        await using AccessController access = new(PolicyOf("allow: [read, write], mask: pin"));
+        AuthorizedStore support = new(Real, access, Ana);
+        await support.CompareAndSetAsync(Bytes("a"), null, Bytes(Order));
+        await support.CommitAsync(Txn(TxnOperation.Put("b", Order)).If(TxnCondition.Absent("b")));
+        KeyValueReadResult read = await support.GetAsync(Bytes("a"));
+        TxnOperation put = TxnOperation.Put("a", read.Value);
+
+        await DeniedAsync(() => support.PutAsync(Bytes("a"), read.Value));
+        await DeniedAsync(() => support.WriteAsync(
+            new KeyValueBatch().RequireVersion(Bytes("a"), read.Version).Put(Bytes("a"), read.Value)));
+        await DeniedAsync(() => support.WriteTentativeAsync(Txn(put)));
+        await DeniedAsync(() => support.CommitAsync(Txn(put).If(TxnCondition.Exists("a"))));
+        await DeniedAsync(() => support.CommitAsync(Txn(put).If(TxnCondition.Absent("c"))));
+        await DeniedAsync(() => support.CommitAsync(Txn(put).If(TxnCondition.Lease("a", TxnComparison.Equal, 0))));
+        await DeniedAsync(() => support.CommitAsync(new KeyValueTransaction().If(TxnCondition.Absent("a")).Else(put)));
+        await support.DeleteAsync(Bytes("b"));
+
+        Assert.Equal(Order, Text(Assert.Single((await Real.ReadRangeAsync(new(KeyRange.All))).Items).Value));
+
+        // A caller that cannot read has no masked value to write back.
+        access.Update(PolicyOf("allow: write, mask: pin"));
+        await support.PutAsync(Bytes("a"), Bytes("{}"));
+        Assert.Equal("{}", await Real.GetStringAsync("a"));
+    }
+
+    [Fact]
     public async Task The_size_of_masked_fields_does_not_end_a_page()
     {
         for (int i = 0; i < 5; i++)

@@ -9,7 +9,7 @@ using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Access.Binding;
 
-/// <summary>Reserves a lease for the principal that was granted it, if the policy says so.</summary>
+/// <summary>Reserves a lease for the principal that was granted it.</summary>
 /// <remarks>An owner never changes, so it can be checked before the write is proposed. But an id that has not been
 /// issued yet could become another's lease meanwhile, so such a write is never proposed.</remarks>
 internal static class LeaseBinding
@@ -63,6 +63,6 @@ internal static class LeaseBinding
             ? throw new KeyValueStoreException(
                 StoreError.LeaseNotFound,
                 $"Lease {lease} is from before a switchover, failover or restore, and its owner is unknown. It keeps "
-                + "its keys, but 'bindToPrincipal' lets it take no more. Grant a new lease.")
+                + "its keys, but under an access policy it takes no more. Grant a new lease.")
             : DemandOwner(check, state, lease);
 }

@@ -7,8 +7,8 @@ namespace Replication.Access.Binding;
 internal static class Owners
 {
     public static OwnerId Require(in AccessCheck check, string target) => check.Principal.Owner ?? throw check.Deny(
-        target, "the policy sets 'bindToPrincipal', which needs a certificate or a token with a subject");
+        target, "its owner must have a certificate with a name, or a token with a subject");
 
-    public static AccessDeniedException NeedsNode(in AccessCheck check, string target) =>
-        check.Deny(target, "the policy sets 'bindToPrincipal', which only a node's KeyValueStore can enforce");
+    public static AccessDeniedException NeedsNode(in AccessCheck check, string target) => check.Deny(
+        target, "only a node with a replica can check its owner. Wrap the result of ReplicaHost.KeyValueStore there");
 }

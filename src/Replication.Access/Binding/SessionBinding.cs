@@ -10,7 +10,7 @@ namespace Replication.Access.Binding;
 /// <summary>Binds retry sessions to their principal.</summary>
 /// <remarks>The caller gets a random id, and the group knows the session by a hash of that id and the owner. For anyone
 /// else, the same id names a session that does not exist. So no write needs a lookup, and a session cannot outlive its
-/// binding. The ids are translated even after the setting is turned off.</remarks>
+/// binding.</remarks>
 internal static class SessionBinding
 {
     // Callers' ids lie above the log indexes, and below 2^48, where the client for two clusters adds its tag.

@@ -14,6 +14,7 @@ internal readonly struct BatchFilter(Segment?[]? segments)
             check.Any(AccessRights.Read | AccessRights.Write, KeyRange.All);
         }
 
+        MaskedPuts.Demand(check, operations);
         Segment?[]? restricted = null;
         for (int i = 0; i < operations.Length; i++)
         {

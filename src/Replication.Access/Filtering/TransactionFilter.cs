@@ -39,6 +39,7 @@ internal sealed class TransactionFilter
             check.Any(ReadWrite, KeyRange.All);
         }
 
+        MaskedPuts.Demand(check, transaction);
         foreach (TxnCondition condition in transaction.Conditions)
         {
             check.Key(AccessRights.Read, condition.Key.Span, unmasked: condition.Target == TxnTarget.Value);

@@ -7,8 +7,9 @@ internal readonly struct AccessCheck(AccessController access, Principal principa
 {
     public StoreRights Rights { get; } = access.Policy.RightsOf(principal, store);
 
-    /// <summary>Gets whether leases and retry sessions are bound to their principal.</summary>
-    public bool Binds { get; } = access.Policy.Document.BindsToPrincipal && !principal.IsHost;
+    /// <summary>Gets whether the caller owns its leases and retry sessions. A node's own calls do not, because they
+    /// have no principal where the node has a replica.</summary>
+    public bool Binds => !principal.IsHost;
 
     public Principal Principal => principal;
 

@@ -5,7 +5,7 @@ namespace Replication.Access.Rules;
 /// <summary>The validated contents of a policy file.</summary>
 internal sealed record PolicyDocument(
     IReadOnlyDictionary<string, IdentityPattern[]> Principals, string[] Gateways, AccessRule[] Rules,
-    ResidencyRule[] Residency, PolicyTest[] Tests, bool BindsToPrincipal);
+    ResidencyRule[] Residency, PolicyTest[] Tests);
 
 /// <summary>Credentials that identify a named principal. Every part that is given must match.</summary>
 internal sealed record IdentityPattern(string? Certificate, string? Subject, string? Issuer, ClaimPattern[] Claims)

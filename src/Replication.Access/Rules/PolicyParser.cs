@@ -18,6 +18,13 @@ internal static class PolicyParser
         }
 
         root.Only("version", "principals", "gateways", "rules", "residency", "tests", "bindToPrincipal");
+
+        // During a rolling upgrade, nodes of release 0.5 read the same file, and bind only if it says so.
+        if (root["bindToPrincipal"] is { Boolean: false } unbound)
+        {
+            throw unbound.Error("Leases and client sessions always belong to their principal. Remove this key.");
+        }
+
         Dictionary<string, IdentityPattern[]> principals = [];
         foreach ((string name, YamlValue value) in root["principals"]?.Entries ?? [])
         {
@@ -31,8 +38,7 @@ internal static class PolicyParser
             Each(root["gateways"], CertificateName) ?? [],
             Each(root.Required("rules"), rule => Rule(rule, principals))!,
             Each(root["residency"], Residency) ?? [],
-            Each(root["tests"], Test) ?? [],
-            root["bindToPrincipal"]?.Boolean ?? false);
+            Each(root["tests"], Test) ?? []);
     }
 
     private static T[]? Each<T>(YamlValue? list, Func<YamlValue, T> read) => list?.Items.Select(read).ToArray();

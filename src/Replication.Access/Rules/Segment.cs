@@ -23,6 +23,11 @@ internal sealed record Segment(KeyRange Range)
 
     public AccessRights Rights => Allowed & ~Denied & ~(BlocksEgress ? AccessRights.Read : 0);
 
+    /// <summary>Gets whether the principal could write back a value that it has read without its masked fields. Egress
+    /// does not matter: it may have read the value in another region.</summary>
+    public bool RestrictsPuts =>
+        Mask is not null && (Allowed & ~Denied).HasFlag(AccessRights.Read | AccessRights.Write);
+
     public bool Allows(AccessRights rights) => (Rights & rights) == rights;
 
     public string WhyNot(AccessRights rights) =>

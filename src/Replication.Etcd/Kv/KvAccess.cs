@@ -14,6 +14,11 @@ internal static class KvAccess
     public static async ValueTask DemandAsync(
         AccessCheck check, KeyValueStore store, EtcdOperation operation, CancellationToken token)
     {
+        if (check.Rights.RestrictsPuts)
+        {
+            DemandMaskedPuts(check, operation, absent: []);
+        }
+
         KeyValueTransaction? leased = null;
         foreach (EtcdOperation part in operation.Flatten())
         {
@@ -29,6 +34,33 @@ internal static class KvAccess
             long[] leases = [.. leased.ThenOperations.Select(put => put.LeaseId).Distinct()];
             await LeaseCheck.DemandAsync(check, AccessRights.Write, store, leases, token).ConfigureAwait(false);
             LeaseBinding.DemandAttach(check, store, leased);
+        }
+    }
+
+    private static void DemandMaskedPuts(in AccessCheck check, EtcdOperation part, ReadOnlyMemory<byte>[] absent)
+    {
+        if (part is EtcdPut { KeepsValue: false } put && !absent.Any(key => key.Span.SequenceEqual(put.Key.Span)))
+        {
+            MaskedPuts.DemandReplace(check, put.Key.Span);
+        }
+        else if (part is EtcdTransaction transaction)
+        {
+            ReadOnlyMemory<byte>[] required =
+            [
+                .. absent,
+                .. from each in transaction.Conditions
+                   where each.Keys.IsSingle && MaskedPuts.RequiresAbsence(each.Target, each.Comparison, each.Number)
+                   select each.Keys.Key,
+            ];
+            foreach (EtcdOperation step in transaction.Then)
+            {
+                DemandMaskedPuts(check, step, required);
+            }
+
+            foreach (EtcdOperation step in transaction.Else)
+            {
+                DemandMaskedPuts(check, step, absent);
+            }
         }
     }
 

@@ -116,7 +116,7 @@ internal sealed class LeaseService(EtcdStore store)
         check.Any(AccessRights.Write, KeyRange.All);
         return !check.Binds ? null
             : id == 0 ? Owners.Require(check, "a lease")
-            : throw check.Deny($"lease {id}", "the policy sets 'bindToPrincipal', so the store must choose the id");
+            : throw check.Deny($"lease {id}", "under an access policy, the store must choose the id. Give 0");
     }
 
     // Returns false if the lease is known not to exist.

@@ -7,7 +7,7 @@ namespace Replication.Primitives;
 internal readonly record struct OwnerId(long High, long Low)
 {
     /// <summary>What needs an upgraded group, for messages.</summary>
-    public const string Feature = "the access policy's 'bindToPrincipal'";
+    public const string Feature = "a lease or client session under an access policy";
 
     public static OwnerId Of(ReadOnlySpan<byte> identity)
     {

@@ -22,7 +22,7 @@ public sealed class BindingContinuityTests : IAsyncLifetime
     private readonly string _backups = Directory.CreateTempSubdirectory("replication-binding-").FullName;
 
     private AccessController Access { get; } = new(AccessPolicy.Parse(
-        "{version: 1, bindToPrincipal: true, rules: [{principals: '*', stores: '*', allow: [read, write]}]}"));
+        "{version: 1, rules: [{principals: '*', stores: '*', allow: [read, write]}]}"));
 
     public Task InitializeAsync() => Task.CompletedTask;
 
@@ -97,6 +97,22 @@ public sealed class BindingContinuityTests : IAsyncLifetime
 
         await using LockHandle held = await host.KeyValueStore("kv").AcquireLockAsync("a", Hour);
         Assert.Matches("^_locks/a/[0-9a-f]{32}$", held.Key);
+    }
+
+    [Fact]
+    public async Task A_cluster_without_stores_or_logs_opens_sessions_with_owners()
+    {
+        await using ReplicaHost host = await new TestCluster(TestCluster.InMemory(1))
+        {
+            Define = node =>
+            {
+                TestCluster.DefineNothing(node);
+                node.StateMachines["counter"] = new Recipes.Counter();
+            },
+        }.StartNodeAsync(1);
+
+        var counter = host.StateMachine<Recipes.Counter>("counter");
+        Assert.Equal(Hour, await counter.OpenBoundSessionAsync(long.MaxValue, Hour, default));
     }
 
     private static Task<ReplicaHost> StartAsync(InMemoryFileSystem disk, bool holdsUpgrade = false) =>

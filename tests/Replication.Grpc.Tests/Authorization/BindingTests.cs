@@ -8,25 +8,23 @@ namespace Replication.Grpc.Tests.Authorization;
 
 public sealed class BindingTests : GuardedNodeTest
 {
-    private const string Open = Policy + """
+    private const string Shared = Policy + """
           - {principals: ["*"], stores: [kv], prefixes: [shared/, _locks/job/], allow: [read, write]}
           - {principals: ["*"], stores: [log, counter], allow: [read, write]}
 
         """;
 
-    private const string Bound = Open + "bindToPrincipal: true";
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
 
     [Fact]
-    public async Task Only_with_the_setting_is_a_lease_safe_from_the_keys_of_others()
+    public async Task A_lease_is_safe_from_others_and_one_without_an_owner_keeps_working()
     {
-        Assert.True(await ReloadAsync(Open));
+        Assert.True(await ReloadAsync(Shared));
         RemoteKeyValueStore ana = As("ana").KeyValueStore("kv"), app = As("app").KeyValueStore("kv");
-        long unbound = (await ana.GrantLeaseAsync(Hour)).Id;
+        long unbound = (await Local.GrantLeaseAsync(Hour)).Id;
         await app.PutAsync("app/1", "", leaseId: unbound);
         await DeniedAsync(() => ana.KeepAliveAsync(unbound).AsTask(), "keys outside");
 
-        Assert.True(await ReloadAsync(Bound));
         long id = (await ana.GrantLeaseAsync(Hour)).Id;
         KeyValueTransaction attach = new KeyValueTransaction().Else(TxnOperation.Put("app/2", "", leaseId: id));
         RemoteKeyValueStore root = As("root").KeyValueStore("kv");
@@ -51,7 +49,7 @@ public sealed class BindingTests : GuardedNodeTest
     [Fact]
     public async Task A_bound_lease_expires_and_a_lock_needs_only_its_own_prefix()
     {
-        Assert.True(await ReloadAsync(Bound));
+        Assert.True(await ReloadAsync(Shared));
         RemoteKeyValueStore store = Holding("urn:app").KeyValueStore("kv");
         long brief = (await store.GrantLeaseAsync(TimeSpan.FromSeconds(1))).Id;
         await using LockHandle held = await store.AcquireLockAsync("job", Hour);
@@ -67,7 +65,7 @@ public sealed class BindingTests : GuardedNodeTest
     [Theory, InlineData("kv"), InlineData("log"), InlineData("counter")]
     public async Task A_retry_session_exists_only_for_its_principal(string group)
     {
-        Assert.True(await ReloadAsync(Bound));
+        Assert.True(await ReloadAsync(Shared));
         ReplicationClient ana = As("ana"), app = As("app");
         ClientSession session = await (group == "kv" ? ana.KeyValueStore(group).OpenSessionAsync()
             : group == "log" ? ana.ReplicatedLog(group).OpenSessionAsync()
@@ -77,7 +75,6 @@ public sealed class BindingTests : GuardedNodeTest
 
         Assert.Equal((RejectReason.None, RejectReason.SessionExpired), (first.Reason, (await WriteAsync(app)).Reason));
         Assert.False(await CloseAsync(app));
-        Assert.True(await ReloadAsync(Open));
         Assert.Equal(first, await WriteAsync(ana));
         Assert.True(await CloseAsync(ana));
 
@@ -102,6 +99,13 @@ public sealed class BindingTests : GuardedNodeTest
                     return (proposed.Reason, proposed.Id.Index.Value);
             }
         }
+    }
+
+    [Fact]
+    public async Task The_former_setting_may_stay_in_a_policy_but_cannot_turn_owners_off()
+    {
+        Assert.True(await ReloadAsync(Shared + "bindToPrincipal: true"));
+        Assert.False(await ReloadAsync(Shared + "bindToPrincipal: false"));
     }
 
     [Theory, InlineData("read, write"), InlineData("write")]

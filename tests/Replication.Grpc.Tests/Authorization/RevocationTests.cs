@@ -19,8 +19,8 @@ public sealed class RevocationTests : GuardedNodeTest
         GrpcChannel channel = RawChannel(server.Address);
         Lease.LeaseClient leases = new(channel);
 
-        await As("app").KeyValueStore("kv").RevokeLeaseAsync(await AttachAsync("app/a", "app/x1"));
-        await leases.LeaseRevokeAsync(new() { ID = await AttachAsync("app/x2") }, Bearer("root"));
+        await As("app").KeyValueStore("kv").RevokeLeaseAsync(await AttachAsync("app", "app/a", "app/x1"));
+        await leases.LeaseRevokeAsync(new() { ID = await AttachAsync("root", "app/x2") }, Bearer("root"));
 
         await AuditedAsync(entry => entry is { Operation: "RevokeLease", Target: "key 'app/x1'" });
         await AuditedAsync(entry =>
@@ -29,13 +29,13 @@ public sealed class RevocationTests : GuardedNodeTest
             return entry is { Operation: "etcdserverpb.Lease/LeaseRevoke", Target: "key 'app/x2'" };
         });
 
-        async Task<long> AttachAsync(params string[] keys)
+        async Task<long> AttachAsync(string owner, params string[] keys)
         {
-            long id = (await leases.LeaseGrantAsync(new() { TTL = 3600 }, Bearer("root"))).ID;
+            long id = (await leases.LeaseGrantAsync(new() { TTL = 3600 }, Bearer(owner))).ID;
             KV.KVClient kv = new(channel);
             foreach (string key in keys)
             {
-                await kv.PutAsync(new() { Key = EtcdCluster.Bytes(key), Lease = id }, Bearer("root"));
+                await kv.PutAsync(new() { Key = EtcdCluster.Bytes(key), Lease = id }, Bearer(owner));
             }
 
             return id;

@@ -15,7 +15,6 @@ public sealed class EtcdKvTests
 
     private const string Policy = """
         version: 1
-        bindToPrincipal: true
         principals:
           alice: [{subject: alice}]
           bob: [{subject: bob}]
@@ -24,6 +23,7 @@ public sealed class EtcdKvTests
           - {principals: [bob], stores: ["*"], prefixes: [b], allow: [read, write]}
           - {principals: [bob], stores: ["*"], prefixes: [m], allow: [read], mask: [secret]}
           - {principals: [bob], stores: ["*"], prefixes: [w], allow: [write]}
+          - {principals: [bob], stores: ["*"], prefixes: [p], allow: [read, write], mask: [secret]}
         """;
 
     [Fact]
@@ -190,6 +190,9 @@ public sealed class EtcdKvTests
         long his = (await leases.LeaseGrantAsync(new() { TTL = 3600 }, bob)).ID;
         RequestOp maskedKeys = new() { RequestRange = new(Get("m", "n").RequestRange) { KeysOnly = true } };
         await kv.TxnAsync(Txn(Get("b", "c"), Put("w", his), Delete("b", "c", previous: true), maskedKeys), bob);
+        Compare absent = new() { Key = Bytes("p"), Target = CompareTarget.Create };
+        Assert.True((await kv.TxnAsync(new() { Compare = { absent }, Success = { Nested(Put("p")) } }, bob)).Succeeded);
+        await kv.PutAsync(new() { Key = Bytes("p"), IgnoreValue = true }, bob);
         RequestOp[] denied =
         [
             Get("b", "d"), Get("b", "\0"), Get("m"), Put("m"), Delete("w"), Delete("b", "d"), Put("b", hers),
@@ -197,6 +200,7 @@ public sealed class EtcdKvTests
             new() { RequestRange = new(maskedKeys.RequestRange) { SortTarget = SortTarget.Value } },
             If(new() { Key = Bytes("b"), RangeEnd = Bytes("d") }),
             If(new() { Key = Bytes("m"), Target = CompareTarget.Value }),
+            Put("p"), new() { RequestTxn = new() { Compare = { absent }, Failure = { Put("p") } } },
         ];
         foreach (RequestOp operation in denied)
         {

@@ -149,7 +149,7 @@ public sealed class ForwardedAccessTests() : GuardedNodeTest("ch", "us")
 
     private async Task CreateAsync()
     {
-        string text = Policy.Replace("[kv]", "[orders]", StringComparison.Ordinal) + "bindToPrincipal: true\n"
+        string text = Policy.Replace("[kv]", "[orders]", StringComparison.Ordinal)
             + "residency: [{stores: [orders], prefixes: [eu/], placement: [eu], egress: [eu, ch]}]";
         foreach (GrpcTransport node in Cluster.Transports.Values)
         {

@@ -44,7 +44,7 @@ internal sealed class HostedGroups : IDisposable
     {
         _definition = definition;
         Floors = EpochFloors.Read(definition.Directory.View);
-        Upgraded = new UpgradedNodes(_groups.Select(named => named.Value), definition.Transport);
+        Upgraded = new UpgradedNodes(_groups.Select(named => named.Value), definition.Transport, Level);
         _memory = new MemoryBudget(definition.Options);
         _sessionsTurn = new(_memory.Sessions);
         _largeResults = new(_memory.ResultCacheBytes);
