@@ -100,7 +100,8 @@ spec:
         - name: node
           image: replication:dev
           imagePullPolicy: IfNotPresent
-          args: [run, --http, "0.0.0.0:8080", --require-client-certificate, "true"]
+          # Port 8080 serves probes and metrics to everyone. The dashboard stays closed.
+          args: [run, --http, "0.0.0.0:8080", --http-anonymous, metrics, --require-client-certificate, "true"]
           envFrom:
             - configMapRef:
                 name: replication

@@ -47,9 +47,9 @@ internal sealed class Machine(Topology topology, Region region)
         Process process = region == Region.North
             ? Programs.Start(
                 Programs.Tool, topology.Home(region), "run", "--config", topology.Settings(region), "--http", http,
-                "--log-level", level)
+                "--http-anonymous", "dashboard", "--log-level", level)
             : Programs.Start(
-                Programs.Service, topology.Home(region), "--urls", $"http://{http}",
+                Programs.Service, topology.Home(region), "--urls", $"http://{http}", "--PublicDashboard=true",
                 $"--Logging:LogLevel:Default={level}", "--Logging:LogLevel:Microsoft=Error",
                 "--Logging:LogLevel:Microsoft.Extensions.Diagnostics.HealthChecks=None");
 

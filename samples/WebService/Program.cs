@@ -113,8 +113,16 @@ app.MapHealthChecks("/health/primary", new() { Predicate = check => check.Tags.C
 // end
 
 // snippet: dashboard
-app.MapReplicationDashboard("/replication");
+// Outside Development, the page stays closed until you call dashboard.RequireAuthorization().
+var dashboard = app.MapReplicationDashboard("/replication");
 // end
+
+// A demonstration shows it to everyone.
+if (app.Configuration["PublicDashboard"] == "true")
+{
+    dashboard.AllowAnonymous();
+}
+
 app.Run();
 
 static IResult Found(HttpResponse http, JsonItem<Order> item)

@@ -17,11 +17,6 @@ internal static partial class EtcdEvents
     [LoggerMessage(3773, LogLevel.Error, "The previous etcd passwords stay in use. {Reason}")]
     public static partial void EtcdPasswordsInvalid(this ILogger logger, string reason);
 
-    [LoggerMessage(3774, LogLevel.Warning, "The etcd port {Address} lets callers without a client certificate read and "
-        + "write all keys. Give '--require-client-certificate true' or --policy. If the port is meant to be open, "
-        + "give '--require-client-certificate false' (EtcdServerOptions.ExpectAnonymousClients).")]
-    public static partial void EtcdPortOpen(this ILogger logger, Uri address);
-
     [LoggerMessage(8720, LogLevel.Warning, "An etcd watch was canceled as compacted. Its events of revision {Revision} "
         + "need {Bytes} bytes of memory, and the node has {LimitBytes} for calls. Raise the memory limit.")]
     public static partial void EtcdEventsTooLarge(this ILogger logger, long revision, long bytes, long limitBytes);

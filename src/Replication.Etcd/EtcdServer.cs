@@ -82,7 +82,7 @@ public sealed class EtcdServer : IAsyncDisposable
         try
         {
             await server._listener.StartAsync(cancellationToken).ConfigureAwait(false);
-            server.Begin(options, transport.Resources.Options);
+            server.Begin(options);
             return server;
         }
         catch
@@ -114,18 +114,10 @@ public sealed class EtcdServer : IAsyncDisposable
         _ => null,
     };
 
-    private void Begin(EtcdServerOptions options, GrpcTransportOptions node)
+    private void Begin(EtcdServerOptions options)
     {
         _members.Advertise(options.AdvertisedAddress, Address);
         _store.Logger.EtcdListening(_store.Store.Name, Address);
-        if (!options.ExpectAnonymousClients
-            && node is { UsesTls: true, RequireClientCertificate: false, Access.HasPolicy: false })
-        {
-            // With an authority, etcd itself requires certificates, so its operators expect that.
-            _reporter.OpenEtcdPorts[this] = true;
-            _store.Logger.EtcdPortOpen(Address);
-        }
-
         _upkeep = Task.WhenAll(
             RepeatAsync(EnableModeAsync, CheckInterval),
             RepeatAsync(() => Task.Run(_leader.Check), LeaderMonitor.Interval),
@@ -192,7 +184,6 @@ public sealed class EtcdServer : IAsyncDisposable
         await _listener.DisposeAsync().ConfigureAwait(false);
         await _upkeep.ConfigureAwait(false);
         await _members.StopAsync().ConfigureAwait(false);
-        _reporter.OpenEtcdPorts.TryRemove(this, out _);
         _reporter.Files?.PasswordProblems.TryRemove(this, out _);
         _meter.Dispose();
         _stopping.Dispose();

@@ -25,11 +25,6 @@ public sealed class EtcdServerOptions
     /// or leases when it expires.</summary>
     public TimeSpan? TokenLifetime { get; set; }
 
-    /// <summary>Gets or sets whether the port is meant to serve callers without credentials over TLS. It only turns
-    /// off the warning about a node that has no policy and requires no client certificate. The default is false.
-    /// </summary>
-    public bool ExpectAnonymousClients { get; set; }
-
     /// <summary>Gets or sets what authorizes and serves <c>/metrics</c>. The library has no exporter.</summary>
     internal RequestDelegate? Metrics { get; set; }
 }

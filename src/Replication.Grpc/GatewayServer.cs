@@ -103,7 +103,7 @@ public sealed class GatewayServer : IAsyncDisposable
             .Add(new GatewayExplainService(api));
         TlsSettings tls = new(() => _certificates.Current, _time, _logger);
         _listener = new GrpcListener(
-            _options.Listen, services, _options.UsesTls ? tls.Server(_options.RequireClientCertificate) : null,
+            _options.Listen, services, _options.UsesTls ? tls.Server(_options.RequireClientCertificate == true) : null,
             _loggers, _options.StopGrace,
             limiter: new(open => ConnectionBudget.OfProcess(_options.MaxClientConnections, open), _time, _logger),
             gate: _gate, time: _time);

@@ -202,7 +202,7 @@ public sealed class GrpcTransport
         GrpcListener listener = new(
             _options.Listen,
             services,
-            _options.UsesTls ? _tls.Server(_options.RequireClientCertificate) : null,
+            _options.UsesTls ? _tls.Server(_options.RequireClientCertificate == true) : null,
             _loggers,
             _options.StopGrace,
             filter: peers,

@@ -59,8 +59,9 @@ public sealed class GrpcTransportOptions
     /// <summary>
     /// Gets or sets whether clients must show a certificate of one of the <see cref="Authorities"/>; peers always must.
     /// </summary>
-    /// <value>The default value is false.</value>
-    public bool RequireClientCertificate { get; set; }
+    /// <value>The default value is null, with which a server that has TLS starts only if it has a policy in
+    /// <see cref="Access"/>. Without a policy, false lets everyone who reaches the port read and write.</value>
+    public bool? RequireClientCertificate { get; set; }
 
     /// <summary>Gets the access policy and token settings. Without a policy, callers may use all data.</summary>
     public AccessOptions Access { get; } = new();

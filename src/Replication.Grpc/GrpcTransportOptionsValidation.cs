@@ -34,6 +34,12 @@ internal static class GrpcTransportOptionsValidation
         }
 
         options.Access.Validate(options.UsesTls);
+        Require(
+            !options.UsesTls || options.Access.HasPolicy || options.RequireClientCertificate is not null,
+            "TLS is on, but no setting says which clients may connect. Set "
+            + $"{nameof(options.RequireClientCertificate)} to true to admit only clients with a certificate, or to "
+            + "false to let anonymous clients read and write. Or set an access policy with Access.PolicyFile "
+            + "(--policy).");
     }
 
     private static void ValidatePeers(
@@ -88,7 +94,7 @@ internal static class GrpcTransportOptionsValidation
             $"{nameof(options.Listen)} {options.Listen} isn't a loopback address: set {nameof(options.Certificate)}, "
             + $"or {nameof(options.AllowPlaintextBeyondLoopback)} to allow unencrypted, unauthenticated access.");
         Require(
-            !options.RequireClientCertificate,
+            options.RequireClientCertificate != true,
             $"{nameof(options.RequireClientCertificate)} is true, but "
             + $"without {nameof(options.Certificate)} there is no TLS.");
     }

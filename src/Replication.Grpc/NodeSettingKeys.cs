@@ -18,7 +18,8 @@ internal static class NodeSettingKeys
 
     public static IReadOnlyList<SettingKey> All { get; } =
     [
-        .. SettingKey.Of(typeof(ReplicaHostOptions).GetProperties(), "Host:"),
+        .. SettingKey.Of(typeof(ReplicaHostOptions).GetProperties(), "Host:")
+            .Select(key => key with { Protects = key.Flat == nameof(ReplicaHostOptions.EncryptionKey) }),
         .. SettingKey.Of(typeof(KeyValueLimits).GetProperties(), "Host:KeyValue:"),
         .. SettingKey.Of(typeof(KeyValueEngineOptions).GetProperties(), "Host:Engine:"),
         .. Store,
@@ -28,8 +29,9 @@ internal static class NodeSettingKeys
             .Select(key => key with { Flat = $"Standby{key.Flat}" }),
         new("StandbyMaxLag", "Host:Standby:MaxLag", typeof(TimeSpan)),
         .. SettingKey.Of(typeof(GrpcTransportOptions).GetProperties(), "Transport:"),
+        new("RequireClientCertificate", "Transport:RequireClientCertificate", typeof(bool)),
         .. SettingKey.OfCertificates("Transport:"),
-        SettingKey.Text("Policy", "Transport:Access:PolicyFile"),
+        SettingKey.Text("Policy", "Transport:Access:PolicyFile") with { Protects = true },
         SettingKey.Text("AuditLog", "Transport:Access:AuditLog"),
         SettingKey.Text("TokenKeys", "Transport:Access:TokenKeysFile"),
         SettingKey.Text("TokenAuthority", "Transport:Access:TokenAuthority"),

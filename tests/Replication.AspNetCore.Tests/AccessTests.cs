@@ -94,6 +94,19 @@ public sealed class AccessTests : Applications
         Assert.Contains(
             words, (await Record.ExceptionAsync(() => StartNodeAsync(settings)))?.Message, StringComparison.Ordinal);
 
+    [Theory]
+    [InlineData("Policy=", "PolicyFile is empty")]
+    [InlineData("EncryptionKey=", "EncryptionKey is ''")]
+    [InlineData("Certificate=node.pem RequireClientCertificate=", "which clients may connect")]
+    [InlineData("Certificate=node.pem Transport:RequireClientCertificate=", "which clients may connect")]
+    public async Task An_unset_variable_does_not_turn_a_protection_off(string settings, string words) =>
+        Assert.Contains(
+            words,
+            (await Record.ExceptionAsync(
+                () => Build($"ClusterName=shop NodeId=1 Members:1={Address(1).Authority} {settings}").StartAsync()))
+                ?.Message,
+            StringComparison.Ordinal);
+
     private static string TokenOf(string subject) => new JsonWebTokenHandler().CreateToken(
         $$"""{ "sub": "{{subject}}", "iss": "i", "aud": "a", "exp": 4000000000 }""",
         new SigningCredentials(new SymmetricSecurityKey(new byte[32]), "HS256"));

@@ -154,6 +154,7 @@ public sealed class BootstrapTests : Applications
             {
                 options.Transport.Certificate = authority.IssueNode(cluster, 1);
                 options.Transport.Authorities.Add(authority.Certificate);
+                options.Transport.RequireClientCertificate = false;
             }).AddKeyValueStore("orders"));
         await app.StartAsync();
 

@@ -66,6 +66,37 @@ public sealed class DashboardTests : Applications, IAsyncLifetime
         Assert.Equal(page, new Uri(bare, redirect.Headers.Location ?? bare));
     }
 
+    [Theory]
+    [InlineData("Production", false, "", HttpStatusCode.Forbidden)]
+    [InlineData("Production", false, "authorized", HttpStatusCode.OK)]
+    [InlineData("Production", true, "anonymous", HttpStatusCode.OK)]
+    [InlineData("Development", true, "", HttpStatusCode.Forbidden)]
+    public async Task Without_a_policy_the_application_must_open_it(
+        string environment, bool requiresCertificates, string choice, HttpStatusCode expected)
+    {
+        using TestAuthority authority = new();
+        Guid cluster = Guid.NewGuid();
+        WebApplication app = await StartWebAsync(
+            $"ClusterName={cluster} NodeId=1 Members:1={Address(1, "https")} Transport:StopGrace=00:00:00.1 "
+            + $"RequireClientCertificate={requiresCertificates}",
+            configure: options =>
+            {
+                options.Transport.Certificate = authority.IssueNode(cluster, 1);
+                options.Transport.Authorities.Add(authority.Certificate);
+            },
+            environment: environment,
+            open: page => _ = choice switch
+            {
+                "authorized" => page.RequireAuthorization(policy => policy.RequireAssertion(_ => true)),
+                "anonymous" => page.AllowAnonymous(),
+                _ => page,
+            });
+
+        using HttpResponseMessage response = await _http.GetAsync(new Uri($"{app.Urls.Single()}/replication/"));
+        Assert.Equal(expected, response.StatusCode);
+        Assert.Equal(expected == HttpStatusCode.Forbidden, await StatusAsync(app, null) == HttpStatusCode.Forbidden);
+    }
+
     [Fact]
     public async Task An_application_without_a_node_is_told_what_to_add()
     {
@@ -185,7 +216,7 @@ public sealed class DashboardTests : Applications, IAsyncLifetime
         WebApplication app = await StartWebAsync(
             $"ClusterName={Guid.NewGuid()} NodeId=1 Members:1={Address(1)} Transport:StopGrace=00:00:00.1 "
             + "Transport:Access:PolicyFile=policy.yaml Transport:Access:TokenKeysFile=keys "
-            + "Transport:Access:TokenIssuer=i Transport:Access:TokenAudience=a");
+            + "Transport:Access:TokenIssuer=i Transport:Access:TokenAudience=a", environment: "Production");
         using ReplicationClient client =
             new(new() { Endpoints = { Address(1) }, Token = Token("root"), CallTimeout = Patience });
         Assert.True(await client.BootstrapAsync());
@@ -194,9 +225,12 @@ public sealed class DashboardTests : Applications, IAsyncLifetime
     }
 
     private async Task<WebApplication> StartWebAsync(
-        string settings, string prefix = "/replication", Action<ReplicationNodeOptions>? configure = null)
+        string settings, string prefix = "/replication", Action<ReplicationNodeOptions>? configure = null,
+        string environment = "Development", Action<IEndpointConventionBuilder>? open = null)
     {
-        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new() { ContentRootPath = Root.Path });
+        WebApplicationBuilder builder =
+            WebApplication.CreateEmptyBuilder(new() { ContentRootPath = Root.Path, EnvironmentName = environment });
+        builder.Services.AddAuthorization();
         builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
         builder.Configuration.AddCommandLine([.. settings.Split(' ').Select(pair => $"Replication:{pair}")]);
         builder.Services.AddRouting().AddReplicationNode(builder.Configuration.GetSection("Replication"), configure)
@@ -210,7 +244,8 @@ public sealed class DashboardTests : Applications, IAsyncLifetime
             http.Connection.ClientCertificate = _presented;
             return next(http);
         });
-        app.MapReplicationDashboard(prefix);
+        IEndpointConventionBuilder dashboard = app.MapReplicationDashboard(prefix);
+        open?.Invoke(dashboard);
         await app.StartAsync();
         return app;
     }

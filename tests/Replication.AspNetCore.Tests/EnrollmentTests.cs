@@ -210,6 +210,7 @@ public sealed class EnrollmentTests : Applications
         await File.WriteAllTextAsync(Path.Combine(Root.Path, "ca.pem"), authority.Certificate.ExportCertificatePem());
         await File.WriteAllBytesAsync(Path.Combine(Root.Path, "own.pfx"), own.Export(X509ContentType.Pfx));
         await StartSharedAsync(1, $"ClusterName={cluster} Members:1={Address(1, "https")} "
+            + "RequireClientCertificate=false "
             + $"Certificate={Path.Combine(Root.Path, "own.pfx")} Authority={Path.Combine(Root.Path, "ca.pem")}");
         TlsCredentials credentials = new(hasCertificate ? user : null, [], [authority.Certificate]);
         using CandidateChannel channel = new(

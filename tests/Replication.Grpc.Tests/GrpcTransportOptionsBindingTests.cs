@@ -22,6 +22,7 @@ public class GrpcTransportOptionsBindingTests
 
             (string Suffix, string Text, object Value) sample = property.GetValue(new GrpcTransportOptions()) switch
             {
+                null when property.PropertyType == typeof(bool?) => ("", "false", false),
                 bool flag => ("", $"{!flag}", !flag),
                 int => ("", "77", 77),
                 long => ("", "77", 77L),

@@ -61,9 +61,24 @@ public class GrpcTransportOptionsTests
         using X509Certificate2 own = authority.IssueNode(MemoryJudge.Cluster, 1);
         using X509Certificate2 withoutKey = X509CertificateLoader.LoadCertificate(own.RawData);
         ClusterMember[] members = TestCluster.OnLoopback(2, "https");
-        Refused(o => o.Certificate = other, "must name replication://", members);
-        Refused(o => o.Certificate = withoutKey, "has no private key", members);
-        Refused(o => o.Certificate = own, "Authorities is empty", members);
+        Refused(With(other), "must name replication://", members);
+        Refused(With(withoutKey), "has no private key", members);
+        Refused(With(own), "Authorities is empty", members);
+
+        static Action<GrpcTransportOptions> With(X509Certificate2 certificate) =>
+            options => (options.Certificate, options.RequireClientCertificate) = (certificate, true);
+    }
+
+    [Fact]
+    public void With_tls_a_node_or_gateway_needs_a_choice_about_clients()
+    {
+        using TestAuthority authority = new();
+        using X509Certificate2 own = authority.IssueNode(MemoryJudge.Cluster, 1);
+        Refused(o => o.Certificate = own, "which clients may connect", TestCluster.OnLoopback(2, "https"));
+
+        var error = Assert.Throws<ArgumentException>(
+            () => new GatewayServer(new() { Certificate = own, Authorities = { authority.Certificate } }, "kv"));
+        Assert.Matches("RequireClientCertificate to true .* false .* policy", error.Message);
     }
 
     private static void Refused(Action<GrpcTransportOptions> change, string message, ClusterMember[]? members = null)

@@ -14,7 +14,7 @@ internal sealed class FlatSettings(IConfiguration section)
     [
         "Stores", "Logs", "Http", "LogLevel", "WaitForBootstrap", "ExitWithInput", "HugePages", "Endpoints", "Token",
         "TokenFile", "Groups", "ChangeTimeout", "Etcd", "EtcdStore", "EtcdAdvertise", "EtcdPasswords",
-        "EtcdTokenLifetime", "BackupS3Endpoint", "BackupS3Region", "BackupS3SingleWriter",
+        "EtcdTokenLifetime", "BackupS3Endpoint", "BackupS3Region", "BackupS3SingleWriter", "HttpAnonymous",
     ];
 
     private static readonly string[] Lists =

@@ -16,7 +16,7 @@ internal sealed class GatewayFile : IDisposable
     [
         "Listen", "Certificate", "CertificateKey", "CertificatePasswordFile", "CertificatePassword", "Authority",
         "RequireClientCertificate", "AllowPlaintextBeyondLoopback", "MaxClientConnections", "Policy", "TokenIssuer",
-        "TokenAudience", "TokenKeys", "TokenAuthority", "LogLevel", "Http",
+        "TokenAudience", "TokenKeys", "TokenAuthority", "LogLevel", "Http", "HttpAnonymous",
     ];
 
     private readonly ConfigValues _values;

@@ -37,12 +37,13 @@ internal sealed record HelpTopic(string Title, string[] Common, string[] Rare)
             "reconnect-delay-max", "keep-alive-interval", "keep-alive-timeout", "queue-messages-max",
             "control-queue-bytes-max", "bulk-queue-bytes-max",
         ]),
-        new("Security", ["certificate", "certificate-key", "authority", "policy", "encryption-key"],
+        new("Security",
+            ["certificate", "certificate-key", "authority", "require-client-certificate", "policy", "encryption-key"],
         [
-            "require-client-certificate", "certificate-password-file", "certificate-password", "token-keys",
+            "certificate-password-file", "certificate-password", "token-keys",
             "token-authority", "token-issuer", "token-audience", "audit-log", "allow-plaintext-beyond-loopback",
         ]),
-        new("Monitoring", ["http", "log-level"], []),
+        new("Monitoring", ["http", "log-level"], ["http-anonymous"]),
         new("Backups", ["backup-to", "backup-interval", "backup-keep"],
         [
             "backup-full-interval", "backup-offset", "backup-groups", "backup-compress", "backup-omit-history",

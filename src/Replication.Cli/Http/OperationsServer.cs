@@ -29,11 +29,25 @@ internal sealed class OperationsServer : IAsyncDisposable
 
     private readonly TelemetryExport _export;
     private readonly bool _hasPolicy;
+    private readonly HttpPages _needCertificate;
     private WebApplication? _app;
     private volatile IReadOnlyList<(ReplicaHost Host, GrpcTransport Transport)> _nodes = [];
     private volatile GatewayServer? _gateway;
 
-    private OperationsServer(TelemetryExport export, bool hasPolicy) => (_export, _hasPolicy) = (export, hasPolicy);
+    private OperationsServer(NodeSettings settings)
+    {
+        _hasPolicy = settings.Network.Access.HasPolicy;
+        if (_hasPolicy && settings.HttpAnonymous != HttpPages.None)
+        {
+            throw new NodeException(ExitCode.BadSetting,
+                "--http-anonymous has no effect with --policy, which says who sees metrics and the dashboard. Remove "
+                + "it, and give the scraper a right in every store.");
+        }
+
+        _needCertificate =
+            !_hasPolicy && settings.Network.RequireClientCertificate == true ? ~settings.HttpAnonymous : HttpPages.None;
+        _export = new TelemetryExport(settings, Environment.GetEnvironmentVariable);
+    }
 
     /// <summary>Gets the bound address; null without <c>--http</c>.</summary>
     public Uri? Address => _app is null ? null : new(_app.Urls.First());
@@ -46,8 +60,7 @@ internal sealed class OperationsServer : IAsyncDisposable
 
     public static async Task<OperationsServer> StartAsync(NodeSettings settings, ILoggerFactory loggers)
     {
-        OperationsServer server =
-            new(new TelemetryExport(settings, Environment.GetEnvironmentVariable), settings.Network.Access.HasPolicy);
+        OperationsServer server = new(settings);
         try
         {
             if (settings.Http is { } address)
@@ -78,7 +91,9 @@ internal sealed class OperationsServer : IAsyncDisposable
     }
 
     /// <summary>Serves <c>/metrics</c>, to the same callers on any port.</summary>
-    public Task ServeMetricsAsync(HttpContext context) => GuardAsync(context, _export.ScrapeAsync);
+    public Task ServeMetricsAsync(HttpContext context) => RefusalOf(context, HttpPages.Metrics) is { } reason
+        ? DashboardEndpoints.RefuseAsync(context, reason)
+        : GuardAsync(context, _export.ScrapeAsync);
 
     public async ValueTask DisposeAsync()
     {
@@ -124,7 +139,7 @@ internal sealed class OperationsServer : IAsyncDisposable
 
     private void Map(WebApplication app)
     {
-        DashboardEndpoints.Map(app, "/", OpenDashboard);
+        DashboardEndpoints.Map(app, "/", OpenDashboard, context => RefusalOf(context, HttpPages.Dashboard));
         app.MapMethods("/health/live", ReadMethods,
             context => RespondAsync(context, Nodes.All(node => node.Host.Fault is null), "live"));
         app.MapMethods("/health/ready", ReadMethods,
@@ -134,6 +149,14 @@ internal sealed class OperationsServer : IAsyncDisposable
             app.Map("/metrics", ServeMetricsAsync);
         }
     }
+
+    // The handshake of each of this process's ports has verified a certificate that is present.
+    private string? RefusalOf(HttpContext context, HttpPages page) =>
+        _needCertificate.HasFlag(page) && context.Connection.ClientCertificate is null
+            ? "This server requires a client certificate. Run it with --http https://IP:PORT and present one, or open "
+                + "this page to everyone with --http-anonymous "
+                + (page == HttpPages.Metrics ? "metrics." : "dashboard.")
+            : null;
 
     // Metrics name every store, so a policy applies to them.
     private async Task GuardAsync(HttpContext context, RequestDelegate next)

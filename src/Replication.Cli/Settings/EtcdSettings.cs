@@ -29,9 +29,6 @@ internal sealed class EtcdSettings
     private string? _passwords;
     private TimeSpan? _tokenLifetime;
 
-    /// <summary>Gets or sets whether the operator has turned client certificates off explicitly.</summary>
-    public bool ExpectAnonymousClients { get; set; }
-
     /// <summary>Gets or sets what serves <c>/metrics</c>.</summary>
     public RequestDelegate? Metrics { get; set; }
 
@@ -79,7 +76,6 @@ internal sealed class EtcdSettings
             AdvertisedAddress = _advertised,
             PasswordFile = _passwords,
             TokenLifetime = _tokenLifetime,
-            ExpectAnonymousClients = ExpectAnonymousClients,
             Metrics = Metrics,
         };
         try

@@ -18,6 +18,9 @@ internal sealed class NodeSettings
     /// <summary>Gets or sets where metrics, health checks and the dashboard are served; null for nowhere.</summary>
     public HttpAddress? Http { get; set; }
 
+    /// <summary>Gets or sets what callers without a certificate may see there, although clients need one.</summary>
+    public HttpPages HttpAnonymous { get; set; }
+
     /// <summary>Gets the settings of the etcd API.</summary>
     public EtcdSettings Etcd { get; } = new();
 

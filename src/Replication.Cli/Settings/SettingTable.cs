@@ -22,6 +22,9 @@ internal static class SettingTable
             s.Listen = EndPoint(t)),
         new("Http", "ADDRESS", "serve metrics, health checks and the dashboard at IP:PORT or https://IP:PORT",
             (s, t) => s.Http = HttpAddress.Parse(t)),
+        new("HttpAnonymous", "NAMES", "what --http shows to everyone although clients need a certificate: metrics, "
+            + "dashboard (none)", (s, t) => s.HttpAnonymous =
+                Names(t).Aggregate(HttpPages.None, (all, name) => all | Name<HttpPages>(name))),
         .. EtcdSettings.All,
         new("Peer", "ID=ADDRESS", "where this node reaches a peer (default: the member's address); once per peer",
             SetPeer) { IsPerNode = true },
@@ -65,8 +68,8 @@ internal static class SettingTable
         .. AccessSettings.Client,
         new("MaxClientConnections", "NUMBER", "connection limit; 0 derives it from open-file and memory limits (0)",
             (s, t) => s.Network.MaxClientConnections = Count(t)),
-        new("RequireClientCertificate", "BOOL", "require client certificates from the authority (false)", (s, t) =>
-            (s.Network.RequireClientCertificate, s.Etcd.ExpectAnonymousClients) = (Flag(t), !Flag(t))),
+        new("RequireClientCertificate", "BOOL", "true admits only clients with a certificate, false also anonymous "
+            + "ones; TLS needs this or --policy", (s, t) => s.Network.RequireClientCertificate = Flag(t)),
         new("AllowPlaintextBeyondLoopback", "BOOL", "allow unencrypted traffic: anyone on the network can read and "
             + "change it (false)", (s, t) => s.Network.AllowPlaintextBeyondLoopback = Flag(t)),
         new("AcceptDataLoss", "UUID", "recover-quorum only: the cluster that may lose acknowledged data", (s, t) =>

@@ -140,7 +140,7 @@ internal sealed class EtcdListener : IAsyncDisposable
     private SslServerAuthenticationOptions TlsOf(TlsHandshakeCallbackContext context)
     {
         SslServerAuthenticationOptions tls =
-            _shared.Tls.FromCaller(context.Connection.RemoteEndPoint, _shared.Options.RequireClientCertificate);
+            _shared.Tls.FromCaller(context.Connection.RemoteEndPoint, _shared.Options.RequireClientCertificate == true);
         tls.ApplicationProtocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11];
         return tls;
     }

@@ -21,18 +21,35 @@ internal static class DashboardEndpoints
 
     private static readonly FrozenDictionary<string, byte[]> Files = LoadFiles();
 
-    /// <summary>Maps the dashboard. The feed is null while the server has not started.</summary>
-    public static RouteGroupBuilder Map(IEndpointRouteBuilder routes, string prefix, Func<DashboardFeed?> feed)
+    /// <summary>Maps the dashboard.</summary>
+    /// <param name="routes">The application.</param>
+    /// <param name="prefix">The path of the page.</param>
+    /// <param name="feed">Gets the feed, which is null while the server has not started. It applies the policy.</param>
+    /// <param name="refusal">Gets why a request may see nothing of the dashboard; null if it may.</param>
+    public static RouteGroupBuilder Map(
+        IEndpointRouteBuilder routes, string prefix, Func<DashboardFeed?> feed, Func<HttpContext, string?> refusal)
     {
         RouteGroupBuilder group = routes.MapGroup(prefix);
-        group.MapGet("/", ServePageAsync);
-        group.MapGet(Folder + "state", http => ServeStateAsync(http, feed()));
+        group.MapGet("/", Guard(ServePageAsync));
+        group.MapGet(Folder + "state", Guard(http => ServeStateAsync(http, feed())));
         foreach (string name in Files.Keys.Where(name => name != Page))
         {
-            group.MapGet(Folder + name, http => ServeFileAsync(http, name));
+            group.MapGet(Folder + name, Guard(http => ServeFileAsync(http, name)));
         }
 
         return group;
+
+        RequestDelegate Guard(RequestDelegate serve) =>
+            http => refusal(http) is { } reason ? RefuseAsync(http, reason) : serve(http);
+    }
+
+    /// <summary>Responds with 403 and a reason in plain text.</summary>
+    public static Task RefuseAsync(HttpContext http, string reason)
+    {
+        SetHeaders(http.Response);
+        http.Response.StatusCode = StatusCodes.Status403Forbidden;
+        http.Response.ContentType = "text/plain; charset=utf-8";
+        return http.Response.WriteAsync($"{reason}\n", http.RequestAborted);
     }
 
     private static Task ServePageAsync(HttpContext http)

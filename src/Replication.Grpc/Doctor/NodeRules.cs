@@ -197,7 +197,7 @@ internal static class NodeRules
                 FindingKind.OpenEtcdPort, Severity.Warning,
                 $"The etcd port of node {node.Id} lets callers without a client certificate read and write all keys.",
                 "Restart the node with '--require-client-certificate true' or --policy. If the port is meant to be "
-                    + "open, give '--require-client-certificate false' (EtcdServerOptions.ExpectAnonymousClients).")
+                    + "open, give '--require-client-certificate false'.")
             { Stops = [node.Id], Meanwhile = "Block the port in a firewall, unless it is meant to be open." };
         }
     }

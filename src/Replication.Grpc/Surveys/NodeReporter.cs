@@ -31,10 +31,6 @@ internal sealed class NodeReporter(
     /// <summary>Gets where this node serves the etcd API, by store.</summary>
     public ConcurrentDictionary<string, string> EtcdUrls { get; } = new();
 
-    /// <summary>Gets the etcd servers that accept anonymous callers over TLS only because that is the default.
-    /// </summary>
-    public ConcurrentDictionary<object, bool> OpenEtcdPorts { get; } = new();
-
     public StartupFiles? Files { get; set; }
 
     public Guid ClusterId => clusterId;
@@ -60,7 +56,6 @@ internal sealed class NodeReporter(
             DamagedFile = host.Scrub.DamagedFile ?? "",
             FileAccessProblem = host.Scrub.AccessProblem ?? "",
             UnusableFiles = { Files?.Unusable ?? [] },
-            HasOpenEtcdPort = !OpenEtcdPorts.IsEmpty,
             Members = { Members.OrderBy(member => member.NodeId).Select(Describe) },
             Flushes = new()
             {

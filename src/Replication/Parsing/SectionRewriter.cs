@@ -48,7 +48,7 @@ internal sealed class SectionRewriter(IConfiguration section)
                 Values.Remove(flat.Path);
 
                 // An unset variable in a template leaves an empty value, which must not turn on a feature such as TLS.
-                if (flat.Value.Length > 0)
+                if (flat.Value.Length > 0 || key.Protects)
                 {
                     Set(key.Nested, Normalize(key, flat, isNested: false), flat);
                 }

@@ -9,6 +9,10 @@ namespace Replication.Parsing;
 /// <param name="Type">The type of the option.</param>
 internal sealed record SettingKey(string Flat, string Nested, Type Type)
 {
+    /// <summary>Gets whether data is unprotected without the setting, so that an empty value is an error instead of
+    /// being ignored.</summary>
+    public bool Protects { get; init; }
+
     /// <summary>Lists the numbers, durations, flags and texts of an options class.</summary>
     public static IEnumerable<SettingKey> Of(PropertyInfo[] options, string prefix) =>
         from property in options

@@ -51,7 +51,7 @@ public sealed class HandoverTests : Regions
     [Fact]
     public async Task A_failover_keeps_the_copied_locks_and_what_the_library_reads()
     {
-        Routes = app => app.MapReplicationDashboard();
+        Routes = app => app.MapReplicationDashboard().AllowAnonymous();
         (WebApplication east, WebApplication west) = await StartBothAsync();
         byte[] cookie = east.Services.GetDataProtector("cookie").Protect([1]);
         await Get<IDistributedCache>(east).SetStringAsync("cart", "tea");

@@ -107,6 +107,7 @@ public sealed class NodeFindingTests : DoctorTest
             authority.Validity = TimeSpan.FromHours(node == 2 ? 30 : 480);
             options.Certificate = authority.IssueNode(MemoryJudge.Cluster, node);
             options.Authorities.Add(authority.Certificate);
+            options.RequireClientCertificate = true;
         };
         ClientOptions.ClusterId = MemoryJudge.Cluster;
         ClientOptions.Authorities.Add(authority.Certificate);

@@ -75,21 +75,6 @@ public sealed class SecretFindingTests : IDisposable
         });
     }
 
-    [Fact]
-    public async Task An_etcd_port_that_needs_no_credentials_is_reported_unless_that_was_chosen()
-    {
-        await using TestCluster cluster = await StartAsync();
-        using ReplicationClient client = Connect(cluster, $"replication://{_id:D}/operator");
-        await using (await EtcdServer.StartAsync(cluster[1], new() { Listen = EtcdCluster.AnyPort }))
-        {
-            Assert.Single(await EvidenceAsync(client, FindingKind.OpenEtcdPort));
-        }
-
-        await using EtcdServer chosen = await EtcdServer.StartAsync(
-            cluster[1], new() { Listen = EtcdCluster.AnyPort, ExpectAnonymousClients = true });
-        Assert.Empty(await EvidenceAsync(client, FindingKind.OpenEtcdPort));
-    }
-
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -130,6 +115,7 @@ public sealed class SecretFindingTests : IDisposable
             {
                 options.Certificate = _authority.IssueNode(_id, node);
                 options.CertificateFiles = new() { AuthorityPath = PathOf("certificate") };
+                options.RequireClientCertificate = false;
                 configure?.Invoke(options.Access);
             },
         };

@@ -245,6 +245,7 @@ public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
         {
             options.Certificate = _authority.IssueNode(_id, node);
             options.Authorities.Add(_authority.Certificate);
+            options.RequireClientCertificate = false;
         }
 
         if (_isCutOff)

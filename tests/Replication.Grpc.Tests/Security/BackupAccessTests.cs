@@ -22,6 +22,7 @@ public sealed class BackupAccessTests : IDisposable
             {
                 options.Certificate = authority.IssueNode(MemoryJudge.Cluster, node);
                 options.Authorities.Add(authority.Certificate);
+                options.RequireClientCertificate = false;
             },
         };
         await cluster.StartNodesAsync(1);

@@ -43,6 +43,7 @@ public class CertificateDownloadTests
             settings.Certificate = issuer.IssueNode(MemoryJudge.Cluster, id);
             settings.Authorities.Add(ours.Certificate);
             settings.Authorities.Add(issuer.Certificate);
+            settings.RequireClientCertificate = false;
         });
     }
 }

@@ -45,6 +45,7 @@ public sealed class CertificateFileTests : IDisposable
             options.Certificate = Issue(2);
             options.IntermediateCertificates.Add(_issuer.Certificate);
             options.Authorities.Add(_root.Certificate);
+            options.RequireClientCertificate = true;
         }).StartAsync();
         await Task.WhenAll(one.ConnectedTo(2), two.ConnectedTo(1));
 
@@ -158,7 +159,8 @@ public sealed class CertificateFileTests : IDisposable
     private X509Certificate2 Issue(int node) => _issuer.IssueNode(MemoryJudge.Cluster, node);
 
     private TestNode Node(CertificateFiles files) =>
-        new(1, TestCluster.OnLoopback(1, "https"), options => options.CertificateFiles = files, time: _time);
+        new(1, TestCluster.OnLoopback(1, "https"),
+            options => (options.CertificateFiles, options.RequireClientCertificate) = (files, false), time: _time);
 
     private void Refused(
         string reason, X509Certificate2 leaf, Action<CertificateFiles>? change = null, string format = "chain")

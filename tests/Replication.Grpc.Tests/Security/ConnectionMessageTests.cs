@@ -14,6 +14,7 @@ public sealed class ConnectionMessageTests
         {
             options.Certificate = authority.IssueNode(MemoryJudge.Cluster, 1);
             options.Authorities.Add(authority.Certificate);
+            options.RequireClientCertificate = false;
         }).StartAsync();
         using ReplicationClient client = new(new()
         {

@@ -26,6 +26,7 @@ public sealed class OperatorTests : IDisposable
         {
             options.Certificate = _authority.IssueNode(MemoryJudge.Cluster, 1);
             options.Authorities.Add(_authority.Certificate);
+            options.RequireClientCertificate = false;
         }).StartAsync();
         node.Transport.Services.Serve(host, CancellationToken.None);
 
@@ -51,6 +52,7 @@ public sealed class OperatorTests : IDisposable
             {
                 options.Certificate = _authority.IssueNode(MemoryJudge.Cluster, node);
                 options.Authorities.Add(_authority.Certificate);
+                options.RequireClientCertificate = false;
             },
         };
         await cluster.StartNodesAsync(1);

@@ -235,6 +235,7 @@ public sealed class PeerTlsTests : IDisposable
         {
             options.Certificate = certificate ?? _authority.IssueNode(MemoryJudge.Cluster, id);
             options.Authorities.Add(_authority.Certificate);
+            options.RequireClientCertificate = false;
             configure?.Invoke(options);
         }, time: time);
 }

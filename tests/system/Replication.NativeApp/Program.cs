@@ -20,7 +20,7 @@ app.MapPut("/orders/{id}", async Task (string id, string item, IKeyValueStore st
 });
 // end
 app.MapHealthChecks("/health");
-app.MapReplicationDashboard("/replication");
+app.MapReplicationDashboard("/replication").AllowAnonymous();
 app.MapGet("/settings", (IOptions<ReplicationNodeOptions> node, IOptions<ReplicationSessionOptions> sessions) =>
     string.Join(
         ' ',

@@ -34,8 +34,7 @@ public sealed class CertificateTests : IDisposable
         await using NodeCluster nodes = await InitializeAsync();
         foreach (int id in nodes.NodeIds)
         {
-            await nodes.StartAsync(id, launch =>
-                With(launch, [.. _authority.ForNode(nodes.ClusterId, id), "--require-client-certificate", "true"]));
+            await nodes.StartAsync(id, launch => With(launch, _authority.ForNode(nodes.ClusterId, id), required: true));
         }
 
         using ReplicationClient good = NewClient(nodes, _authority.Authority, _authority.ForClient(), Limit);
@@ -109,7 +108,7 @@ public sealed class CertificateTests : IDisposable
     {
         ProgramResult result = await KvNodeProgram.RunAsync(
             ["run", "--node-id", "1", "--cluster-id", $"{nodes.ClusterId}", "--data-directory", nodes.DataDirectory(1),
-                .. options], Limit);
+                "--require-client-certificate", "true", .. options], Limit);
         Assert.True(result.ExitCode == 4, $"Exit code {result.ExitCode}: {result.Error}");
         Assert.Contains(words, result.Error, StringComparison.Ordinal);
     }
@@ -171,8 +170,8 @@ public sealed class CertificateTests : IDisposable
         return new ReplicationClient(options);
     }
 
-    private static NodeLaunch With(NodeLaunch launch, IReadOnlyList<string> options) =>
-        launch with { Options = [.. launch.Options, .. options] };
+    private static NodeLaunch With(NodeLaunch launch, IReadOnlyList<string> options, bool required = false) =>
+        launch with { Options = [.. launch.Options, .. options, "--require-client-certificate", $"{required}"] };
 
     private Task<NodeCluster> InitializeAsync() => NodeCluster.InitializeAsync(new NodeClusterOptions
     {

@@ -21,7 +21,7 @@ public sealed class DoctorCommandTests : ToolTestBase
             Nodes = 1,
             Assembly = Assembly,
             Scheme = "https",
-            OptionsOf = node => Identity($"node{node}"),
+            OptionsOf = node => [.. Identity($"node{node}"), "--require-client-certificate", "false"],
         });
         await using (ReplicaHost past = await ReplicaHost.StartAsync(new()
         {
@@ -55,7 +55,7 @@ public sealed class DoctorCommandTests : ToolTestBase
             Directory = PathOf("nodes"),
             Assembly = Assembly,
             Scheme = "https",
-            OptionsOf = node => Identity($"node{node}"),
+            OptionsOf = node => [.. Identity($"node{node}"), "--require-client-certificate", "false"],
         });
         await SucceedAsync("certs", "--output", PathOf("certs"), "--cluster-id", $"{nodes.ClusterId}");
         await nodes.StartAllAsync();

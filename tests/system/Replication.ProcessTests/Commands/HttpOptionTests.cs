@@ -67,7 +67,9 @@ public sealed class HttpOptionTests : ToolTestBase
               - {principals: [monitor], stores: ["*"], prefixes: [unused/], allow: [read]}
               - {principals: [app], stores: [kv], allow: [read, write]}
             """);
-        Uri server = await StartNodeAsync();
+        Uri server = await StartNodeAsync(
+            "--policy", PathOf("policy.yaml"), "--token-keys", PathOf("token.pem"), "--token-issuer", "dev",
+            "--token-audience", "replication");
         string monitor = (await SucceedAsync("token", "monitor", "--key", PathOf("token.key"))).Trim();
         string app = (await SucceedAsync("token", "app", "--key", PathOf("token.key"))).Trim();
         using X509Certificate2 scraper =
@@ -85,6 +87,26 @@ public sealed class HttpOptionTests : ToolTestBase
 
         // A cached scrape must not reach the next caller.
         Assert.StartsWith("401 Metrics need a token", await GetAsync(metrics));
+    }
+
+    [Theory]
+    [InlineData("none", "403", "403")]
+    [InlineData("metrics", "200", "403")]
+    [InlineData("metrics,dashboard", "200", "200")]
+    public async Task A_node_that_requires_certificates_shows_only_probes_and_what_was_opened_without_one(
+        string anonymous, string metrics, string dashboard)
+    {
+        await SucceedAsync("certs", "--output", PathOf(""), "--nodes", "1");
+        string[] opened = anonymous == "none" ? [] : ["--http-anonymous", anonymous];
+        Uri server = await StartNodeAsync(["--require-client-certificate", "true", .. opened]);
+        using X509Certificate2 client = X509Certificate2.CreateFromPemFile(PathOf("client.pem"), PathOf("client.key"));
+
+        Assert.Equal("200 live\n", await GetAsync(new(server, "health/live")));
+        Assert.StartsWith(metrics, await GetAsync(new(server, "metrics")));
+        Assert.StartsWith(dashboard, await GetAsync(server));
+        Assert.StartsWith(dashboard, await GetAsync(new(server, "dashboard/state")));
+        Assert.Matches("(?s)^200 .*payroll", await GetAsync(new(server, "metrics"), certificate: client));
+        Assert.Matches("(?s)^200 .*payroll", await GetAsync(new(server, "dashboard/state"), certificate: client));
     }
 
     [Fact]
@@ -114,7 +136,7 @@ public sealed class HttpOptionTests : ToolTestBase
         }
     }
 
-    private async Task<Uri> StartNodeAsync()
+    private async Task<Uri> StartNodeAsync(params string[] access)
     {
         string[] node =
         [
@@ -123,12 +145,7 @@ public sealed class HttpOptionTests : ToolTestBase
             "--certificate-key", PathOf("node1.key"),
         ];
         await SucceedAsync(["init", "--member", $"1=127.0.0.1:{FreePorts.Take(1)[0]}", .. node]);
-        Process process = Start(
-        [
-            "run", .. node, "--stores", "kv,payroll", "--http", "https://127.0.0.1:0",
-            "--policy", PathOf("policy.yaml"), "--token-keys", PathOf("token.pem"), "--token-issuer", "dev",
-            "--token-audience", "replication",
-        ]);
+        Process process = Start(["run", .. node, "--stores", "kv,payroll", "--http", "https://127.0.0.1:0", .. access]);
         Uri address = new($"{JsonNode.Parse(await NextLineAsync(process))!["address"]}");
         Assert.Contains("\"ready\"", await NextLineAsync(process));
         return address;

@@ -124,6 +124,8 @@ public sealed class LinkCommandTests : ToolTestBase
         string[] node = ["--node-id", "1", "--cluster-id", cluster, "--data-directory", PathOf($"{site}/data"),
             .. Identity(site, "node1")];
         await SucceedAsync(["init", "--member", $"1={address}", .. node]);
-        await NextLineAsync(Start(["run", "--connect-timeout", "30s", "--write-timeout", "1min", .. node]));
+        await NextLineAsync(Start(
+            ["run", "--connect-timeout", "30s", "--write-timeout", "1min", "--require-client-certificate", "true",
+                .. node]));
     }
 }

@@ -52,7 +52,7 @@ public sealed class PodTests(ITestOutputHelper output)
         // A busy machine may cause findings, so the exit code is not checked.
         ToolResult doctor = await nodes[0].ExecAsync("doctor", "--sample=1s", Patience);
         Assert.True(doctor.Output.Contains("Checked 3 nodes", StringComparison.Ordinal), $"{doctor}");
-        Assert.Equal(HttpStatusCode.OK, await nodes[0].GetAsync("http", "/dashboard/state"));
+        Assert.Equal(HttpStatusCode.Forbidden, await nodes[0].GetAsync("http", "/dashboard/state"));
         Assert.Equal(HttpStatusCode.OK, await nodes[0].GetAsync("http", "/metrics"));
         return nodes;
     }

@@ -109,7 +109,8 @@ public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
         Process[] servers = await Task.WhenAll(
             _tool.ServeAsync($"dev --json --port {_ports[2]} --nodes 1 --data-directory standby --http {Address(6)} "
                 + $"--stores kv,etcd --etcd-store etcd --etcd {Address(9)}"),
-            _tool.ServeAsync($"gateway --config gateway.yaml --listen {Address(3)} --http {Address(7)} {Tls}"),
+            _tool.ServeAsync($"gateway --config gateway.yaml --listen {Address(3)} --http {Address(7)} {Tls} "
+                + "--require-client-certificate true --http-anonymous metrics"),
             StartNodeAsync(1),
             StartNodeAsync(2));
         await _tool.RunAsync($"put a 1 --endpoints {Address(0)} --timeout 1min");

@@ -99,6 +99,7 @@ public sealed class EmbeddingTests
           "Replication": {
             "ClusterName": "{{cluster}}", "NodeId": 1, "Members": { "1": "127.0.0.1:{{port}}" },
             "Authority": "certs/ca.pem", "Certificate": "certs/node1.pem", "CertificateKey": "certs/node1.key",
+            "RequireClientCertificate": true,
             "Host": {
               "WriteTimeout": "1min", "ReadTimeout": "00:01:00", "SelfHealing": "dry-run",
               "CommitRule": { "DataCopiesMin": 1 },

@@ -80,7 +80,7 @@ public sealed class TemplateTests : IDisposable
     {
         string[] sample = File.ReadAllLines($"{Tool.RepositoryRoot}/samples/WebService/Program.cs");
         string[] created = File.ReadAllLines($"{folder}/Program.cs");
-        Assert.All(sample.Except(created), line => Assert.Matches("^//|[Ee]xtra", line));
+        Assert.All(sample.Except(created), line => Assert.Matches("^//|[Ee]xtra|PublicDashboard|AllowAnonymous", line));
         Assert.All(created.Except(sample), line => Assert.Matches("IsDevelopment|ExampleOrder", line));
         Assert.DoesNotContain(created, line => line.Contains("snippet") || line.Contains("ExtraStore"));
     }
