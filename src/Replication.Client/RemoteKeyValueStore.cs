@@ -4,6 +4,7 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
 using Replication.Kv;
+using Replication.Kv.Shell;
 using Replication.Sessions;
 using CopyRule = Replication.Raft.Quorums.CopyRule;
 using RequestId = Replication.Sessions.RequestId;
@@ -83,20 +84,22 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     /// <summary>Reads the keys of a range in order, all from one state.</summary>
     /// <param name="from">The first key, included; empty for the first of all.</param>
     /// <param name="to">The end, excluded; empty for no end.</param>
-    /// <param name="limit">The most keys to return. An answer of more than 3 MiB ends earlier: go on behind its last
-    /// key, or use <see cref="ScanPageAsync"/>, which says whether more keys follow.</param>
+    /// <param name="limit">The most keys to return, at least 1; all are held in memory. Fewer mean that the range has
+    /// ended. <see cref="ScanPageAsync"/> also limits the bytes.</param>
     /// <param name="consistency">How fresh the answer must be; the store's default if omitted.</param>
     /// <param name="cancellationToken">Stops the wait, nothing else.</param>
     /// <returns>The keys with their values, in order of unsigned bytes.</returns>
     /// <exception cref="QuorumUnavailableException">No node could serve the read in time. Safe to retry.</exception>
     /// <exception cref="ArgumentException">A limit is broken, or there is no such store.</exception>
-    public async ValueTask<IReadOnlyList<KeyValueItem>> ScanAsync(
+    /// <exception cref="KeyValueStoreException">The keys take several calls, and their revision was compacted between
+    /// them.</exception>
+    public ValueTask<IReadOnlyList<KeyValueItem>> ScanAsync(
         ReadOnlyMemory<byte> from,
         ReadOnlyMemory<byte> to,
         int limit,
         ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
-        (await ScanPageAsync(from, to, limit, consistency, cancellationToken).ConfigureAwait(false)).Items;
+        RoutedReads.ScanAsync(this, from, to, limit, consistency, cancellationToken);
 
     /// <summary>Reads one page of a range: at most <paramref name="limit"/> keys and 3 MiB, from one state.</summary>
     /// <param name="from">The first key, included; empty for the first of all. Pass

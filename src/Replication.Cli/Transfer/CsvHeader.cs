@@ -28,11 +28,12 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
     public string Columns => string.Join(", ", CsvColumns.MakeDistinct(Names, StringComparer.Ordinal).Take(30)
         .Select(name => name[..Math.Min(name.Length, 40)]));
 
-    /// <summary>Gets what to do if it is no header. Names can look like data or a comment, so it is not refused.
-    /// </summary>
+    /// <summary>Gets what to do if it is no header. Names can look like a comment, so it is not refused.</summary>
     public string? Advice { get; private init; }
 
     private bool FitsRows { get; init; }
+
+    private bool LooksLikeData { get; init; }
 
     /// <summary>Gets another line that could be the header.</summary>
     private long? Rival { get; init; }
@@ -62,6 +63,12 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
         {
             throw new ImportFormatException(best.Line, $"The separator could be '{best.Separator}' or "
                 + $"'{second.Separator}'. Choose one with --separator.");
+        }
+
+        if (best.LooksLikeData)
+        {
+            throw new ImportFormatException(best.Line, "The first row looks like data. If it is, add --no-header. If "
+                + $"it is the header, add --header-line {best.Line}.");
         }
 
         // Without column names to look for, a row that stands apart could be a title.
@@ -146,7 +153,11 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
 
         Row header = rows[index];
         Row? below = rows.ElementAtOrDefault(index + 1);
+
+        // Rows above the header are not imported, so they must not be data.
+        Row[] wide = [.. rows.Take(index).Where(row => row.Filled > 1 && !row.Cells[0].StartsWith('#'))];
         Row? rival = index > 0 && !IsTitle(rows[index - 1]) ? rows[0]
+            : wide.Length > 1 || (wide is [var only] && only.Filled >= header.Filled) ? wide[0]
             : line is null && columns.Length > 0 && below is not null && HasColumns(below) ? below
             : null;
         long lastLine = header.Line + header.Cells.Sum(cell => cell.AsSpan().Count('\n'));
@@ -156,9 +167,9 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
             HasTitle = index > 0,
             Advice = line is not null || columns.Length > 0 ? null
                 : below is not null && IsBetter(below) ? $"If that row is a comment, use --header-line {below.Line}."
-                : IsNumeric(header.Cells[0]) ? "That row looks like data, but is not imported without --no-header."
                 : index == 0 ? "If that row is data, import with --no-header."
                 : null,
+            LooksLikeData = line is null && columns.Length == 0 && IsNumeric(header.Cells[0]),
             FitsRows = (below ?? header).Cells.Length == header.Cells.Length,
             Rival = rival?.Line,
             LineAfterGap = below?.Line > lastLine + 1 ? below.Line : null,

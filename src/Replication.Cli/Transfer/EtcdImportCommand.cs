@@ -1,7 +1,6 @@
 using System.CommandLine;
 using Replication.Cli.Commands;
 using Replication.Cli.Output;
-using Replication.Cli.Settings;
 using Replication.Errors;
 using Replication.Etcd.Importing;
 using Replication.Grpc;
@@ -16,13 +15,21 @@ internal static class EtcdImportCommand
     public static Option<bool> Abandon { get; } =
         CommandLine.Flag("--abandon", "discard an unfinished import from etcd");
 
+    public static Option<bool> ShortenLeases { get; } =
+        CommandLine.Flag("--shorten-leases", "give etcd's longer leases the longest time to live, 365 days");
+
     public static async Task RunAsync(ClientContext context, bool isDryRun)
     {
         using EtcdSource source = EtcdSourceOptions.Open(context);
         RemoteKeyValueStore store = await context.OpenStoreAsync();
         using ProgressLine<(ImportStep Step, long Keys, long Total)> progress =
             new(at => $"{(at.Step == ImportStep.Stage ? "Copied" : "Checked")} {at.Keys:N0} of {at.Total:N0} keys");
-        EtcdImport import = new(source, store.Import.RunAsync) { IsDryRun = isDryRun, Progress = progress };
+        EtcdImport import = new(source, store.Import.RunAsync)
+        {
+            IsDryRun = isDryRun,
+            ShortensLeases = context.Arguments.GetValue(ShortenLeases),
+            Progress = progress,
+        };
         try
         {
             EtcdImportResult result = await import.RunAsync(default);
@@ -57,11 +64,6 @@ internal static class EtcdImportCommand
 
     private static void Print(ClientContext context, EtcdImportResult result, bool isDryRun)
     {
-        if (result.Shortened > 0)
-        {
-            InputWarnings.Write($"{result.Shortened:N0} leases are longer than 365 days, and get that time to live.");
-        }
-
         string counts = $"{result.Keys:N0} keys and {result.Leases:N0} leases of revision {result.SourceRevision}";
         string text = result.WasImported ? $"Revision {result.SourceRevision} was already imported. Nothing changed."
             : isDryRun ? $"Would import {counts}."

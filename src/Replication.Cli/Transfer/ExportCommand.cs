@@ -17,9 +17,12 @@ internal static class ExportCommand
     private static readonly Argument<string> Target = CommandLine.Argument(
         "FILE", "a new file (default: standard output)", SettingText.Path, isOptional: true);
 
+    private static readonly Option<bool> AllowFiltered = CommandLine.Flag(
+        "--allow-filtered", "leave out what a policy or a gateway's source hides or masks, instead of failing");
+
     public static Command Create() => TransferCommand.Define(
         new Command("export", "Write a store at one revision, or a log, as JSON Lines.") { Target }
-            .WithRange().WithConsistency().With(TransferCommand.IgnoreExpiry),
+            .WithRange().WithConsistency().With(TransferCommand.IgnoreExpiry, AllowFiltered),
         RunAsync);
 
     private static async Task RunAsync(ClientContext context, string? log)
@@ -33,6 +36,7 @@ internal static class ExportCommand
             FromPosition = log is null ? null : PositionOf(bounds),
             Consistency = StoreOptions.ConsistencyOf(context.Arguments, context.StoreName),
             IgnoreExpiry = context.Arguments.GetValue(TransferCommand.IgnoreExpiry),
+            AllowFiltered = context.Arguments.GetValue(AllowFiltered),
             Progress = path == "-" && !Console.IsOutputRedirected ? null : progress,
         };
         try
@@ -75,19 +79,6 @@ internal static class ExportCommand
             ExportResult done = await context.Client.WatchTransferAsync(
                 WriteAsync(context, log, stream, options, stop), () => progress.Latest);
             progress.Clear();
-            if (done.IsFiltered)
-            {
-                InputWarnings.Write("The access policy hides keys or masks values for this caller, or a gateway's "
-                    + "source omits keys, so the export is not a faithful copy. For one, export as a caller who may "
-                    + "read the whole range without a mask. 'scan --partial none' shows what a source omits.");
-            }
-
-            if (done.MayLackExpiry)
-            {
-                InputWarnings.Write("A gateway does not report expiry. Keys that expire in their source, as in Redis, "
-                    + "are permanent in this export. Give --ignore-expiry to accept that without a warning.");
-            }
-
             return done;
         }
     }
@@ -108,7 +99,8 @@ internal static class ExportCommand
     }
 
     private static string Describe(ExportResult result) =>
-        $"Exported {result.Records:N0} records" + (result.Revision > 0 ? $" at revision {result.Revision}." : ".");
+        $"Exported {result.Records:N0} records" + (result.Revision > 0 ? $" at revision {result.Revision}." : ".")
+        + (result.IsFiltered ? " The export is filtered, so it may lack keys and fields." : "");
 
     private static long? PositionOf(RangeBounds bounds) => bounds switch
     {

@@ -84,7 +84,7 @@ internal static class ImportCommand
             Input, Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, DryRun,
             Durability, Format, CodePage, Separator, HeaderLine, NoHeader, NoQuotes, KeepCase, Records, SearchAfter,
             AllowUnproven,
-        }.With([.. EtcdSourceOptions.All, EtcdImportCommand.Abandon]),
+        }.With([.. EtcdSourceOptions.All, EtcdImportCommand.ShortenLeases, EtcdImportCommand.Abandon]),
         ChooseAsync);
 
     /// <summary>Adds all records of the input to an import. The format is detected if it is null.</summary>
@@ -141,8 +141,9 @@ internal static class ImportCommand
             CodePage, Separator, HeaderLine, KeepCase, TransferCommand.Log, SearchAfter, PartitionOptions.Number,
             PartitionOptions.Key, NoHeader, NoQuotes, Records, AllowUnproven,
         ];
-        Option[] unfit = hasFile ? [.. EtcdSourceOptions.All, EtcdImportCommand.Abandon]
-            : abandons ? [.. forFiles, .. EtcdSourceOptions.All, DryRun]
+        Option[] forEtcd = [.. EtcdSourceOptions.All, EtcdImportCommand.ShortenLeases];
+        Option[] unfit = hasFile ? [.. forEtcd, EtcdImportCommand.Abandon]
+            : abandons ? [.. forFiles, .. forEtcd, DryRun]
             : forFiles;
         if (Array.Find(unfit, option => parsed.GetResult(option) is { Implicit: false }) is { } given)
         {

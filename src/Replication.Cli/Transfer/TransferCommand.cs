@@ -18,7 +18,7 @@ internal static class TransferCommand
         ("ImportOptions.SearchFrom", "--search-from"), ("ImportOptions.IgnoreExpiry", "--ignore-expiry"),
         ("ExportOptions.IgnoreExpiry", "--ignore-expiry"), ("ImportOptions.SearchAfter", "--search-after"),
         ("ImportOptions.PartitionKey", "--partition-key"), ("ImportOptions.RecordsField", "--records"),
-        ("ImportOptions.AllowUnproven", "--allow-unproven"),
+        ("ImportOptions.AllowUnproven", "--allow-unproven"), ("ExportOptions.AllowFiltered", "--allow-filtered"),
     ];
 
     public static Option<bool> IgnoreExpiry { get; } =

@@ -159,6 +159,7 @@ internal static class ReadConversions
         ChangeCount = response.ChangeCount,
         LeaseId = response.LeaseId,
         Omission = response.Found ? null : OmissionOf(response.Coverage),
+        IsFromGateway = response.Coverage.Count > 0,
         Position = response.Header.Position,
         Staleness = response.Header.Staleness,
     };

@@ -23,6 +23,9 @@ internal sealed class EtcdImport(
 
     public bool IsDryRun { get; init; }
 
+    /// <summary>Gets whether a lease that is longer than a store allows is shortened, instead of refused.</summary>
+    public bool ShortensLeases { get; init; }
+
     public IProgress<(ImportStep Step, long Keys, long Total)>? Progress { get; init; }
 
     /// <summary>Gets whether the store may have begun this import, and so refuses etcd clients.</summary>
@@ -134,7 +137,7 @@ internal sealed class EtcdImport(
     private async Task<EtcdImportResult> SendLeasesAsync(CancellationToken token)
     {
         const long MaxSeconds = LeaseRow.MaxTtl / 1000;
-        (long kept, long shortened, long expiredKeys) = (0, 0, 0);
+        (long kept, long expiredKeys) = (0, 0);
         IEnumerable<long> listed = await source.ListLeasesAsync(token).ConfigureAwait(false);
         foreach (long[] ids in listed.Union(_keysByLease.Keys).Where(id => id != 0).Chunk(LeasesPerStep))
         {
@@ -142,6 +145,13 @@ internal sealed class EtcdImport(
             List<ShippedChange> page = [];
             foreach ((long id, long seconds) in ids.Zip(ttls))
             {
+                if (seconds > MaxSeconds && !ShortensLeases)
+                {
+                    throw new ReplicationException(
+                        $"etcd's lease {id} lasts {seconds} s, and a store allows 365 days, so its keys would expire "
+                        + "early. Revoke it, or accept that with --shorten-leases.");
+                }
+
                 if (seconds > 0)
                 {
                     page.Add(new() { Lease = CheckLease(id), LeaseTerm = Math.Min(seconds, MaxSeconds) * 1000 });
@@ -153,7 +163,6 @@ internal sealed class EtcdImport(
             }
 
             kept += page.Count;
-            shortened += ttls.Count(seconds => seconds > MaxSeconds);
             if (page.Count > 0 && !IsDryRun)
             {
                 await SendAsync(ImportStep.Stage, page, from: [], token).ConfigureAwait(false);
@@ -161,7 +170,7 @@ internal sealed class EtcdImport(
             }
         }
 
-        return new() { Keys = _total - expiredKeys, ExpiredKeys = expiredKeys, Leases = kept, Shortened = shortened };
+        return new() { Keys = _total - expiredKeys, ExpiredKeys = expiredKeys, Leases = kept };
     }
 
     // A dry run is for a cluster that is still in use.
@@ -213,9 +222,6 @@ internal sealed record EtcdImportResult
     public long ExpiredKeys { get; init; }
 
     public long Leases { get; init; }
-
-    /// <summary>Gets the leases that were longer than a store allows.</summary>
-    public long Shortened { get; init; }
 
     public long SourceRevision { get; init; }
 

@@ -51,8 +51,57 @@ public sealed class StoreTransferTests : TransferTestBase
 
         await store.ExportAsync(file, new() { Time = time });
 
-        Assert.Equal(before.Split('\n')[..^1], TextOf(file).Split('\n')[1..^2]);
+        Assert.Equal(
+            before.Split('\n')[..^1], TextOf(file).Split('\n')[1..^2].Select(line => line.Split(",\"lease")[0] + "}"));
         await Wait.UntilAsync(() => store.Holds.Count(duration => duration == TimeSpan.Zero) == 2);
+    }
+
+    [Theory]
+    [InlineData(null, null)]
+    [InlineData("key", "value")]
+    public async Task Keys_that_shared_a_lease_still_end_together(string? keyField, string? valueField)
+    {
+        (IKeyValueStore source, IKeyValueStore target) = (Store(await StartNodeAsync()), Store(await StartNodeAsync()));
+        long shared = (await source.GrantLeaseAsync(Waiting.Hour)).Id;
+        await source.PutAsync("a", "", leaseId: shared);
+        await source.PutAsync("b", "", Waiting.Hour);
+        await source.PutAsync("c", "", leaseId: shared);
+        using MemoryStream file = new();
+        await source.ExportAsync(file);
+
+        await target.ImportAsync(Input(TextOf(file)), new() { KeyField = keyField, ValueField = valueField });
+
+        Assert.Equal(await DescribeAsync(source), await DescribeAsync(target));
+        Assert.True(await target.RevokeLeaseAsync((await target.GetAsync("c")).LeaseId));
+        Assert.Equal("b", (await target.EnumerateAsync().SingleAsync()).KeyAsString());
+    }
+
+    [Fact]
+    public async Task Keys_get_a_time_to_live_if_their_new_lease_ends_before_they_are_written()
+    {
+        IKeyValueStore store = Store(await StartNodeAsync());
+
+        await new RevokingStore(store).ImportAsync(Input(Keys(3, ",'ttlMs':60000,'lease':'7'")));
+
+        Assert.Equal([1, 1, 1], (await store.ListLeasesAsync()).Select(lease => lease.KeyCount));
+    }
+
+    [Fact]
+    public async Task An_export_of_an_earlier_revision_makes_no_key_permanent()
+    {
+        IKeyValueStore store = Store(await StartNodeAsync());
+        long first = (await store.PutUntilAsync("a", "", new(2090, 1, 1, 0, 0, 0, default))).Revision;
+        await store.PersistAsync("a");
+        long second = (await store.PutAsync("b", "", Waiting.Hour)).Revision;
+        await store.PersistAsync("b");
+        using MemoryStream file = new();
+
+        await store.ExportAsync(file, new() { Consistency = ReadConsistency.Snapshot(first) });
+        var error = await Assert.ThrowsAsync<ReplicationException>(
+            () => store.ExportAsync(Stream.Null, new() { Consistency = ReadConsistency.Snapshot(second) }));
+
+        Assert.Contains("2090-01-01", TextOf(file));
+        Assert.Contains("'b' had a time to live", error.Message);
     }
 
     [Fact]
@@ -85,6 +134,7 @@ public sealed class StoreTransferTests : TransferTestBase
             ("{'key':'z','value':'','ttl':5}", "did you mean ttlMs"),
             ("{'key':'z','value':'','ttlMs':5}", "from 1000"),
             ("{'key':'z','value':'','lease':'7'}", "IgnoreExpiry"),
+            ("{'key':'z','value':'','ttlMs':5000,'lease':{}}", "a lease's id"),
             ("{'key':'z','value':'','expiresAt':'2090-01-01T00:00:00'}", "with its zone"),
             ("{'key':'z','value':'','valueBase64':''}", "value twice"),
             ("{'key':'z','valueBase64':'?'}", "Base64"),
@@ -200,6 +250,16 @@ public sealed class StoreTransferTests : TransferTestBase
     private sealed class Canceler(CancellationTokenSource stop) : IProgress<long>
     {
         public void Report(long value) => stop.Cancel();
+    }
+
+    private sealed class RevokingStore(IKeyValueStore store) : DelegatingKeyValueStore(store)
+    {
+        public override async ValueTask<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken)
+        {
+            LeaseInfo lease = await base.GrantLeaseAsync(ttl, cancellationToken);
+            await RevokeLeaseAsync(lease.Id, cancellationToken);
+            return lease;
+        }
     }
 
     private sealed class PromotedStore(IKeyValueStore store) : DelegatingKeyValueStore(store)

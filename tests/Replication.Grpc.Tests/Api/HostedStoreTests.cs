@@ -63,7 +63,7 @@ public sealed class HostedStoreTests : IAsyncLifetime, IDisposable
         }
 
         Assert.Equal(Math.Min(limit, 20), (await Embedded.ScanAsync(default, default, limit)).Count);
-        Assert.Equal(sizes[0], (await Remote.ScanAsync(default, default, limit)).Count);
+        Assert.Equal(Math.Min(limit, 20), (await Remote.ScanAsync(default, default, limit)).Count);
     }
 
     [Fact]

@@ -13,12 +13,17 @@ public sealed class StoreAccessTests : GuardedNodeTest
     [InlineData("app", "app/", false)]
     [InlineData("app", "", true)]
     [InlineData("support", "app/", true)]
-    public async Task An_export_says_whether_the_policy_filtered_it(string subject, string prefix, bool isFiltered)
+    public async Task An_export_is_filtered_only_on_request(string subject, string prefix, bool isFiltered)
     {
         using MemoryStream file = new();
 
-        var result = await As(subject).KeyValueStore("kv").ExportAsync(file, new() { Range = KeyRange.Prefix(prefix) });
+        RemoteKeyValueStore store = As(subject).KeyValueStore("kv");
+        KeyRange range = KeyRange.Prefix(prefix);
 
+        Exception? error = await Record.ExceptionAsync(() => store.ExportAsync(Stream.Null, new() { Range = range }));
+        var result = await store.ExportAsync(file, new() { Range = range, AllowFiltered = true });
+
+        Assert.Equal(isFiltered ? true : null, error?.Message.Contains("AllowFiltered", StringComparison.Ordinal));
         Assert.Equal(isFiltered, result.IsFiltered);
         Assert.Equal(isFiltered, Text(file.ToArray()).Contains("\"filtered\":true", StringComparison.Ordinal));
     }

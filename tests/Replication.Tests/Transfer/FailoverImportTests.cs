@@ -76,6 +76,8 @@ public sealed class FailoverImportTests : IAsyncLifetime, IAsyncDisposable
         ImportResult result = await _west.Store.ImportAsync(Input(report), new() { OnSkipped = skipped.Add });
 
         Assert.Equal((1, 1), (result.Imported, result.Unresolved));
+        var unheard = await Assert.ThrowsAsync<ReplicationException>(() => _west.Store.ImportAsync(Input(report)));
+        Assert.Contains("stay lost", unheard.Message, StringComparison.Ordinal);
         Assert.True(skipped is [{ Reason: SkipReason.RefusedByIndex, IndexName: "mail", Line: 1 }]);
         await _west.Store.DeleteAsync("u/3");
         await _west.Store.ImportAsync(report);

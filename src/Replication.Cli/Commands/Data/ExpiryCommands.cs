@@ -36,8 +36,6 @@ internal static class ExpiryCommands
         {
             { Lease: { } lease } => (Describe(lease), LeaseCommands.JsonOf(lease)),
             { Found: true } => ("never", new JsonObject { ["remainingMs"] = null }),
-            _ when await store.GetAsync(key) is { Omission: { } omission } =>
-                throw PartialReads.MayExist(DataText.Printable(key), omission),
             _ => throw NotFound(key),
         };
         context.Print(text, json);

@@ -26,16 +26,14 @@ internal sealed class PartialReads(ClientContext context, IKeyValueStore store, 
             _ => throw new FormatException("none, optional, any or stale is expected"),
         });
 
-    public static NodeException MayExist(string key, string omission) =>
-        new(ExitCode.NotDone, $"Key '{key}' may exist, but its source omits keys: {omission}.");
-
     public async Task<KeyValueReadResult> GetAsync(byte[] key)
     {
         if (_partial is not { } partial)
         {
             KeyValueReadResult result = await store.GetAsync(key, consistency);
             return result is { Found: false, Omission: { } omission }
-                ? throw MayExist(DataText.Escape(key), omission)
+                ? throw new NodeException(
+                    ExitCode.NotDone, $"Key '{DataText.Escape(key)}' may exist, but its source omits keys: {omission}.")
                 : result;
         }
 

@@ -84,6 +84,7 @@ internal static class AuditCommand
     private static async IAsyncEnumerable<LogRecord> ReadAsync(
         RemoteReplicatedLog log, ParseResult given, [EnumeratorCancellation] CancellationToken stop)
     {
+        bool hasRead = false;
         for (long from = 1; ;)
         {
             await using IAsyncEnumerator<LogRecord> records = (given.GetValue(Follow)
@@ -98,6 +99,10 @@ internal static class AuditCommand
                         yield break;
                     }
                 }
+                catch (LogTrimmedException e) when (hasRead && !given.GetValue(Follow))
+                {
+                    throw new NodeException(ExitCode.KeyNotFound, $"{e.Message} Repeat the command.", e);
+                }
                 catch (LogTrimmedException e)
                 {
                     from = e.FirstPosition;
@@ -106,6 +111,7 @@ internal static class AuditCommand
                     break;
                 }
 
+                hasRead = true;
                 yield return records.Current;
             }
         }

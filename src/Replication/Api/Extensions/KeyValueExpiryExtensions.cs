@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Kv;
 using static Replication.ValueFormats;
 
@@ -30,6 +31,7 @@ public static class KeyValueExpiryExtensions
         ChangeAsync(store, TxnOperation.Persist(Encode(key)), cancellationToken);
 
     /// <summary>Reads when a key expires, with linearizable reads of the key and its lease.</summary>
+    /// <exception cref="ReplicationException">The store is a gateway, which does not know.</exception>
     public static async Task<KeyExpiry> GetExpiryAsync(
         this IKeyValueStore store, string key, CancellationToken cancellationToken = default)
     {
@@ -38,6 +40,14 @@ public static class KeyValueExpiryExtensions
         {
             KeyValueReadResult read = await store
                 .GetAsync(Encode(key), ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
+            read.ThrowIfOmitted();
+            if (read is { Found: true, IsFromGateway: true })
+            {
+                throw new ReplicationException(
+                    $"Store '{store.Name}' is served by a gateway, which cannot tell when keys expire. Ask the "
+                    + "cluster or database that owns the key.");
+            }
+
             if (read.LeaseId == 0)
             {
                 return new(read.Found, null);

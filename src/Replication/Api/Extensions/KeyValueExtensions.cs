@@ -219,6 +219,7 @@ public static class KeyValueExtensions
         ArgumentNullException.ThrowIfNull(reader);
         KeyValueReadResult result =
             await reader.GetAsync(Encode(key), consistency, cancellationToken).ConfigureAwait(false);
+        result.ThrowIfOmitted();
         return result.Found ? decode(result.Value) : default;
     }
 }

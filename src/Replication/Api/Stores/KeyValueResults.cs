@@ -51,6 +51,20 @@ public readonly record struct KeyValueReadResult
 
     /// <summary>Gets why a key that a federated source did not find may exist nevertheless; otherwise null.</summary>
     public string? Omission { get; init; }
+
+    /// <summary>Gets whether a gateway served the read. It does not know when the keys of a database expire.</summary>
+    internal bool IsFromGateway { get; init; }
+
+    /// <summary>Throws if the key may exist although it was not found, for callers that cannot report that.</summary>
+    internal void ThrowIfOmitted()
+    {
+        if (!Found && Omission is not null)
+        {
+            throw new Errors.ReplicationException(
+                $"The key may exist, but its source omits keys: {Omission}. To accept that, read it with the store's "
+                + "GetAsync, whose result has the Omission.");
+        }
+    }
 }
 
 /// <summary>How a write of the store ended.</summary>

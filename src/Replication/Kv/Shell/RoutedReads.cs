@@ -38,7 +38,9 @@ internal static class RoutedReads
         List<KeyValueItem> items = [.. page.Items];
         while (page.HasMore && items.Count < limit)
         {
-            page = await store.ScanPageAsync(page.NextFrom, to, limit - items.Count, At(page.Position), token)
+            // A gateway's pages have no revision to share.
+            consistency = page.Revision > 0 ? At(page.Position) : consistency;
+            page = await store.ScanPageAsync(page.NextFrom, to, limit - items.Count, consistency, token)
                 .ConfigureAwait(false);
             items.AddRange(page.Items);
         }

@@ -45,6 +45,7 @@ internal sealed record ItemRead(
         IKeyValueStore store, byte[] key, ReadConsistency level, CancellationToken token)
     {
         KeyValueReadResult read = await store.GetAsync(key, level, token).ConfigureAwait(false);
+        read.ThrowIfOmitted();
         if (read.LeaseId == 0)
         {
             KeyValueItem item = new() { Key = key, Value = read.Value, ModRevision = read.ModRevision };

@@ -9,6 +9,9 @@ internal readonly record struct Expiry(long Milliseconds)
 {
     public static Expiry Shortest => new(LeaseRow.MinTtl);
 
+    /// <summary>Gets the lease that an imported key had in its source; 0 if unknown.</summary>
+    public long Lease { get; init; }
+
     public bool IsNever => Milliseconds == 0;
 
     public TimeSpan? Ttl => Milliseconds is > 0 and <= LeaseRow.MaxTtl ? TimeSpan.FromMilliseconds(Milliseconds) : null;

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
 using Replication.Errors;
 using Replication.Kv;
@@ -14,6 +15,9 @@ internal sealed class ExpiryLookup(IKeyValueStore store) : IDisposable
 
     private readonly Spool _spool = new();
     private readonly List<long> _lastIds = [];
+
+    // An import attaches keys to one lease only if they have the same time left.
+    private readonly ConcurrentDictionary<long, Expiry> _unlisted = [];
 
     // Each block has the ids of a page of leases in order, and then their expiries.
     private readonly List<Spool.Block> _blocks = [];
@@ -37,13 +41,15 @@ internal sealed class ExpiryLookup(IKeyValueStore store) : IDisposable
         }
     }
 
-    public async Task<Expiry[]> FindAsync(IReadOnlyList<KeyValueItem> items, CancellationToken cancellationToken)
+    public async Task<Expiry[]> FindAsync(KeyValuePage page, CancellationToken cancellationToken)
     {
+        IReadOnlyList<KeyValueItem> items = page.Items;
         Expiry[] found = [.. items.Select(item => item.LeaseId == 0 ? default : FindCopy(item.LeaseId))];
         await Parallel.ForEachAsync(
             Enumerable.Range(0, items.Count).Where(index => items[index].LeaseId != 0 && found[index].IsNever),
             new ParallelOptions { MaxDegreeOfParallelism = MaxConcurrentReads, CancellationToken = cancellationToken },
-            async (index, stop) => found[index] = await ReadAsync(items[index], stop).ConfigureAwait(false))
+            async (index, stop) => found[index] = await ReadAsync(items[index], page.Position, stop)
+                .ConfigureAwait(false))
             .ConfigureAwait(false);
         return found;
     }
@@ -61,32 +67,53 @@ internal sealed class ExpiryLookup(IKeyValueStore store) : IDisposable
         return index < 0 ? default : new(numbers[count + index]);
     }
 
-    // If the lease has ended since the revision, the key's present expiry is the closest that can be known.
-    private async Task<Expiry> ReadAsync(KeyValueItem item, CancellationToken stop)
+    private async Task<Expiry> ReadAsync(KeyValueItem item, StorePosition at, CancellationToken stop)
     {
-        long id = item.LeaseId;
-        for (int attempt = 0; id != 0; attempt++)
+        if (_unlisted.TryGetValue(item.LeaseId, out Expiry known))
         {
-            if (attempt == MaxAttempts)
-            {
-                throw new ReplicationException($"The key {ImportFormatException.Quote(item.Key.Span)} is overwritten "
-                    + "faster than its expiry can be read. Pause its writer, or use ExportOptions.IgnoreExpiry.");
-            }
+            return known;
+        }
 
-            if (await store.GetLeaseAsync(id, stop).ConfigureAwait(false) is { } lease)
-            {
-                return Expiry.Of(lease);
-            }
+        if (await store.GetLeaseAsync(item.LeaseId, stop).ConfigureAwait(false) is { } lease)
+        {
+            return lease.ExpiresAt is null ? _unlisted.GetOrAdd(item.LeaseId, Expiry.Of(lease)) : Expiry.Of(lease);
+        }
 
+        // The history keeps the deadline of a version that was replaced or deleted since.
+        RangeQuery query = new(KeyRange.Key(item.Key)) { KeysOnly = true, WithDeadlines = true };
+        KeyValuePage past = await store
+            .ReadRangeAsync(query, ReadConsistency.Snapshot(at.Revision, at.HistoryId), stop).ConfigureAwait(false);
+        return past.Items is [{ ExpiresAt: { } deadline }]
+            ? new(deadline.ToUnixTimeMilliseconds())
+            : await ReadPresentAsync(item, stop).ConfigureAwait(false);
+    }
+
+    // If the lease has ended since the revision, the key's present expiry is the closest that can be known.
+    private async Task<Expiry> ReadPresentAsync(KeyValueItem item, CancellationToken stop)
+    {
+        for (int attempt = 0; attempt < MaxAttempts; attempt++)
+        {
             var now = await store.GetAsync(item.Key, ReadConsistency.Linearizable, stop).ConfigureAwait(false);
             if (!now.Found)
             {
                 return Expiry.Shortest;
             }
 
-            id = now.LeaseId;
+            if (now.LeaseId == 0)
+            {
+                throw new ReplicationException(
+                    $"The key {ImportFormatException.Quote(item.Key.Span)} had a time to live at the exported "
+                    + "revision, which is unknown now that the key is permanent. Export a later revision, or use "
+                    + "ExportOptions.IgnoreExpiry.");
+            }
+
+            if (await store.GetLeaseAsync(now.LeaseId, stop).ConfigureAwait(false) is { } lease)
+            {
+                return Expiry.Of(lease);
+            }
         }
 
-        return default;
+        throw new ReplicationException($"The key {ImportFormatException.Quote(item.Key.Span)} is overwritten faster "
+            + "than its expiry can be read. Pause its writer, or use ExportOptions.IgnoreExpiry.");
     }
 }

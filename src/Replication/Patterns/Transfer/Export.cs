@@ -16,7 +16,6 @@ internal static class Export
     {
         using ExportWriter writer = new(output, options.Progress);
         long? revision = null;
-        bool lacksExpiry = false;
         var pages = new PagedScan(store, precedesWatch: false).ReadAsync(new(options.Range), options.Consistency, stop);
         await foreach ((KeyValuePage page, Expiry[]? expiries) in
             ReadAsync(store, pages, options, stop).ConfigureAwait(false))
@@ -28,7 +27,6 @@ internal static class Export
             }
 
             writer.IsFiltered |= page.IsFiltered;
-            lacksExpiry |= page is { IsFromGateway: true, Items.Count: > 0 } && !options.IgnoreExpiry;
             for (int i = 0; i < page.Items.Count; i++)
             {
                 await writer.WriteAsync(page.Items[i], expiries?[i] ?? default, stop).ConfigureAwait(false);
@@ -36,7 +34,7 @@ internal static class Export
         }
 
         await writer.EndAsync(stop).ConfigureAwait(false);
-        return new(writer.Records, revision ?? 0, 0) { IsFiltered = writer.IsFiltered, MayLackExpiry = lacksExpiry };
+        return new(writer.Records, revision ?? 0, 0) { IsFiltered = writer.IsFiltered };
     }
 
     public static async Task<ExportResult> RunAsync(
@@ -110,11 +108,8 @@ internal static class Export
         {
             await foreach (KeyValuePage page in pages.WithCancellation(stop).ConfigureAwait(false))
             {
-                if (page.IsFromGateway)
-                {
-                    RefuseLeases(page, options);
-                }
-                else if (holding is null)
+                RefuseLoss(store, page, options);
+                if (!page.IsFromGateway && holding is null)
                 {
                     long revision = page is { Revision: 0, HasMore: true } ? throw NoRevisions(store) : page.Revision;
                     holding = HoldAsync(new HistoryHold(store, revision), timer);
@@ -125,7 +120,7 @@ internal static class Export
                 }
 
                 Expiry[]? expiries =
-                    options.IgnoreExpiry ? null : await lookup.FindAsync(page.Items, stop).ConfigureAwait(false);
+                    options.IgnoreExpiry ? null : await lookup.FindAsync(page, stop).ConfigureAwait(false);
                 yield return (page, expiries);
             }
         }
@@ -172,14 +167,21 @@ internal static class Export
         await hold.EndAsync(lingers: false).ConfigureAwait(false);
     }
 
-    private static void RefuseLeases(KeyValuePage page, ExportOptions options)
+    private static void RefuseLoss(IKeyValueStore store, KeyValuePage page, ExportOptions options)
     {
-        if (!options.IgnoreExpiry && page.Items.FirstOrDefault(item => item.LeaseId != 0) is { LeaseId: not 0 } item)
+        if (page.IsFiltered && !options.AllowFiltered)
         {
-            throw new KeyValueStoreException(
-                StoreError.RevisionsUnavailable,
-                $"The key {ImportFormatException.Quote(item.Key.Span)} expires, but a gateway cannot tell when. Export "
-                + "from the cluster that owns it, or use --ignore-expiry (IgnoreExpiry) to make keys permanent.");
+            throw new ReplicationException(
+                $"The export of store '{store.Name}' would lack keys or fields: "
+                + $"{page.Omission ?? "an access policy hides or masks part of the range"}. Export a range that this "
+                + "caller may read in full, or accept the loss with ExportOptions.AllowFiltered.");
+        }
+
+        if (page is { IsFromGateway: true, Items.Count: > 0 } && !options.IgnoreExpiry)
+        {
+            throw new ReplicationException(
+                $"Store '{store.Name}' is served by a gateway, which cannot tell when keys expire. Export from the "
+                + "cluster that owns them, or make all keys permanent with ExportOptions.IgnoreExpiry.");
         }
     }
 

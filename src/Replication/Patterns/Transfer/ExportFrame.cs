@@ -19,6 +19,9 @@ internal sealed class ExportFrame(string? targetKind)
     /// <summary>Gets or sets the number of records since the first line.</summary>
     public long Records { get; set; }
 
+    /// <summary>Gets whether the records are those of an export.</summary>
+    public bool IsOpen => _startLine > 0;
+
     /// <summary>Tells a frame from a user's object that has a field of the same name.</summary>
     public static bool Matches(ILookup<string, string> frame) => frame["kind"].FirstOrDefault() switch
     {
@@ -62,7 +65,7 @@ internal sealed class ExportFrame(string? targetKind)
 
     public void RequireClosed(long line)
     {
-        if (_startLine > 0)
+        if (IsOpen)
         {
             throw new ImportFormatException(
                 line, $"The export that starts on line {_startLine} is cut off after {Records} records. {Remedy}");

@@ -8,8 +8,13 @@ public sealed class ExportOptions
     /// <summary>Gets or sets the keys to export; all by default. Stores only.</summary>
     public KeyRange Range { get; set; }
 
-    /// <summary>Gets or sets whether expiry is left out, which a standby cannot report. Stores only.</summary>
+    /// <summary>Gets or sets whether expiry is left out, which a standby or a gateway cannot report. Stores only.
+    /// </summary>
     public bool IgnoreExpiry { get; set; }
+
+    /// <summary>Gets or sets whether the export may lack what a policy or a gateway's source hides or masks. Otherwise
+    /// it fails. Stores only.</summary>
+    public bool AllowFiltered { get; set; }
 
     /// <summary>Gets or sets the first position to export; null for the oldest record. Logs only.</summary>
     public long? FromPosition { get; set; }
@@ -30,11 +35,7 @@ public sealed class ExportOptions
 /// </param>
 public readonly record struct ExportResult(long Records, long Revision, long LastPosition)
 {
-    /// <summary>Gets whether an access policy hides or masks part of the range for the caller. The export is then not
-    /// a faithful copy. The same holds if a gateway's source skips or may hide keys.</summary>
+    /// <summary>Gets whether the export may lack keys or fields, as <see cref="ExportOptions.AllowFiltered"/> permits.
+    /// </summary>
     public bool IsFiltered { get; init; }
-
-    /// <summary>Gets whether keys that expire in a gateway's source, such as Redis, are permanent in the export. It is
-    /// false with <see cref="ExportOptions.IgnoreExpiry"/>.</summary>
-    public bool MayLackExpiry { get; init; }
 }

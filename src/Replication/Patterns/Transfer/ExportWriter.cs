@@ -53,6 +53,7 @@ internal sealed class ExportWriter : IDisposable
         else if (!expiry.IsNever)
         {
             _json.WriteNumber("ttlMs"u8, expiry.Milliseconds);
+            _json.WriteString("lease"u8, $"{item.LeaseId}");
         }
 
         return EndRecordAsync(cancellationToken);

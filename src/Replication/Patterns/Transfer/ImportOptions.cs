@@ -46,7 +46,8 @@ public sealed class ImportOptions
     public bool AllowUnproven { get; set; }
 
     /// <summary>Gets or sets what receives each revision of a divergence report that is not imported, in order and one
-    /// call at a time. It does not receive those that an earlier run has imported. Reports only.</summary>
+    /// call at a time. It does not receive those that an earlier run has imported. Without it, the import throws at
+    /// its end if a write stays lost. Reports only.</summary>
     public Action<SkippedRevision>? OnSkipped { get; set; }
 
     /// <summary>Gets or sets what opens a log of the target's cluster by name, so that outbox events which it already

@@ -34,6 +34,7 @@ internal sealed class JsonRecord : IDisposable
     private long _line;
     private Part _parts;
     private Expiry _expiry;
+    private long _lease;
     private int? _partition;
     private Dictionary<string, string>? _headers;
     private ILookup<string, string>? _frame;
@@ -129,7 +130,8 @@ internal sealed class JsonRecord : IDisposable
 
         Frame.Records++;
         (_import as PartitionedLogImport)?.SourcePartition = _partition;
-        _import.Add(_line, _key.WrittenSpan, _value.WrittenSpan, _expiry, _headers);
+        Expiry expiry = _expiry.Ttl is null ? _expiry : _expiry with { Lease = _lease };
+        _import.Add(_line, _key.WrittenSpan, _value.WrittenSpan, expiry, _headers);
     }
 
     public void Dispose() => _valueWriter.Dispose();
@@ -156,7 +158,7 @@ internal sealed class JsonRecord : IDisposable
 
     private void Reset(long line)
     {
-        (_line, _parts, _expiry, _headers, _partition) = (line, Part.None, default, null, null);
+        (_line, _parts, _expiry, _lease, _headers, _partition) = (line, Part.None, default, 0, null, null);
         _key.ResetWrittenCount();
         _value.ResetWrittenCount();
     }
@@ -207,8 +209,9 @@ internal sealed class JsonRecord : IDisposable
             }
 
             Utf8JsonReader key = reader;
+            Field other = !isKey && valueField is not null && Frame.IsOpen ? PropertyOf(name) : Field.Ignored;
             if ((isKey && !TryReadField(ref key, Field.Key))
-                || !TryReadField(ref reader, isValue ? Field.Value : Field.Ignored))
+                || !TryReadField(ref reader, isValue ? Field.Value : other))
             {
                 break;
             }
@@ -216,6 +219,10 @@ internal sealed class JsonRecord : IDisposable
 
         return false;
     }
+
+    // The records of an export keep their expiry or headers, whichever fields give the key and the value.
+    private Field PropertyOf(string name) => (_isLog ? LogFields : StoreFields).GetValueOrDefault(name) is var field
+        && field is Field.ExpiresAt or Field.TtlMs or Field.Lease or Field.Headers ? field : Field.Ignored;
 
     private bool TryReadField(ref Utf8JsonReader reader, Field field)
     {
@@ -235,8 +242,13 @@ internal sealed class JsonRecord : IDisposable
         _parts |= (_parts & part) == 0 ? part : throw Repeated(part);
         switch (part)
         {
-            case Part.None or Part.Lease:
+            case Part.None:
                 return reader.TrySkip();
+            case Part.Lease:
+                _lease = long.TryParse(reader.ValueSpan, NumberStyles.None, CultureInfo.InvariantCulture, out long id)
+                    ? id
+                    : throw Error($"'lease' is {ImportFormatException.Quote(reader.ValueSpan)}. Give a lease's id.");
+                return true;
             case Part.Key or Part.Value when field is Field.KeyBase64 or Field.ValueBase64:
                 (part == Part.Key ? _key : _value).Write(ReadBase64(ref reader));
                 return true;

@@ -16,6 +16,7 @@ internal sealed class StoreImport : Import
 
     private readonly IKeyValueStore _store;
     private readonly byte[] _prefix;
+    private readonly SharedLeases _leases;
     private readonly byte[] _lastKey = new byte[KeyValueFormat.KeyBytesMax];
     private readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
     private readonly Lock _gate = new();
@@ -40,7 +41,7 @@ internal sealed class StoreImport : Import
             throw new ArgumentException("For a store, ImportOptions.ValueField also needs ImportOptions.KeyField.");
         }
 
-        (_store, _prefix) = (store, ValueFormats.Encode(options.KeyPrefix ?? ""));
+        (_store, _prefix, _leases) = (store, ValueFormats.Encode(options.KeyPrefix ?? ""), new(store));
     }
 
     public override void Add(
@@ -70,6 +71,7 @@ internal sealed class StoreImport : Import
         _mayRepeatKeys |= key.SequenceCompareTo(_lastKey.AsSpan(0, _lastKeyBytes)) <= 0;
         key.CopyTo(_lastKey);
         _lastKeyBytes = key.Length;
+        _leases.Add(expiry);
         Stage(line, expiry, key, value);
     }
 
@@ -164,15 +166,21 @@ internal sealed class StoreImport : Import
 
     private async Task WriteAsync(List<StagedRecord> records, ClientSession session, CancellationToken stop)
     {
+        long[] leases = await _leases.GrantAsync(records, stop).ConfigureAwait(false);
         RequestId request = session.Next();
         StorePosition? position = null;
         try
         {
-            position = await RetryAsync(() => PutAsync(records, request, stop), stop).ConfigureAwait(false);
+            position = await RetryAsync(() => PutAsync(records, leases, request, stop), stop).ConfigureAwait(false);
         }
-        catch (Exception error) when (records.Count > 1 && (IsAboutSize(error) || IsRefusedByIndex(error)))
+        catch (Exception error) when (records.Count > 1 && (IsAboutSize(error) || IsRefusedByIndex(error)
+            || error is KeyValueStoreException { Error: StoreError.LeaseNotFound }))
         {
             // The nodes have lower limits for batches than the default, or one record is at fault and must be found.
+        }
+        catch (KeyValueStoreException error) when (error.Error == StoreError.LeaseNotFound && leases is [not 0])
+        {
+            _leases.Forget(records[0].Expiry);
         }
         catch (KeyValueStoreException error) when (IsRefusedByIndex(error))
         {
@@ -190,11 +198,14 @@ internal sealed class StoreImport : Import
             return;
         }
 
-        await WriteAsync(records[..(records.Count / 2)], session, stop).ConfigureAwait(false);
-        await WriteAsync(records[(records.Count / 2)..], session, stop).ConfigureAwait(false);
+        foreach (StagedRecord[] half in records.Chunk((records.Count + 1) / 2))
+        {
+            await WriteAsync([.. half], session, stop).ConfigureAwait(false);
+        }
     }
 
-    private async Task<StorePosition> PutAsync(List<StagedRecord> records, RequestId request, CancellationToken stop)
+    private async Task<StorePosition> PutAsync(
+        List<StagedRecord> records, long[] leases, RequestId request, CancellationToken stop)
     {
         if (records.TrueForAll(record => record.Expiry.IsNever))
         {
@@ -204,9 +215,13 @@ internal sealed class StoreImport : Import
         }
 
         KeyValueTransaction transaction = new();
-        records.ForEach(record => transaction.Then(record.Expiry.Deadline is { } deadline
-            ? TxnOperation.PutUntil(record.Label, record.Value, deadline)
-            : TxnOperation.Put(record.Label, record.Value, record.Expiry.Ttl)));
+        foreach ((StagedRecord record, long lease) in records.Zip(leases))
+        {
+            transaction.Then(record.Expiry.Deadline is { } deadline
+                ? TxnOperation.PutUntil(record.Label, record.Value, deadline)
+                : TxnOperation.Put(record.Label, record.Value, lease == 0 ? record.Expiry.Ttl : null, lease));
+        }
+
         return (await _store.TryCommitAsync(transaction, new() { Request = request }, stop).ConfigureAwait(false))
             .EnsureCommitted().Position;
     }

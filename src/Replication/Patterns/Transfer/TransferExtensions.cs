@@ -9,12 +9,14 @@ namespace Replication;
 /// <remarks>Streams need not be seekable, and stay open. An import checks all its input before it writes, and keeps
 /// what exceeds 4 MiB in a temporary file meanwhile. It is not atomic. An import also takes an exported
 /// divergence report. It then skips each revision with a key that the target has changed since, and tells
-/// <see cref="ImportOptions.OnSkipped"/>.</remarks>
+/// <see cref="ImportOptions.OnSkipped"/>. Without that callback, it throws at its end if a write stays lost.</remarks>
 public static class TransferExtensions
 {
     /// <summary>Writes the keys and values of one revision, with their expiry.</summary>
     /// <exception cref="KeyValueStoreException">The revision was compacted meanwhile. After any failure the output
     /// lacks its last line, so an import refuses it.</exception>
+    /// <exception cref="ReplicationException">The export would lack keys, fields or expiry, and the options do not
+    /// permit that.</exception>
     public static Task<ExportResult> ExportAsync(
         this IKeyValueStore store, Stream output, ExportOptions? options = null,
         CancellationToken cancellationToken = default)

@@ -40,7 +40,8 @@ public sealed class EtcdImportTests : ToolTestBase
         var refusal = await Assert.ThrowsAsync<ReplicationException>(() => copy.CountAsync(0, default));
         Assert.Contains("import from etcd has not finished", refusal.Message, StringComparison.Ordinal);
 
-        JsonNode result = await JsonAsync("import", "--from-etcd", etcd.Address);
+        await FailAsync(9, "--shorten-leases", "import", "--from-etcd", etcd.Address);
+        JsonNode result = await JsonAsync("import", "--from-etcd", etcd.Address, "--shorten-leases");
 
         Assert.Equal((103, 2), ((int)result["keys"]!, (int)result["leases"]!));
         await AssertEqualAsync(etcd, store);
@@ -140,7 +141,8 @@ public sealed class EtcdImportTests : ToolTestBase
         {
             await (request.Step == ImportStep.Verify ? once.Value : Task.CompletedTask);
             return await store.Import.RunAsync(request, token);
-        }).RunAsync(default);
+        })
+        { ShortensLeases = true }.RunAsync(default);
     }
 
     private static async Task AssertEqualAsync(RealEtcd etcd, RemoteKeyValueStore store) => Assert.Equal(

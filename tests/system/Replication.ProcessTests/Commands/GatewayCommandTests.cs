@@ -75,9 +75,9 @@ public sealed class GatewayCommandTests : ToolTestBase
         JsonCollection<JsonObject> items = new(client.KeyValueStore("kv"), "p/");
         string[] ids = [.. Enumerable.Range(1080, 20).Select(i => $"{i}")];
         Assert.Equal(20, (await items.GetManyAsync(ids)).Items.Count);
-        ProgramResult export = await RunAsync("export", "--prefix", "p/");
-        Assert.Equal((0, 1102), (export.ExitCode, Lines(export.Output).Length));
-        Assert.Contains("does not report expiry", export.Error);
+        await FailAsync(9, "--ignore-expiry", "export", "--prefix", "p/");
+        await FailAsync(9, "cannot tell when keys expire", "ttl", "p/1080");
+        Assert.Equal(1102, Lines(await SucceedAsync("export", "--prefix", "p/", "--ignore-expiry")).Length);
         await Wait.UntilAsync("the cache serves", async () => await client.Gateway("kv").ReadRangeAsync(
                 new(KeyRange.Prefix("p/")) { CountOnly = true }, ReadConsistency.Parse("bounded:60s"))
             is { Result: { Count: 1100, Staleness.Ticks: > 0 }, Coverage: [{ Source: "all" }, ..] });
@@ -132,6 +132,7 @@ public sealed class GatewayCommandTests : ToolTestBase
         await FailAsync(9, "may exist, but its source omits keys: it skips lists", "get", "weak/a");
         await FailAsync(9, "may exist", "get", "weak/a", "--consistency=linearizable", "--partial=stale");
         await FailAsync(9, "may exist", "ttl", "strong/a");
+        await FailAsync(9, "--allow-filtered", "export", "--prefix", "strong/", "--ignore-expiry");
         await FailAsync(11, "was not found", "get", "unmounted");
         await FailAsync(0, "may lack keys: it skips lists", "scan", "--prefix", "weak/");
         Assert.Contains("may lack keys", (await RunAsync("scan", "--prefix", "weak/", "--count-only")).Error);

@@ -112,6 +112,8 @@ public sealed class ImportParserTests
     [InlineData("Report\n\nids;a\n1;x\n", 3, "did you mean ids")]
     [InlineData("Sorted by,id\nid,a\n1,x\n", 1, "--header-line")]
     [InlineData("code,a\nfr,x\nid,y\nit,z\n", 3, "--header-line")]
+    [InlineData("code,a\nfr,x\n\nid,a,b\n1,x,y\n", 4, "--header-line")]
+    [InlineData("7,x\n\nid,a\n1,x\n", 3, "--header-line")]
     [InlineData("id,a;id\n1,2;3\n", 1, "--separator")]
     [InlineData("id,a\n1,x\n2,Zoë\n", 3, "--encoding")]
     [InlineData("id,a\n1,5\nTotal,5\n\n", 3, "like a total")]
@@ -178,8 +180,19 @@ public sealed class ImportParserTests
         Assert.Equal(line, CsvHeader.Find(Encoding.UTF8.GetBytes(text), [], default).Line);
 
     [Theory]
-    [InlineData("2023,2024\n5,6", 1, "looks like data")]
-    [InlineData("2026-01-31;2026-02-28\n5;6", 1, "looks like data")]
+    [InlineData("2023,2024\n5,6")]
+    [InlineData("2026-01-31;2026-02-28\n5;6")]
+    public void A_first_row_that_looks_like_data_is_a_header_only_on_request(string text)
+    {
+        byte[] file = Encoding.UTF8.GetBytes(text);
+
+        var error = Assert.Throws<ImportFormatException>(() => CsvHeader.Find(file, [], default));
+
+        Assert.Contains("--no-header", error.Message);
+        Assert.Equal(1, CsvHeader.Find(file, [], new(HeaderLine: 1)).Line);
+    }
+
+    [Theory]
     [InlineData("#id,name\n1,Ada", 1, "--no-header")]
     [InlineData("# name,city\nAda,London", 1, "--header-line 2")]
     [InlineData("Exported,today,\nid,name,city\n1,Ada,London", 2, "--header-line 2")]

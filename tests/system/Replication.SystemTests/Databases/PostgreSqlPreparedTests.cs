@@ -50,7 +50,7 @@ public sealed class PostgreSqlPreparedTests(PostgreSqlServer server) : IAsyncLif
     {
         for (int i = 0; i < 8; i++)
         {
-            Assert.Equal(value, await source.GetStringAsync("k"));
+            Assert.Equal(value, (await source.GetAsync("k")).ValueAsString());
         }
     }
 

@@ -96,6 +96,13 @@ internal abstract class ReportImport : IDisposable
             await write().ConfigureAwait(false);
         }
 
+        if (Result.Unresolved > 0 && Options.OnSkipped is null)
+        {
+            throw new ReplicationException(
+                $"{Result.Unresolved} of the report's {Result.Records} changes cannot be imported and stay lost. This "
+                + $"run has imported {Result.Imported}. Repeat it with ImportOptions.OnSkipped to list the lost ones.");
+        }
+
         return Result;
     }
 
