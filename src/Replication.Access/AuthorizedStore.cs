@@ -14,12 +14,15 @@ namespace Replication.Access;
 /// <see cref="KeyValueStore"/> with a replica on this node, because no other store can check their owners.</param>
 /// <param name="access">Supplies the policy.</param>
 /// <param name="principal">The caller.</param>
-public sealed class AuthorizedStore(IKeyValueStore store, AccessController access, Principal principal) : IKeyValueStore
+public sealed class AuthorizedStore(IKeyValueStore store, AccessController access, Principal principal)
+    : IKeyValueStore, IDurableHandle
 {
     private const AccessRights ReadOrWrite = AccessRights.Read | AccessRights.Write;
 
     /// <inheritdoc/>
     public string Name => store.Name;
+
+    WriteDurability IDurableHandle.DefaultDurability => DurabilityBarrier.LevelOf(store);
 
     /// <inheritdoc/>
     public ValueTask<KeyValueReadResult> GetAsync(

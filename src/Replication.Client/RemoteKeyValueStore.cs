@@ -20,7 +20,7 @@ namespace Replication.Grpc;
 /// history changes, or the cluster does not deduplicate writes. If nothing was sent, it is Rejected(NoQuorum).
 /// Leave keys and values unchanged until the call ends.
 /// </remarks>
-public sealed class RemoteKeyValueStore : IKeyValueStore
+public sealed class RemoteKeyValueStore : IKeyValueStore, IDurableHandle
 {
     private readonly RemoteCaller _caller;
     private readonly StoreCalls _calls;
@@ -37,6 +37,8 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
 
     /// <summary>Gets the name of the group.</summary>
     public string Name { get; }
+
+    WriteDurability IDurableHandle.DefaultDurability => new(_acknowledgement);
 
     internal RemoteImport Import => new(Name, _calls);
 

@@ -81,8 +81,21 @@ internal sealed class SingletonJobService(
         await store.CallAsync(whole => whole.GetBytesAsync(DoneKey, ReadConsistency.Linearizable, token), token)
             .ConfigureAwait(false) is not null;
 
-    private async Task<bool> IsDoneAsync(CancellationToken token) =>
-        RunsOnce && await Backoff.RetryAsync(() => HasMarkAsync(token), default, token).ConfigureAwait(false);
+    private async Task<bool> IsDoneAsync(CancellationToken token)
+    {
+        return RunsOnce && await Backoff.RetryAsync(() => store.CallAsync(HasDurableMarkAsync, token), default, token)
+            .ConfigureAwait(false);
+
+        // An instance that has stopped watching would not run the seed again after a failover that loses the mark.
+        async Task<bool> HasDurableMarkAsync(PartitionedStore whole)
+        {
+            (IKeyValueStore partition, byte[] key) = (whole.PartitionFor(DoneKey), ValueFormats.Encode(DoneKey));
+            var read = await partition.GetAsync(key, ReadConsistency.Linearizable, token).ConfigureAwait(false);
+            WriteDurability level = read.Found ? DurabilityBarrier.LevelOf(partition) : default;
+            await DurabilityBarrier.WaitAsync(partition, level, key, read.Position, token).ConfigureAwait(false);
+            return read.Found;
+        }
+    }
 
     // Returns whether the work is done for good.
     private async Task<bool> TakeTurnAsync(PartitionedStore whole, CancellationToken stop)

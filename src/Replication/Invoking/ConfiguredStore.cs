@@ -12,8 +12,6 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
 
     public ReadConsistency Consistency { get; init; }
 
-    public WriteDurability Durability { get; init; }
-
     /// <summary>Gets the function that finds the session of a call, if it has one.</summary>
     public Func<StoreSession?> Session { get; init; } = () => null;
 

@@ -7,7 +7,7 @@ using Replication.Sessions;
 namespace Replication;
 
 /// <summary>Forwards every call to another store. Derive from it to write a decorator.</summary>
-public abstract class DelegatingKeyValueStore : IKeyValueStore
+public abstract class DelegatingKeyValueStore : IKeyValueStore, IDurableHandle
 {
     private readonly Invoker<IKeyValueStore> _invoker;
 
@@ -16,6 +16,7 @@ public abstract class DelegatingKeyValueStore : IKeyValueStore
     {
         ArgumentNullException.ThrowIfNull(store);
         (Name, _invoker) = (store.Name, new DirectInvoker<IKeyValueStore>(() => store));
+        Durability = DurabilityBarrier.LevelOf(store);
     }
 
     /// <summary>Forwards to the store that an invoker chooses for each attempt.</summary>
@@ -24,6 +25,11 @@ public abstract class DelegatingKeyValueStore : IKeyValueStore
 
     /// <inheritdoc/>
     public string Name { get; }
+
+    WriteDurability IDurableHandle.DefaultDurability => Durability;
+
+    /// <summary>Gets the level of the writes that name none. Setting Quorum keeps that of the inner store.</summary>
+    internal WriteDurability Durability { get; init => field = value == default ? field : value; }
 
     /// <inheritdoc/>
     public virtual ValueTask<KeyValueReadResult> GetAsync(

@@ -23,7 +23,7 @@ namespace Replication.Kv;
 /// queued the call
 /// throws OperationCanceledException, after that it ends as Indeterminate.
 /// </remarks>
-public sealed partial class KeyValueStore : IKeyValueStore
+public sealed partial class KeyValueStore : IKeyValueStore, IDurableHandle
 {
     [ThreadStatic]
     private static ArrayBufferWriter<byte>? _buffer;
@@ -67,6 +67,8 @@ public sealed partial class KeyValueStore : IKeyValueStore
 
     /// <summary>Gets the name of the group.</summary>
     public string Name => _group.Name;
+
+    WriteDurability IDurableHandle.DefaultDurability => new(_acknowledgement);
 
     /// <inheritdoc cref="GroupClient.WriteBasis"/>
     internal WriteBasis WriteBasis => _group.WriteBasis;

@@ -62,7 +62,7 @@ internal static class StoreErrors
         if (result.Body.Span is [(byte)KeyValueStatus.Refused, ..])
         {
             long[] numbers = StoreResult.ReadNumbers(result);
-            throw IndexRefusal.Read(numbers)?.ToException(store)
+            throw IndexRefusal.Read(numbers)?.ToException(store, StoreResult.PositionOf(result, storeId: 0))
                 ?? Of(store, (StoreError)numbers[0], numbers[1], subject);
         }
     }

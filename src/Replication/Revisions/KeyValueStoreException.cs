@@ -20,6 +20,9 @@ public sealed class KeyValueStoreException(StoreError error, string message) : R
     /// <summary>Gets the name of the index that refused the request; null if none did.</summary>
     public string? IndexName { get; init; }
 
+    /// <summary>Gets the state in which a unique index refused the request, on the node that proposed it.</summary>
+    internal StorePosition RefusedAt { get; init; }
+
     /// <summary>Gets whether the same request may succeed later or on another node.</summary>
     public override bool IsSafeToRetry =>
         error is StoreError.SessionNotReady or StoreError.TooStale or StoreError.TooManyWatchers

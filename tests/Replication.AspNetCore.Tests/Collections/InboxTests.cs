@@ -105,6 +105,8 @@ public sealed class InboxTests(SharedCluster.Nodes cluster) : Applications
             "_handled/billing/{0}/v1/8999bf270528231f4e2377c08905a6d1",
             InboxKeys.OfEvent("shop", "billing", new() { Position = 10, HistoryId = 9, Timestamp = new(11) }));
         Assert.Equal("_handled/billing/{0}/!position/log%230%2F2", InboxKeys.OfPosition("shop", "billing", "log#0/2"));
+        Assert.Equal("", InboxMark.ValueOf(WriteDurability.Quorum, 7));
+        Assert.Equal("7 geo:standby", InboxMark.ValueOf(WriteDurability.GeoAcked(), 7));
         Assert.Equal("1 7 8 10:9:11 12", position.ToString());
         Assert.Equal(position, InboxPosition.Parse("key", "1 7 8 10:9:11 12"));
         Assert.Throws<ReplicationException>(() => InboxPosition.Parse("key", "2 7 8 10:9:11 12"));

@@ -81,6 +81,21 @@ public class RemoteKeyValueStoreTests
     }
 
     [Fact]
+    public async Task A_scan_of_more_than_one_page_ends_only_at_its_limit_or_with_its_range()
+    {
+        await using ServedNode node = await new ServedNode(1, _members).StartAsync();
+        using ReplicationClient client = Client(1);
+        RemoteKeyValueStore store = client.KeyValueStore("orders");
+        for (int i = 0; i < 8; i++)
+        {
+            await store.PutBytesAsync($"{i}", new byte[900_000]);
+        }
+
+        Assert.Equal(8, (await store.ScanAsync(default, default, 1000)).Count);
+        Assert.Equal("6", (await store.ScanAsync(default, default, 7))[^1].KeyAsString());
+    }
+
+    [Fact]
     public async Task A_caller_that_blocks_behind_its_answer_holds_no_other_up()
     {
         await using ServedNode node = await new ServedNode(1, _members).StartAsync();

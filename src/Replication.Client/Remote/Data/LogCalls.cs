@@ -64,7 +64,7 @@ internal sealed class LogCalls(string name, RemoteCaller caller, WriteDurability
             Leader = RemoteOutcomes.LeaderOf(response.Header),
             Id = response.Header.Applied.ToLogId(),
             DataCopies = response.DataCopies,
-            Durability = response.ConditionFailed ? durability : response.Header.Reached(durability),
+            Durability = response.Header.Reached(durability),
             Position = response.Position,
             HistoryId = response.HistoryId,
             KeptThrough = response.KeptThrough,

@@ -18,7 +18,13 @@ internal sealed record IndexRefusal(StoreError Error, string Index)
             ? new((StoreError)numbers[0], Encoding.ASCII.GetString(Array.ConvertAll(name, each => (byte)each)))
             : null;
 
-    public KeyValueStoreException ToException(string store) => new(Error, $"Store '{store}': " + Error switch
+    public KeyValueStoreException ToException(string store, StorePosition at) => new(Error, $"Store '{store}': {Text}")
+    {
+        IndexName = Index is "" ? null : Index,
+        RefusedAt = Error == StoreError.UniqueViolation ? at : default,
+    };
+
+    private string Text => Error switch
     {
         StoreError.UniqueViolation => $"unique index '{Index}' already has an item with the same values. Nothing was "
             + "changed. Use other values, or change that item first.",
@@ -26,6 +32,5 @@ internal sealed record IndexRefusal(StoreError Error, string Index)
             + "bytes in this value. Nothing was changed. Shorten them, or index a hash of them.",
         _ => $"unique index '{Index}' is being rebuilt, so the write cannot be checked yet. Nothing was changed. "
             + "Retry; 'replication index list' shows the progress.",
-    })
-    { IndexName = Index is "" ? null : Index };
+    };
 }

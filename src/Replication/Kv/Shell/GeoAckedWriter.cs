@@ -24,7 +24,9 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
             return new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.CopyRuleUnmet, Results = [] };
         }
 
-        TransactionResult result = await writer.CommitAsync(command, options, cancellationToken).ConfigureAwait(false);
+        TransactionResult result = await ConfirmRefusalAsync(
+            writer.CommitAsync(command, options, cancellationToken), new() { Outcome = WriteOutcome.Indeterminate },
+            link, options, cancellationToken).ConfigureAwait(false);
         return await ConfirmAsync(link, options, result.Position, cancellationToken).ConfigureAwait(false) is bool isGeo
             ? result with { Durability = options.Durability.Reached(usedFallback: !isGeo) }
             : result with { Outcome = WriteOutcome.Indeterminate, Results = [] };
@@ -42,7 +44,10 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
             return new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.CopyRuleUnmet, Operations = [] };
         }
 
-        var result = await writer.CommitBatchAsync(command, options, cancellationToken).ConfigureAwait(false);
+        KeyValueWriteResult result = await ConfirmRefusalAsync(
+            writer.CommitBatchAsync(command, options, cancellationToken),
+            new() { Outcome = WriteOutcome.Indeterminate, Operations = [] }, link, options, cancellationToken)
+            .ConfigureAwait(false);
         return await ConfirmAsync(link, options, result.Position, cancellationToken).ConfigureAwait(false) is bool isGeo
             ? result with { Durability = options.Durability.Reached(usedFallback: !isGeo) }
             : result with { Outcome = WriteOutcome.Indeterminate, Operations = [] };
@@ -63,6 +68,25 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
         return written.All(range => range.IsWithin(KeyRange.Prefix(link.Prefix))) ? link : throw new ArgumentException(
             $"Link '{link.Name}' copies only the prefix '{Encoding.UTF8.GetString(link.Prefix)}', so it cannot "
             + "acknowledge a write to other keys. Nothing was written.");
+    }
+
+    // A duplicate in a unique index may be a retried write's first attempt, which only this cluster has.
+    private async ValueTask<T> ConfirmRefusalAsync<T>(
+        ValueTask<T> write, T indeterminate, Link? link, CommitOptions options, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await write.ConfigureAwait(false);
+        }
+        catch (KeyValueStoreException error) when (error.RefusedAt != default)
+        {
+            if (await ConfirmAsync(link, options, error.RefusedAt, cancellationToken).ConfigureAwait(false) is null)
+            {
+                return indeterminate;
+            }
+
+            throw;
+        }
     }
 
     // A write without a position was not committed, and keeps its outcome.

@@ -135,14 +135,22 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
 
         LogReply reply = await group.WriteAsync<LogReply>(payload, stamp, durability.Rule, ReplyOf, cancellationToken)
             .ConfigureAwait(false);
-        bool? isMet = isGeoAcked && reply.Result.Outcome == WriteOutcome.Committed
+
+        // A failed condition rests on earlier records, such as the first attempt of a retried batch.
+        bool? isMet = isGeoAcked && reply.Result.Outcome is WriteOutcome.Committed or WriteOutcome.ConditionFailed
             ? await links!.ConfirmAsync(link, hasFallback, reply.Reached, cancellationToken).ConfigureAwait(false)
             : true;
         return isMet is not null
             ? reply with { Result = reply.Result with { Durability = durability.Reached(usedFallback: !isMet.Value) } }
             : new()
             {
-                Result = reply.Result with { Outcome = WriteOutcome.Indeterminate, Position = 0, DataCopies = 0 },
+                Result = reply.Result with
+                {
+                    Outcome = WriteOutcome.Indeterminate,
+                    Position = 0,
+                    DataCopies = 0,
+                    KeptThrough = 0,
+                },
             };
     }
 

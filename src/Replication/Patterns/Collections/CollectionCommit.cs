@@ -5,6 +5,9 @@ namespace Replication.Patterns.Collections;
 /// <summary>How a commit ended: with the store's result, or refused by a unique index.</summary>
 internal readonly record struct CommitOutcome(TransactionResult? Result, string? IndexName = null)
 {
+    /// <summary>Gets the level that the write, or the writes that refused it, reached.</summary>
+    public WriteDurability Durability { get => Result?.Durability ?? field; init; }
+
     /// <summary>Gets whether a condition did not hold, so that nothing changed.</summary>
     public bool IsConflict => Result is { Succeeded: false };
 
@@ -82,7 +85,11 @@ internal sealed class CollectionCommit
         }
         catch (KeyValueStoreException error) when (error.Error == StoreError.UniqueViolation)
         {
-            return new(null, error.IndexName);
+            // The refusal does not say whether the other item has reached the level or only its fallback.
+            WriteDurability reached = await DurabilityBarrier
+                .WaitAsync(partition, DurabilityBarrier.LevelOf(partition), _operations[0].Key, _basis, token)
+                .ConfigureAwait(false);
+            return new(null, error.IndexName) { Durability = reached };
         }
         catch (KeyValueStoreException error) when (error.Error == StoreError.IndexValueTooLarge)
         {

@@ -45,7 +45,7 @@ internal sealed class ItemMapper<T>(CollectionKeys keys, ItemCodec<T> codec)
 
     public static JsonWriteResult<T> ResultOf(string id, T value, ItemOutcome outcome) =>
         outcome.Commit.Result is not { } result
-        ? new() { Status = outcome.Status, IndexName = outcome.Commit.IndexName }
+        ? new() { Status = outcome.Status, IndexName = outcome.Commit.IndexName, Durability = outcome.Durability }
         : new()
         {
             Status = outcome.Status,

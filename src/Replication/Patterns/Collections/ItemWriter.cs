@@ -10,6 +10,9 @@ internal sealed record ItemWrite(byte[]? Value, (string Log, byte[] Row)[] Event
 internal readonly record struct ItemOutcome(JsonWriteStatus Status, CommitOutcome Commit = default, ItemPut? Put = null)
 {
     public bool IsConflict => Commit.IsConflict;
+
+    /// <summary>Gets the level that the write, or the writes that it found, reached.</summary>
+    public WriteDurability Durability { get; init; } = Commit.Durability;
 }
 
 /// <summary>Writes one item and its events in one transaction.</summary>
@@ -23,13 +26,13 @@ internal sealed class ItemWriter(CollectionView view, IKeyValueStore store, byte
         CollectionCommit commit = new();
         commit.Require(TxnCondition.Absent(key));
         ItemOutcome outcome = await SendAsync(commit, write, null, token).ConfigureAwait(false);
-        return outcome.IsConflict ? new(JsonWriteStatus.AlreadyExists) : outcome;
+        return outcome.IsConflict ? new(JsonWriteStatus.AlreadyExists) { Durability = outcome.Durability } : outcome;
     }
 
     /// <summary>Writes what a function decides for the current item. It returns null for an ETag mismatch.</summary>
     public Task<ItemOutcome> ChangeAsync(Func<KeyValueItem, ItemWrite?> decide, CancellationToken token) => RepeatAsync(
-        read => read.Item is not { } current ? Task.FromResult(new ItemOutcome(JsonWriteStatus.NotFound))
-            : decide(current) is not { } write ? Task.FromResult(new ItemOutcome(JsonWriteStatus.ETagMismatch))
+        read => read.Item is not { } current ? RefuseAsync(JsonWriteStatus.NotFound, read, token)
+            : decide(current) is not { } write ? RefuseAsync(JsonWriteStatus.ETagMismatch, read, token)
             : SendIfUnchangedAsync(read, write, token),
         onMerged: null, token);
 
@@ -38,7 +41,7 @@ internal sealed class ItemWriter(CollectionView view, IKeyValueStore store, byte
     {
         return RepeatAsync(
             read => read.Item is null
-                ? Task.FromResult(new ItemOutcome(JsonWriteStatus.NotFound))
+                ? RefuseAsync(JsonWriteStatus.NotFound, read, token)
                 : SendIfUnchangedAsync(read, write, token),
             DeleteMergedAsync, token);
 
@@ -46,7 +49,9 @@ internal sealed class ItemWriter(CollectionView view, IKeyValueStore store, byte
         async Task<ItemOutcome> DeleteMergedAsync()
         {
             ItemOutcome outcome = await SendAsync(new(), write, null, token).ConfigureAwait(false);
-            return outcome.Commit.Result?.Results is [{ Count: 0 }] ? new(JsonWriteStatus.NotFound) : outcome;
+            return outcome.Commit.Result?.Results is [{ Count: 0 }]
+                ? new(JsonWriteStatus.NotFound) { Durability = outcome.Durability }
+                : outcome;
         }
     }
 
@@ -113,6 +118,13 @@ internal sealed class ItemWriter(CollectionView view, IKeyValueStore store, byte
 
             await Task.Delay(backoff.NextConflictDelay(Stopwatch.GetElapsedTime(start)), token).ConfigureAwait(false);
         }
+    }
+
+    private async Task<ItemOutcome> RefuseAsync(JsonWriteStatus status, ItemRead read, CancellationToken token)
+    {
+        WriteDurability reached = await DurabilityBarrier
+            .WaitAsync(store, DurabilityBarrier.LevelOf(store), key, read.Position, token).ConfigureAwait(false);
+        return new(status) { Durability = reached };
     }
 
     private Task<ItemOutcome> SendIfUnchangedAsync(ItemRead read, ItemWrite write, CancellationToken token)

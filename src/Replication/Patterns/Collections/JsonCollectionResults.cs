@@ -113,7 +113,8 @@ public sealed class JsonWriteResult<T>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? IndexName { get; init; }
 
-    /// <inheritdoc cref="TransactionResult.Durability"/>
+    /// <summary>Gets the durability reached: the requested level or its fallback. If nothing was written, it is that of
+    /// the earlier writes on which the status rests.</summary>
     [JsonIgnore]
     public WriteDurability Durability { get; init; }
 

@@ -57,7 +57,7 @@ public sealed class Inbox
     }
 
     /// <summary>Runs a transaction for an event, unless one has committed for it. The result is then
-    /// <see cref="JsonWriteStatus.AlreadyHandled"/>.</summary>
+    /// <see cref="JsonWriteStatus.AlreadyHandled"/>, once that commit has the durability that it asked for.</summary>
     /// <param name="record">The event. Its <c>event-id</c> header identifies it, or else its cursor.</param>
     /// <param name="function">Writes the effects. It runs again after a conflict.</param>
     /// <param name="cancellationToken">Cancels the reads, and ends the wait for the commit without undoing it.</param>
@@ -108,6 +108,7 @@ public sealed class Inbox
         string name = InboxKeys.OfEvent(partition.Name, Consumer, record);
         byte[] key = ValueFormats.Encode(name);
         long lease = 0;
+        ItemRead? mark = null;
         try
         {
             return await TransactAsync().ConfigureAwait(false);
@@ -119,12 +120,22 @@ public sealed class Inbox
             return await TransactAsync().ConfigureAwait(false);
         }
 
-        Task<JsonTransactionResult> TransactAsync() => store.TransactAsync(HandleAsync, token);
+        async Task<JsonTransactionResult> TransactAsync()
+        {
+            JsonTransactionResult result = await store.TransactAsync(HandleAsync, token).ConfigureAwait(false);
+            WriteDurability reached = result.Status == JsonWriteStatus.AlreadyHandled
+                ? await InboxMark.ConfirmAsync(partition, mark!, token).ConfigureAwait(false)
+                : WriteDurability.Quorum;
+            return reached == WriteDurability.Quorum
+                ? result
+                : new() { Status = result.Status, SessionToken = result.SessionToken, Durability = reached };
+        }
 
         async Task<JsonTransactionDecision> HandleAsync(JsonTransaction transaction)
         {
             transaction.Snapshot.Require(_storeName, tag ?? name, key);
-            if ((await transaction.Snapshot.ReadAsync(name, key).ConfigureAwait(false)).Item is not null)
+            mark = await transaction.Snapshot.ReadAsync(name, key).ConfigureAwait(false);
+            if (mark.Item is not null)
             {
                 return new(transaction, JsonWriteStatus.AlreadyHandled, null);
             }
@@ -133,7 +144,8 @@ public sealed class Inbox
             if (decision is { Status: JsonWriteStatus.Succeeded })
             {
                 lease = await _leases.TakeAsync(partition, token).ConfigureAwait(false);
-                decision.Attachment = TxnOperation.Put(key, "", leaseId: lease);
+                decision.Attachment = level =>
+                    TxnOperation.Put(key, InboxMark.ValueOf(level, mark.Position.HistoryId), leaseId: lease);
             }
 
             return decision;

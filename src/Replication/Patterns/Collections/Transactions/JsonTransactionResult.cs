@@ -15,8 +15,8 @@ public sealed class JsonTransactionDecision
 
     internal string? Reason { get; }
 
-    /// <summary>Gets or sets a write of the library that commits with the items.</summary>
-    internal TxnOperation? Attachment { get; set; }
+    /// <summary>Gets or sets a write of the library that commits with the items, given their level.</summary>
+    internal Func<WriteDurability, TxnOperation>? Attachment { get; set; }
 }
 
 /// <summary>The outcome of a transaction on collections.</summary>
@@ -38,7 +38,7 @@ public sealed class JsonTransactionResult
     /// <inheritdoc cref="JsonWriteResult{T}.IndexName"/>
     public string? IndexName { get; init; }
 
-    /// <inheritdoc cref="TransactionResult.Durability"/>
+    /// <inheritdoc cref="JsonWriteResult{T}.Durability"/>
     public WriteDurability Durability { get; init; }
 
     /// <summary>Gets a token with which a session read sees what the transaction wrote or read.</summary>

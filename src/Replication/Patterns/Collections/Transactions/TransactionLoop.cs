@@ -7,8 +7,8 @@ namespace Replication.Patterns.Collections;
 
 /// <summary>Runs a transaction's function until a run ends without a conflict. For one call.</summary>
 /// <remarks>A run reads one snapshot, and commits only if every key that it read or wrote is still the same. So it
-/// takes effect as if it had run alone at its commit. A run that writes nothing takes effect at its first read.
-/// </remarks>
+/// takes effect as if it had run alone at its commit. A run that writes nothing takes effect at its first read,
+/// and ends once that state has the durability of its collections.</remarks>
 internal sealed class TransactionLoop(
     PartitionedStore store, Func<IKeyValueStore, IKeyValueStore> configure,
     Func<JsonTransaction, Task<JsonTransactionDecision>> function, TimeSpan timeout)
@@ -118,31 +118,34 @@ internal sealed class TransactionLoop(
         await members.OpenAsync(snapshot.Partition!, position, token).ConfigureAwait(false);
         ItemState[] states = [.. items.Zip(stored, (item, read) => item.Apply(read.Item))];
         int failed = Array.FindIndex(states, state => state.Status != JsonWriteStatus.Succeeded);
-        if (failed >= 0 || (items is [] && decision.Attachment is null))
-        {
-            members.Sessions.ToList().ForEach(session => session.Observe(position));
-            return new()
-            {
-                Status = failed < 0 ? decision.Status : states[failed].Status,
-                Key = failed < 0 ? null : items[failed].Name,
-                Reason = decision.Reason,
-                SessionToken = SessionToken.At(position),
-            };
-        }
-
-        CollectionCommit commit = new();
-        Array.ForEach(reads, commit.RequireUnchanged);
-        foreach ((TransactionItem item, ItemState state) in items.Zip(states))
-        {
-            commit.Write(item.Writers.Last(), state.Operation!);
-        }
-
-        commit.Publish(events);
-        commit.Attach(decision.Attachment);
-        IKeyValueStore partition = members.Configure(snapshot.Partition!, items.SelectMany(item => item.Writers));
-        token.ThrowIfCancellationRequested();
         try
         {
+            if (failed >= 0 || (items is [] && decision.Attachment is null))
+            {
+                WriteDurability reached =
+                    await members.ConfirmAsync(snapshot.Partition!, reads[0], token).ConfigureAwait(false);
+                members.Sessions.ToList().ForEach(session => session.Observe(position));
+                return new()
+                {
+                    Status = failed < 0 ? decision.Status : states[failed].Status,
+                    Key = failed < 0 ? null : items[failed].Name,
+                    Reason = decision.Reason,
+                    Durability = reached,
+                    SessionToken = SessionToken.At(position),
+                };
+            }
+
+            CollectionCommit commit = new();
+            Array.ForEach(reads, commit.RequireUnchanged);
+            foreach ((TransactionItem item, ItemState state) in items.Zip(states))
+            {
+                commit.Write(item.Writers.Last(), state.Operation!);
+            }
+
+            IKeyValueStore partition = members.Configure(snapshot.Partition!, items.SelectMany(item => item.Writers));
+            commit.Publish(events);
+            commit.Attach(decision.Attachment?.Invoke(DurabilityBarrier.LevelOf(partition)));
+            token.ThrowIfCancellationRequested();
             CommitOutcome outcome = await commit.SendAsync(partition, token).ConfigureAwait(false);
             return outcome.IsConflict ? null : ResultOf(outcome, items.Zip(states));
         }
@@ -157,7 +160,9 @@ internal sealed class TransactionLoop(
 
     private static JsonTransactionResult ResultOf(
         CommitOutcome outcome, IEnumerable<(TransactionItem Item, ItemState State)> written) =>
-        outcome.Result is not { } result ? new() { Status = outcome.Status, IndexName = outcome.IndexName } : new()
+        outcome.Result is not { } result
+        ? new() { Status = outcome.Status, IndexName = outcome.IndexName, Durability = outcome.Durability }
+        : new()
         {
             Status = outcome.Status,
             Durability = result.Durability,

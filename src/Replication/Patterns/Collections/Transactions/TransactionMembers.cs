@@ -48,12 +48,7 @@ internal sealed class TransactionMembers
     /// <summary>Gets the handle that commits the writes of some collections.</summary>
     public IKeyValueStore Configure(IKeyValueStore partition, IEnumerable<CollectionView> writers)
     {
-        WriteDurability[] levels =
-        [
-            .. writers.Distinct().Select(writer => _handles[writer]).Append(partition)
-                .Select(handle => ViewsOf(handle).Select(view => view.Durability).FirstOrDefault(IsRaised))
-                .Where(IsRaised).DistinctBy(level => level.ToString()),
-        ];
+        WriteDurability[] levels = LevelsOf(partition, writers);
         if (levels.Length > 1)
         {
             throw new ArgumentException(
@@ -65,7 +60,28 @@ internal sealed class TransactionMembers
             levels is [var level] ? partition.WithDurability(level) : partition, KeyValueViewExtensions.WithSession);
     }
 
-    private static bool IsRaised(WriteDurability level) => level != WriteDurability.Quorum;
+    /// <summary>Waits until the state that a run without writes has read is as durable as each collection asks.
+    /// </summary>
+    /// <returns>The level reached; of several, the first.</returns>
+    public async Task<WriteDurability> ConfirmAsync(IKeyValueStore partition, ItemRead read, CancellationToken token)
+    {
+        WriteDurability? first = null;
+        foreach (WriteDurability level in LevelsOf(partition, _handles.Keys))
+        {
+            WriteDurability reached = await DurabilityBarrier
+                .WaitAsync(partition, level, read.Key, read.Position, token).ConfigureAwait(false);
+            first ??= reached;
+        }
+
+        return first ?? WriteDurability.Quorum;
+    }
+
+    // Lists the levels above Quorum.
+    private WriteDurability[] LevelsOf(IKeyValueStore partition, IEnumerable<CollectionView> collections) =>
+    [
+        .. collections.Select(collection => _handles[collection]).Prepend(partition).Select(DurabilityBarrier.LevelOf)
+            .Where(level => level != WriteDurability.Quorum).DistinctBy(level => level.ToString()),
+    ];
 
     private static IKeyValueStore RootOf(IKeyValueStore handle) => ViewsOf(handle).LastOrDefault()?.Inner ?? handle;
 

@@ -38,6 +38,12 @@ internal sealed class ReportReplay(
             {
                 await ImportAsync(revision, stop).ConfigureAwait(false);
             }
+
+            // The writes of an earlier run may have reached only a majority.
+            WriteDurability level = import.Options.DryRun ? default : DurabilityBarrier.LevelOf(store);
+            await Import.RetryAsync(
+                () => DurabilityBarrier.WaitAsync(store, level, anyKey, history.Position, stop).AsTask(), stop)
+                .ConfigureAwait(false);
         }
         catch (KeyValueStoreException error) when (error.Error is StoreError.SessionLost or StoreError.TokenForeign)
         {
