@@ -3,7 +3,9 @@ using System.Text.Json.Serialization;
 using Microsoft.AspNetCore.Mvc;
 using OpenTelemetry;
 using Replication;
+using Replication.Coordination;
 using Replication.Errors;
+using Replication.Log;
 
 var builder = WebApplication.CreateBuilder(args);
 
@@ -22,6 +24,7 @@ builder.Services.AddJsonCollection<Cart>(store: "orders", prefix: "carts/", new 
     SerializerOptions = ShopJson.Default.Options,
 });
 
+builder.Services.AddSeedJob<EventRetention>(store: "orders", name: "event-retention");
 node.AddPrimaryHealthCheck();
 builder.Services.AddProblemDetails()
     .ConfigureHttpJsonOptions(json => json.SerializerOptions.TypeInfoResolverChain.Add(ShopJson.Default));
@@ -104,7 +107,8 @@ api.MapGet("/orders", (int? size, string? next, CancellationToken stop) =>
 api.MapGet("/customers/{name}/orders", (string name, string? next, CancellationToken stop) =>
     orders.Index("by-customer").GetPageAsync([name], continuationToken: next, cancellationToken: stop));
 // end
-app.MapGet("/events", (IReplicatedLog events) => events.ReadAsync(1).Select(record => record.Headers));
+app.MapGet("/events", async (IReplicatedLog events) =>
+    events.ReadAfterAsync(await events.SeekAsync(LogStart.Beginning)).Select(record => record.Headers));
 
 // snippet: health
 app.MapHealthChecks("/health/live", new() { Predicate = check => check.Tags.Contains("live") });
@@ -146,6 +150,13 @@ internal sealed record Order(
     string Item, int Quantity, string? Customer = null, string? Coupon = null, bool Shipped = false);
 
 internal sealed record Cart(string Item, int Quantity, string Customer);
+
+// Runs once in the cluster. Change the limits later with 'replication log retention events'.
+internal sealed class EventRetention(IReplicatedLog log) : ISingletonJob
+{
+    public Task RunAsync(LockHandle held, CancellationToken cancellationToken) =>
+        log.SetRetentionAsync(new() { MaxAge = TimeSpan.FromDays(7), MaxBytes = 1 << 30 }, cancellationToken).AsTask();
+}
 
 [JsonSourceGenerationOptions(JsonSerializerDefaults.Web)]
 [JsonSerializable(typeof(JsonPage<Order>))]

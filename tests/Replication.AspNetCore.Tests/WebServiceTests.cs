@@ -62,6 +62,11 @@ public sealed class WebServiceTests
 
         Assert.Equal("Healthy", await Wait.RetryAsync(() => http.GetStringAsync("/health/primary"), _ => true));
 
+        IReplicatedLog events = factory.Services.GetRequiredService<IReplicatedLog>();
+        await Wait.UntilAsync(async () => (await events.GetInfoAsync()).Retention.MaxAge is not null);
+        await events.TrimAsync(2);
+        Assert.DoesNotContain("placed", await http.GetStringAsync("/events"));
+
         async Task<string?> ExpectAsync(HttpStatusCode status, string method, string path, string? etag = null)
         {
             using HttpRequestMessage request = new(new(method), $"/orders{path}");
