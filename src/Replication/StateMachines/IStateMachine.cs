@@ -29,7 +29,8 @@ public interface IStateMachine
 
     /// <summary>Replaces the state by a snapshot's: at the start, or later by a newer one from another node.</summary>
     /// <param name="source">What <see cref="IStateMachineSnapshot.WriteTo"/> wrote, here or there.</param>
-    /// <remarks>May run on another thread than the other members; none of them is called meanwhile.</remarks>
+    /// <remarks>The stream cannot seek. Read it to its end: the node stops if bytes are left. May run on another
+    /// thread than the other members; none of them is called meanwhile.</remarks>
     void RestoreSnapshot(Stream source);
 }
 
@@ -38,6 +39,8 @@ public interface IStateMachineSnapshot : IDisposable
 {
     /// <summary>Writes the state; called on another thread while commands are applied.</summary>
     /// <param name="destination">Where to.</param>
+    /// <remarks>If this or <see cref="IStateMachine.CaptureSnapshot"/> throws, the node logs the error, keeps the
+    /// group's log and tries a new snapshot later.</remarks>
     void WriteTo(Stream destination);
 }
 

@@ -158,6 +158,12 @@ internal sealed class ImpatientMachine : ListMachine
     }
 }
 
+/// <summary>Writes more than it reads.</summary>
+internal sealed class SkippingMachine : ListMachine
+{
+    public override void RestoreSnapshot(Stream source) => _ = source.ReadByte();
+}
+
 /// <summary>Closes the stream that it writes to.</summary>
 internal sealed class ClosingMachine : ListMachine
 {

@@ -46,6 +46,17 @@ public sealed class StateMachineSuiteTests
     }
 
     [Fact]
+    public async Task A_machine_that_leaves_a_part_of_its_snapshot_unread_is_found()
+    {
+        StateMachineSuite suite = new(() => new SkippingMachine(), Draw);
+
+        ConformanceException found = await Assert.ThrowsAsync<ConformanceException>(
+            () => suite.RunAsync("A machine that has executed nothing can be captured and restored"));
+
+        Assert.Contains("left 3 bytes of its snapshot unread", found.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Each_promise_has_a_machine_that_breaks_it() =>
         Assert.Equal(
             SuiteOf(nameof(ListMachine)).Cases.Select(each => each.Name), Plants.Select(row => (string)row[1]));

@@ -85,7 +85,7 @@ public sealed class StateMachineSuite : ConformanceSuite
         {
             IStateMachine used = _create();
             Run(used, Entries(4));
-            used.RestoreSnapshot(new MemoryStream(snapshot));
+            TestStream.Restore(used, snapshot);
             IStateMachine fresh = Restored(snapshot);
             Expect.Bytes(StateOf(fresh), StateOf(used), "the state of a used machine, restored");
             foreach ((ApplyContext context, byte[] command) in Entries(3)[10..])
@@ -179,8 +179,7 @@ public sealed class StateMachineSuite : ConformanceSuite
         IStateMachine machine = _create();
         Run(machine, Entries(9));
         IStateMachine restored = _create();
-        using TestStream source = new(SnapshotOf(machine));
-        restored.RestoreSnapshot(source);
+        TestStream.Restore(restored, SnapshotOf(machine), maxReadBytes: 1);
         Expect.Bytes(StateOf(machine), StateOf(restored), "the state restored from a stream of single bytes");
     }
 
@@ -246,7 +245,7 @@ public sealed class StateMachineSuite : ConformanceSuite
     private IStateMachine Restored(byte[] snapshot)
     {
         IStateMachine machine = _create();
-        machine.RestoreSnapshot(new MemoryStream(snapshot));
+        TestStream.Restore(machine, snapshot);
         return machine;
     }
 }

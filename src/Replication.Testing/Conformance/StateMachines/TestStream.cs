@@ -1,3 +1,4 @@
+using Replication.StateMachines;
 using Replication.Storage.Snapshots;
 
 namespace Replication.Testing.Conformance.StateMachines;
@@ -15,15 +16,25 @@ internal sealed class TestStream : OneWayStream
 
     public Action? Writing { get; init; }
 
+    public int MaxReadBytes { get; init; } = 1;
+
     public bool IsDisposed { get; private set; }
 
     public override bool CanRead => true;
 
     public override bool CanWrite => true;
 
+    /// <summary>Restores a machine as a node does.</summary>
+    public static void Restore(IStateMachine machine, byte[] snapshot, int maxReadBytes = int.MaxValue)
+    {
+        using TestStream source = new(snapshot) { MaxReadBytes = maxReadBytes };
+        MachineRestore.Run(machine, source);
+    }
+
     public byte[] ToArray() => _bytes.ToArray();
 
-    public override int Read(byte[] buffer, int offset, int count) => _bytes.Read(buffer, offset, Math.Min(count, 1));
+    public override int Read(byte[] buffer, int offset, int count) =>
+        _bytes.Read(buffer, offset, Math.Min(count, MaxReadBytes));
 
     public override void Write(byte[] buffer, int offset, int count)
     {

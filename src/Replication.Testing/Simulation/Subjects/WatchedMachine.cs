@@ -1,5 +1,6 @@
 using System.Buffers;
 using Replication.StateMachines;
+using Replication.Testing.Conformance.StateMachines;
 using Replication.Testing.Simulation.Invariants;
 
 namespace Replication.Testing.Simulation.Subjects;
@@ -18,8 +19,17 @@ internal sealed class WatchedMachine<TMachine>(
 
     public IStateMachineSnapshot CaptureSnapshot()
     {
-        ulong state = DigestOf(machine);
-        return new Snapshot(this, machine.CaptureSnapshot(), state);
+        try
+        {
+            ulong state = DigestOf(machine);
+            return new Snapshot(this, machine.CaptureSnapshot(), state);
+        }
+        catch (Exception error)
+        {
+            // A node would only log it and try again.
+            Violate($"capturing a snapshot threw {error}");
+            throw;
+        }
     }
 
     public void RestoreSnapshot(Stream source) => machine.RestoreSnapshot(source);
@@ -46,9 +56,19 @@ internal sealed class WatchedMachine<TMachine>(
 
         public void WriteTo(Stream destination)
         {
-            _written = new MemoryStream();
-            snapshot.WriteTo(_written);
-            destination.Write(Written(_written));
+            MemoryStream written = new();
+            try
+            {
+                snapshot.WriteTo(written);
+            }
+            catch (Exception error)
+            {
+                owner.Violate($"writing a snapshot threw {error}");
+                throw;
+            }
+
+            _written = written;
+            destination.Write(Written(written));
         }
 
         // By now the file is durable, and commands have been applied since.
@@ -77,8 +97,7 @@ internal sealed class WatchedMachine<TMachine>(
         private void CheckRestored(MemoryStream written)
         {
             TMachine restored = owner._workload.CreateMachine();
-            written.Position = 0;
-            restored.RestoreSnapshot(written);
+            TestStream.Restore(restored, written.ToArray());
             if (owner.DigestOf(restored) != state)
             {
                 owner.Violate("a snapshot, restored, gives another state than the one that it was captured of");

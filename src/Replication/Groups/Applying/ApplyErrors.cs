@@ -20,4 +20,9 @@ internal static partial class ApplyErrors
     [LoggerMessage(3630, LogLevel.Warning, "Group {GroupName}: a committed write needs at least {MissingBytes} more "
         + "bytes of disk space. The group's requests wait on this node. Add space; no restart is needed.")]
     public static partial void ApplyNeedsSpace(this ILogger logger, string groupName, long missingBytes);
+
+    [LoggerMessage(3631, LogLevel.Error, "Group {GroupName}: the state machine threw while it wrote a snapshot. "
+        + "Nothing is lost, and the next attempt is in {Seconds} s. Until one succeeds, the group's log grows, and at "
+        + "LogBytesMax the group rejects writes. Fix CaptureSnapshot or WriteTo.")]
+    public static partial void SnapshotThrew(this ILogger logger, string groupName, double seconds, Exception error);
 }

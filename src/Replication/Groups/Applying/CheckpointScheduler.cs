@@ -18,13 +18,26 @@ internal sealed class CheckpointScheduler(
     // Under steady writes the regular checkpoints free space, and no extra one is made.
     private static readonly TimeSpan ReclaimDelay = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ReclaimInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MinRetryDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMinutes(1);
     private readonly WriteLoad _load = new();
     private Instant _reclaimAt;
     private LogIndex _requested;
     private bool _mustRewrite;
+    private volatile SnapshotWriterException? _failure;
+    private TimeSpan _retryDelay = MinRetryDelay;
+    private Instant _retryAt;
 
-    /// <summary>Gets when a checkpoint that frees disk space is due.</summary>
-    public Instant Deadline => CanReclaim ? ReclaimAt : Instant.Never;
+    /// <summary>Gets when a checkpoint that frees disk space, or repeats a failed one, is due.</summary>
+    public Instant Deadline => _failure is not null
+        ? (CanStart ? _retryAt : Instant.Never)
+        : (CanReclaim ? ReclaimAt : Instant.Never);
+
+    /// <summary>Gets what a custom machine's last snapshot threw; null once a checkpoint succeeds. Thread-safe.
+    /// </summary>
+    public SnapshotWriterException? Failure => _failure;
+
+    private bool CanStart => Fits && !applier.IsMachineBusy && !applier.IsHalted;
 
     private Instant ReclaimAt => group.Turn.IsDiskFull || _reclaimAt > _load.HeavyUntil ? _reclaimAt : _load.HeavyUntil;
 
@@ -32,7 +45,7 @@ internal sealed class CheckpointScheduler(
     private bool CanReclaim =>
         (applier.Worker.Usage.HasReclaimableSpace
             || (group.Turn.IsDiskFull && (applier.UnwrittenBytes > 0 || applier.IsLogLargerThanCheckpoint)))
-        && Fits && !applier.IsMachineBusy && !applier.IsHalted;
+        && CanStart;
 
     private bool IsReplayLong =>
         applier.Worker.Usage.ReplayBytes >= group.Settings.MaxReplayBytes && !applier.IsMachineBusy;
@@ -64,6 +77,16 @@ internal sealed class CheckpointScheduler(
         group.Slot.Wake();
     }
 
+    /// <summary>Ends a checkpoint or export whose snapshot has thrown, and schedules another checkpoint.</summary>
+    public void Failed(SnapshotWriterException error)
+    {
+        applier.SnapshotFailed(error);
+        group.Turn.Logger.SnapshotThrew(group.Name, _retryDelay.TotalSeconds, error.InnerException!);
+        (_failure, _retryAt) = (error, group.Turn.Now + _retryDelay);
+        _retryDelay = 2 * _retryDelay < MaxRetryDelay ? 2 * _retryDelay : MaxRetryDelay;
+        group.Slot.Wake();
+    }
+
     /// <summary>Starts a checkpoint if one is due.</summary>
     public void Run()
     {
@@ -79,6 +102,16 @@ internal sealed class CheckpointScheduler(
         }
 
         TurnContext turn = group.Turn;
+        if (_failure is not null)
+        {
+            if (turn.Now >= Deadline)
+            {
+                Start(nextEarlierBy: 0);
+            }
+
+            return;
+        }
+
         _load.Observe(turn.Now, applier.UnwrittenBytes);
         long logBytes = group.Settings.CheckpointLogBytes;
         long lateness = applier.CheckpointLateness(logBytes, group.Settings.LogBytesMax / 4);
@@ -106,7 +139,7 @@ internal sealed class CheckpointScheduler(
     {
         Membership membership = group.Raft.MembershipAt(applier.AppliedId.Index);
         IBackgroundWork work = applier.CaptureCheckpoint(membership, nextEarlierBy);
-        new MachineDiskWork(group, applier, isCheckpoint: true, work, Completed).Start();
+        new MachineDiskWork(group, applier, isCheckpoint: true, work, Completed) { Failed = Failed }.Start();
     }
 
     private void StartHistoryFlush(LsmEngine source)
@@ -125,7 +158,7 @@ internal sealed class CheckpointScheduler(
 
     private void Completed()
     {
-        _mustRewrite = false;
+        (_mustRewrite, _failure, _retryDelay) = (false, null, MinRetryDelay);
         applier.CheckpointCompleted();
         compactor.CheckpointCompleted();
         group.Slot.Wake();

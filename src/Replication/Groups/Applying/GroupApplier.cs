@@ -294,6 +294,13 @@ internal sealed class GroupApplier
         CheckpointId = _capturedId;
     }
 
+    /// <summary>Ends a checkpoint or export whose snapshot has thrown. The last checkpoint stays the newest.</summary>
+    public void SnapshotFailed(SnapshotWriterException error)
+    {
+        Worker.Run(error.Release);
+        HasDiskWork = false;
+    }
+
     public void SetFlushingHistory(bool isFlushing) => HasDiskWork = isFlushing;
 
     /// <summary>Captures what is applied as a snapshot for other nodes.</summary>

@@ -15,11 +15,16 @@ internal sealed class MachineDiskWork(
     : BackgroundItem(group.Turn.Home)
 {
     private StorageCorruptedException? _damage;
+    private SnapshotWriterException? _failure;
 
     public bool IsCheckpoint => isCheckpoint;
 
     /// <summary>Gets what runs on the executor if the work meets a damaged table, and so is not completed.</summary>
     public Action? Abandoned { get; init; }
+
+    /// <summary>Gets what runs on the executor, in place of the completion, if a custom machine's snapshot throws.
+    /// </summary>
+    public Action<SnapshotWriterException>? Failed { get; init; }
 
     protected override GroupSlot? Slot => group.Slot;
 
@@ -40,10 +45,20 @@ internal sealed class MachineDiskWork(
         {
             _damage = error;
         }
+        catch (SnapshotWriterException error) when (Failed is not null)
+        {
+            _failure = error;
+        }
     }
 
     protected override void Completed(GroupExecutor executor)
     {
+        if (_failure is not null)
+        {
+            Failed!(_failure);
+            return;
+        }
+
         if (_damage is not null)
         {
             applier.AbandonDiskWork(_damage);

@@ -63,6 +63,9 @@ internal sealed class GroupSnapshots : ISnapshotOwner
     /// <inheritdoc cref="SnapshotReceiver.RefusedBytes"/>
     public long RefusedBytes => _receiver.RefusedBytes;
 
+    /// <inheritdoc cref="CheckpointScheduler.Failure"/>
+    public SnapshotWriterException? Failure => _checkpoints.Failure;
+
     /// <summary>Gets about how large a snapshot of this replica is; 0 for a custom engine. Thread-safe.</summary>
     public long StateBytes => _engine?.Store.FileBytes ?? _applier.Worker.Usage.CheckpointBytes;
 
@@ -224,6 +227,8 @@ internal sealed class GroupSnapshots : ISnapshotOwner
         _applier.CaptureExport(
             path, _group.Raft.MembershipAt(_applier.AppliedId.Index), _group.Settings.Snapshots.DiskReserveBytes,
             isExclusive: _engine is null));
+
+    void ISnapshotOwner.ExportFailed(SnapshotWriterException error) => _checkpoints.Failed(error);
 
     void ISnapshotOwner.SnapshotSendingEnded(NodeId follower) => _sendingEnded(follower);
 

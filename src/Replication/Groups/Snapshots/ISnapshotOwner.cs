@@ -54,6 +54,9 @@ internal interface ISnapshotOwner
     /// <param name="path">Where to; nothing is there.</param>
     SnapshotExport CaptureExport(string path);
 
+    /// <summary>Ends an export whose snapshot has thrown, in place of its completion.</summary>
+    void ExportFailed(SnapshotWriterException error) => error.Release();
+
     /// <summary>Sending to a follower is over: it has the state or a newer one, or was not heard of for long. Its log
     /// is to be probed, and a snapshot sent anew if that shows the need.</summary>
     void SnapshotSendingEnded(NodeId follower);

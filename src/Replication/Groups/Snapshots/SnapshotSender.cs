@@ -3,6 +3,7 @@ using Replication.Errors;
 using Replication.Groups.Scheduling;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Shipping;
@@ -243,6 +244,7 @@ internal sealed class SnapshotSender
     {
         bool isWritten = false;
         bool isDamaged = false;
+        SnapshotWriterException? failure = null;
         _worker.Post(
             "Writing a snapshot to be sent",
             () =>
@@ -259,9 +261,20 @@ internal sealed class SnapshotSender
                     isDamaged = true;
                     _folder.DropSending();
                 }
+                catch (SnapshotWriterException error)
+                {
+                    failure = error;
+                }
             },
             () =>
             {
+                if (failure is not null)
+                {
+                    (_writing, _writeAt) = (null, _turn.Now + _settings.SilenceMax);
+                    _owner.ExportFailed(failure);
+                    return;
+                }
+
                 if (isDamaged)
                 {
                     (_writing, _writeAt) = (null, _turn.Now + _settings.OfferInterval);

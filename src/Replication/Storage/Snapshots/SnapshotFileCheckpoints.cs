@@ -37,9 +37,10 @@ internal sealed class SnapshotFileCheckpoints : ICheckpointedStateMachine
         string? newest = files.List(directory).LastOrDefault(SnapshotFileFormat.IsSnapshot);
         if (newest is not null)
         {
-            SnapshotFile.Read(files, FilePath.Combine(directory, newest), (id, attachment, state) =>
+            string path = FilePath.Combine(directory, newest);
+            SnapshotFile.Read(files, path, (id, attachment, state) =>
             {
-                machine.RestoreSnapshot(state);
+                MachineRestore.Run(machine, state, $"snapshot {path}");
                 TakeUp(id, attachment);
             });
 
@@ -81,19 +82,18 @@ internal sealed class SnapshotFileCheckpoints : ICheckpointedStateMachine
     /// <inheritdoc/>
     public IBackgroundWork CaptureCheckpoint(LogId id, ReadOnlyMemory<byte> attachment)
     {
-        IStateMachineSnapshot snapshot = BeginCapture();
+        Capture capture = new(this);
         return new StagedWork(
             $"The checkpoint of entry {id}",
             () =>
             {
                 string unfinished = UnfinishedPathOf(id);
-                SnapshotFile.Write(_files, unfinished, id, attachment, snapshot.WriteTo);
+                capture.Write(unfinished, id, attachment, reserveBytes: 0);
                 MakeNewest(unfinished, id);
             },
             () =>
             {
-                snapshot.Dispose();
-                _isBusy = false;
+                capture.End();
                 CheckpointId = id;
                 CheckpointAttachment = attachment;
             });
@@ -103,15 +103,9 @@ internal sealed class SnapshotFileCheckpoints : ICheckpointedStateMachine
     public IBackgroundWork CaptureExport(
         LogId id, ReadOnlyMemory<byte> attachment, string path, long reserveBytes)
     {
-        IStateMachineSnapshot snapshot = BeginCapture();
+        Capture capture = new(this);
         return new StagedWork(
-            $"The export of entry {id}",
-            () => SnapshotFile.TryWrite(_files, path, id, attachment, reserveBytes, snapshot.WriteTo),
-            () =>
-            {
-                snapshot.Dispose();
-                _isBusy = false;
-            });
+            $"The export of entry {id}", () => capture.Write(path, id, attachment, reserveBytes), capture.End);
     }
 
     /// <inheritdoc/>
@@ -151,14 +145,6 @@ internal sealed class SnapshotFileCheckpoints : ICheckpointedStateMachine
         }
     }
 
-    private IStateMachineSnapshot BeginCapture()
-    {
-        CheckIdle();
-        IStateMachineSnapshot snapshot = _machine.CaptureSnapshot();
-        _isBusy = true;
-        return snapshot;
-    }
-
     // The copy is whole, and the machine has taken its state up, before it gets a name that counts.
     private (LogId Id, ReadOnlyMemory<byte> Attachment) Install(
         string path, LogId last, Action<LogId, ReadOnlyMemory<byte>>? check)
@@ -177,7 +163,8 @@ internal sealed class SnapshotFileCheckpoints : ICheckpointedStateMachine
             found = (id, attachment);
         });
         string unfinished = UnfinishedPathOf(found.Id);
-        SnapshotFile.Read(_files, unfinished, (_, _, state) => _machine.RestoreSnapshot(state));
+        SnapshotFile.Read(
+            _files, unfinished, (_, _, state) => MachineRestore.Run(_machine, state, $"snapshot {path}"));
         MakeNewest(unfinished, found.Id);
         return found;
     }
@@ -226,6 +213,65 @@ internal sealed class SnapshotFileCheckpoints : ICheckpointedStateMachine
         if (isRemoved)
         {
             _files.SyncDirectory(_directory);
+        }
+    }
+
+    /// <summary>One snapshot on its way to a file. Tells the machine's errors from the disk's.</summary>
+    private sealed class Capture
+    {
+        private readonly SnapshotFileCheckpoints _owner;
+        private readonly IStateMachineSnapshot? _snapshot;
+        private readonly Exception? _error;
+
+        public Capture(SnapshotFileCheckpoints owner)
+        {
+            owner.CheckIdle();
+            (_owner, owner._isBusy) = (owner, true);
+            try
+            {
+                _snapshot = owner._machine.CaptureSnapshot();
+            }
+            catch (Exception error)
+            {
+                _error = error;
+            }
+        }
+
+        /// <exception cref="SnapshotWriterException">The machine threw. No file is left.</exception>
+        public void Write(string path, LogId id, ReadOnlyMemory<byte> attachment, long reserveBytes)
+        {
+            if (_error is not null)
+            {
+                throw new SnapshotWriterException(_error, End);
+            }
+
+            try
+            {
+                SnapshotFile.TryWrite(_owner._files, path, id, attachment, reserveBytes, WriteState);
+            }
+            catch (SnapshotWriterException)
+            {
+                _owner._files.Delete(path);
+                throw;
+            }
+        }
+
+        public void End()
+        {
+            _snapshot?.Dispose();
+            _owner._isBusy = false;
+        }
+
+        private void WriteState(Stream destination)
+        {
+            try
+            {
+                _snapshot!.WriteTo(destination);
+            }
+            catch (Exception error) when (destination is SnapshotFileWriter { HasFailed: false })
+            {
+                throw new SnapshotWriterException(error, End);
+            }
         }
     }
 }

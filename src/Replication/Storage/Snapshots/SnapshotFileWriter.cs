@@ -32,6 +32,9 @@ internal sealed class SnapshotFileWriter : OneWayStream
         Write(attachment);
     }
 
+    /// <summary>Gets whether a write to the disk has thrown, whatever the caller made of the exception.</summary>
+    public bool HasFailed { get; private set; }
+
     /// <inheritdoc/>
     public override bool CanRead => false;
 
@@ -79,6 +82,12 @@ internal sealed class SnapshotFileWriter : OneWayStream
 
     private void WriteChunk()
     {
+        if (HasFailed)
+        {
+            throw new IOException("The snapshot was aborted: an earlier write to it failed.");
+        }
+
+        HasFailed = true;
         if (_offset >= _measureAt)
         {
             RequireRoom();
@@ -93,6 +102,7 @@ internal sealed class SnapshotFileWriter : OneWayStream
         _offset += chunk.Length;
         _chunks++;
         _used = 0;
+        HasFailed = false;
     }
 
     private void RequireRoom()

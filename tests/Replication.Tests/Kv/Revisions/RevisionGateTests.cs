@@ -83,6 +83,8 @@ public sealed class RevisionGateTests
     /// <summary>Implements only what the first release required.</summary>
     internal sealed class CustomEngine(IKeyValueEngine inner) : IKeyValueEngine
     {
+        public Func<IKeyValueInstallation> Installs { get; init; } = inner.CaptureInstall;
+
         public LogId CheckpointId => inner.CheckpointId;
 
         public ReadOnlyMemory<byte> CheckpointAttachment => inner.CheckpointAttachment;
@@ -104,7 +106,7 @@ public sealed class RevisionGateTests
         public IBackgroundWork CaptureCheckpoint(LogId id, ReadOnlyMemory<byte> attachment) =>
             inner.CaptureCheckpoint(id, attachment);
 
-        public IKeyValueInstallation CaptureInstall() => inner.CaptureInstall();
+        public IKeyValueInstallation CaptureInstall() => Installs();
 
         public void Dispose() => inner.Dispose();
     }

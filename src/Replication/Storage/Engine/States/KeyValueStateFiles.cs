@@ -82,13 +82,37 @@ internal sealed class KeyValueStateFiles(IKeyValueEngine engine, IFileSystem fil
                     ((StateInstallation)installation).Metadata = metadata;
                 }
 
-                installation.Run(id, reader.Timestamp, attachment, reader.Records());
+                InstallRecords(installation, id, attachment, reader, path);
             }),
             () =>
             {
                 installation.Completed();
                 completed?.Invoke();
             });
+    }
+
+    private void InstallRecords(
+        IKeyValueInstallation installation, LogId id, ReadOnlyMemory<byte> attachment, KeyValueStateReader reader,
+        string path)
+    {
+        bool isRead = false;
+        installation.Run(id, reader.Timestamp, attachment, Records());
+        if (!isRead)
+        {
+            throw new ReplicationException(
+                $"{engine.GetType().Name} installed snapshot {path} without reading all its records, so its state is "
+                + "incomplete. Make IKeyValueInstallation.Run enumerate them to the end, and replace this node.");
+        }
+
+        IEnumerable<KeyValueRecord> Records()
+        {
+            foreach (KeyValueRecord record in reader.Records())
+            {
+                yield return record;
+            }
+
+            isRead = true;
+        }
     }
 
     private StagedWork CaptureReload(
