@@ -24,8 +24,7 @@ public static class StreamRecipes
         }
 
         // snippet: retention
-        await log.SetRetentionAsync(
-            new() { MaxAge = TimeSpan.FromDays(7), MaxBytes = 10L << 30, WaitUpToBytes = 20L << 30 });
+        await log.SetRetentionAsync(new() { MaxAge = TimeSpan.FromDays(7), MaxBytes = 10L << 30 });
         // end
         return isAppended;
     }

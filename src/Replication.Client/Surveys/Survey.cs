@@ -54,6 +54,7 @@ internal sealed record Survey(IReadOnlyList<SurveyedNode> Nodes)
         NodeReport? report = node.Report?.Clone();
         report?.Record = null;
         report?.Protection = null;
+        report?.UnusedSettings.Clear();
         report?.Groups.Clear();
         report?.Groups.AddRange(node.Report!.Groups.Where(group => isVisible(group.Status.Group)));
         report?.Placement = report.Placement?.ToPlacement().ToApi(isVisible);

@@ -48,6 +48,7 @@ internal sealed record Diagnosis(
             .Concat(RecoveryRules.Check(before, after))
             .Concat(QuotaRules.Check(before, after, horizon))
             .Concat(SpaceRules.Check(after))
+            .Concat(ApplicationRules.Check(after, IsExamined))
             .Concat(BackupRules.Check(after))
             .Concat(StandbyRules.Check(before, after, IsExamined))
             .Concat(GeoRules.FindUnlinked(after, IsExamined))

@@ -30,6 +30,7 @@ internal enum FindingKind
     DataMismatch,
     DamagedData,
     InaccessibleFile,
+    FailingSnapshot,
     NoLeader,
     UnreachableNode,
     BrokenConnection,
@@ -57,6 +58,7 @@ internal enum FindingKind
     NotAMember,
     TrimmedConsumer,
     LaggingConsumer,
+    HeldRetention,
     LaggingOutbox,
     InvalidIndex,
     OverdueBackup,
@@ -80,6 +82,7 @@ internal enum FindingKind
     ConcentratedVoters,
     UnfinishedRecovery,
     DeletedStore,
+    UnusedSetting,
     TwoClusters,
 }
 

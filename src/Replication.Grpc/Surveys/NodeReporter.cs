@@ -5,6 +5,8 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Security;
 using Replication.Hosting;
+using Replication.Log.Links;
+using Replication.Log.Machine;
 using Replication.Raft;
 using Replication.Runtime;
 using Replication.Storage.Engine;
@@ -126,6 +128,7 @@ internal sealed class NodeReporter(
     {
         report?.Record = RecordReporter.Describe(Host!, isVisible);
         report?.Protection = ProtectionReporter.Describe(Host!, isVisible);
+        report?.UnusedSettings.AddRange(UnusedSettings.Of(Host!).Where(setting => isVisible(setting.Name)));
         report?.Placement = Host?.ClusterCalls.Describe(plans)?.ToApi(isVisible);
         return report;
     }
@@ -185,6 +188,7 @@ internal sealed class NodeReporter(
             RefusedCopyBytes = group.Client.Snapshots?.RefusedBytes ?? 0,
             AllowsDroppingTables = group.Client.Repair is { Grants.IsEnabled: true },
             HasDroppedTables = group.Client.Repair is { Drop.IsDropped: true },
+            SnapshotError = group.Client.Snapshots?.Failure?.Message ?? "",
             Log = group.Client.IsWitness ? null : group.Log?.LocalInfo?.ToApi(),
 
             // After a restart, the upgrade may be among the entries that are not yet replayed.
@@ -196,6 +200,13 @@ internal sealed class NodeReporter(
         if (group.Links?.Replica.State is { Role: GeoRole.Fenced, IsFailingBack: false, StoppedAfter: long cut })
         {
             report.StoppedAfter = cut;
+        }
+
+        if (group.LogMachine?.PublishedHead is LogHead head
+            && RetentionRules.IsHeld(head, group.Client.UtcUnixMilliseconds))
+        {
+            report.RetentionConsumers.AddRange(RetentionRules.ConsumersAtStart(head));
+            report.RetentionLinks.AddRange(RetentionRules.LinksAtStart(head));
         }
 
         if (Host?.Outboxes.Find(group) is { } sample)

@@ -102,6 +102,8 @@ public sealed class FaultyFileSystem : IFileSystem
     /// <inheritdoc/>
     public long GetFreeBytes() => _inner.GetFreeBytes();
 
+    long IFileSystem.GetTotalBytes() => _inner.GetTotalBytes();
+
     private static StorageFailedException Failure(FileCall call, DiskError error) => new(
         error == DiskError.NoSpace
             ? $"Could not {Name(call.Operation)} '{call.Path}': No space left on device (error 28). The disk is full: "

@@ -65,10 +65,7 @@ internal static partial class PeerMessageForm
                 writer.Write(placement.Packet.AsSpan());
                 break;
             case ResourceReport report:
-                WriteHead(ref writer, PeerMessageKind.ResourceReport, report.Group, ResourceReportFields);
-                writer.Write(report.IndexBytesMax);
-                writer.Write(report.IsDiskFull);
-                writer.Write(report.WantsReply);
+                WriteResourceReport(ref writer, report);
                 break;
             default:
                 WriteSnapshot(ref writer, message);
@@ -114,7 +111,10 @@ internal static partial class PeerMessageForm
                 return new PlacementMessage(reader.ReadBytesArray());
             case PeerMessageKind.ResourceReport:
                 return new ResourceReport(
-                    group, ReadNotNegative(ref reader, "memory quota"), reader.ReadBoolean(), reader.ReadBoolean());
+                    group, ReadNotNegative(ref reader, "memory quota"), reader.ReadBoolean(), reader.ReadBoolean())
+                {
+                    IsDiskLow = fields > ResourceReportFields && reader.ReadBoolean(),
+                };
             case >= PeerMessageKind.SnapshotOffer:
                 return ReadSnapshot(ref reader, kind, group);
             default:
@@ -155,6 +155,7 @@ internal static partial class PeerMessageForm
             PeerMessageKind.SnapshotRequest => SnapshotRequestFields,
             PeerMessageKind.SnapshotChunk => SnapshotChunkFields,
             PeerMessageKind.SnapshotRefusal => SnapshotRefusalFields,
+            PeerMessageKind.ResourceReport when fields == ResourceReportFields + 1 => fields,
             PeerMessageKind.ResourceReport => ResourceReportFields,
             PeerMessageKind.FormatReport => FormatReportFields,
             PeerMessageKind.Catalog or PeerMessageKind.Placement or PeerMessageKind.Recovery => HeadFields + 1,
@@ -164,6 +165,19 @@ internal static partial class PeerMessageForm
         if (fields != expected)
         {
             throw new MalformedMessageException($"A {kind} message has {expected} fields, this one has {fields}.");
+        }
+    }
+
+    private static void WriteResourceReport(ref MessagePackWriter writer, ResourceReport report)
+    {
+        int fields = report.IsDiskLow ? ResourceReportFields + 1 : ResourceReportFields;
+        WriteHead(ref writer, PeerMessageKind.ResourceReport, report.Group, fields);
+        writer.Write(report.IndexBytesMax);
+        writer.Write(report.IsDiskFull);
+        writer.Write(report.WantsReply);
+        if (report.IsDiskLow)
+        {
+            writer.Write(true);
         }
     }
 

@@ -21,6 +21,10 @@ internal sealed class ResourceReport(GroupId group, long indexBytesMax, bool isD
     /// <summary>Gets whether the sender's disk is below its reserve.</summary>
     public bool IsDiskFull => isDiskFull;
 
+    /// <summary>Gets whether less than a fifth of the sender's disk is free. It is a further field, which is written
+    /// only if it is true and needs protocol 9.</summary>
+    public bool IsDiskLow { get; init; }
+
     /// <summary>Gets whether the receiver should send its own report.</summary>
     public bool WantsReply => wantsReply;
 

@@ -93,10 +93,13 @@ internal sealed class StreamRun(GeoWorld world)
         LogInfo info = await node.Log.GetInfoAsync(ReadConsistency.ConsistentPrefix).ConfigureAwait(false);
         if (info.Retention == default && info.Consumers.Count == Consumers.Length && node.Head!.IsPrimary)
         {
-            LogRetention limit = world.Random.Chance(0.7)
+            LogRetention limit = world.Random.Chance(0.5)
                 ? new() { MaxBytes = world.Random.LogBetween(1 << 10, 16 << 10) }
                 : new() { MaxAge = TimeSpan.FromSeconds(1) };
-            await node.Log.SetRetentionAsync(limit with { WaitUpToBytes = 1L << 30 }).ConfigureAwait(false);
+
+            // The default wait outlasts a run under an age limit, but consumers fall behind twice a size limit.
+            await node.Log.SetRetentionAsync(limit with { WaitUpToBytes = limit.MaxAge is null ? 1L << 30 : null })
+                .ConfigureAwait(false);
         }
         else if (info.FirstPosition > 1 && info.Consumers.Any(each => each.Lag > 0 && each.Lag == info.Count))
         {

@@ -112,6 +112,24 @@ public sealed class StreamLinkTests
         await west.Log().AssertResumesAsync(claim, 11);
     }
 
+    [Fact]
+    public async Task Retention_waits_for_a_standby_by_default()
+    {
+        await using Sites sites = new();
+        (Site east, Site west) = (await sites.AddAsync("east"), await sites.AddAsync("west"));
+        await FollowAsync(west, east);
+        await east.GeoLog().AppendBatchAsync(Batch(3));
+        await west.LogLinks().PauseAsync(Site.Link);
+        await east.Log().AppendBatchAsync(Batch(7));
+
+        await east.Log().SetRetentionAsync(new() { MaxBytes = 50 });
+        await Wait.UntilAsync(() => east.Log().LocalInfo!.FirstPosition > 3);
+        Assert.Equal(4, east.Log().LocalInfo!.FirstPosition);
+
+        await west.LogLinks().ResumeAsync(Site.Link);
+        await Wait.UntilAsync(() => west.Log().LocalInfo is { FirstPosition: 6, LastPosition: 10 });
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

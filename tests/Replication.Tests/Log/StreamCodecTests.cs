@@ -118,7 +118,7 @@ public sealed class StreamCodecTests
     private LogControl Control() => _random.Next(7) switch
     {
         0 => LogControl.SetRetention(
-            new() { MaxAge = new TimeSpan(Number()), MaxBytes = Optional(), WaitUpToBytes = Optional() }),
+            new() { MaxAge = new TimeSpan(Number()), MaxBytes = Optional(), WaitUpToBytes = Optional() & ~1 }),
         1 => LogControl.Hold(new(Number(), Number())),
         2 => LogControl.Claim($"c{_random.Next(9)}", "größe", TimeSpan.FromSeconds(_random.Next(1, 86_401)), Start()),
         3 => LogControl.Commit(

@@ -114,6 +114,7 @@ internal static class PeerMessageSamples
         yield return ("snapshot-chunk", new SnapshotChunk(Group, file, 997, new byte[] { 7, 8, 9 }, uint.MaxValue));
         yield return ("snapshot-refusal", new SnapshotRefusal(Group, file));
         yield return ("resource-report", new ResourceReport(Group, 64 << 20, isDiskFull: true, wantsReply: false));
+        yield return ("resource-report-low-disk", new ResourceReport(Group, 1, false, false) { IsDiskLow = true });
         yield return ("format-report", new FormatReport(Group, askedAt: 7, format: 0, waitingFor: [2, 3]));
         yield return ("clock-report", new ClockReport(1L << 40, wantsReply: true));
         yield return ("repair-report", new RepairReport(new(7), RepairStatus.WantsState, new(3), new(70_000)));

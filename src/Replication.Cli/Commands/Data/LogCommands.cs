@@ -13,6 +13,8 @@ namespace Replication.Cli.Commands;
 /// <summary>The <c>log</c> command, and its subcommands about what a log keeps.</summary>
 internal static class LogCommands
 {
+    private const long DefaultWait = -1;
+
     private static readonly Option<LogStart?> Before = CommandLine.Option<LogStart?>(
         "--before", "POSITION", "the first position or ISO 8601 time to keep; end removes all records",
         text => LogText.Start(text));
@@ -26,8 +28,10 @@ internal static class LogCommands
         text => LogText.Limit(text, Quantities.Size));
 
     private static readonly Option<long?> WaitUpTo = CommandLine.Option<long?>(
-        "--wait-up-to", "SIZE", "up to this total size, keep what consumers and standbys need; none to never wait",
-        text => LogText.Limit(text, Quantities.Size));
+        "--wait-up-to", "SIZE",
+        "up to this total size, keep what consumers and standbys need; none to never wait; default for twice the "
+            + "size and 7d beyond the age",
+        text => text.Trim().ToUpperInvariant() is "DEFAULT" ? DefaultWait : LogText.Limit(text, Quantities.Size));
 
     private static readonly Option<bool> Off = CommandLine.Flag("--off", "remove all limits, and keep every record");
 
@@ -205,7 +209,7 @@ internal static class LogCommands
         {
             MaxAge = age == TimeSpan.Zero ? null : age ?? old.MaxAge,
             MaxBytes = size == 0 ? null : size ?? old.MaxBytes,
-            WaitUpToBytes = waitSize == 0 ? null : waitSize ?? old.WaitUpToBytes,
+            WaitUpToBytes = waitSize == DefaultWait ? null : waitSize ?? old.WaitUpToBytes,
         };
     }
 
@@ -239,7 +243,13 @@ internal static class LogCommands
             retention is { MaxAge: null, MaxBytes: null } ? "off" : null,
             retention.MaxAge is { } age ? $"max age {Amounts.Of(age)}" : null,
             retention.MaxBytes is long size ? $"max size {Amounts.Bytes(size)}" : null,
-            retention.WaitUpToBytes is long max ? $"waits for consumers and standbys up to {Amounts.Bytes(max)}" : null,
+            retention switch
+            {
+                { WaitUpToBytes: 0 } => "waits for nobody",
+                { WaitUpToBytes: long max } => $"waits for consumers and standbys up to {Amounts.Bytes(max)}",
+                { MaxAge: null, MaxBytes: null } => null,
+                _ => "waits for consumers and standbys",
+            },
         ];
         return string.Join(", ", parts.OfType<string>());
     }

@@ -66,4 +66,7 @@ internal enum Feature
 
     /// <summary>A log's large records lie beside the write-ahead log, in files that its segments adopt.</summary>
     PayloadFiles,
+
+    /// <summary>Retention waits for consumers and standbys by default, and members report a low disk.</summary>
+    WaitingRetention,
 }

@@ -37,6 +37,7 @@ internal static class FormatLevels
         ]),
         new(Protocol: 9, "0.6", ClusterLevel.Guarded, GroupFormat.Guarded,
         [
+            Feature.WaitingRetention,
         ]),
     ];
 

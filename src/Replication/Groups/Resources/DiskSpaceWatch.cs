@@ -13,6 +13,9 @@ internal sealed class DiskSpaceWatch(TurnContext turn, IFileSystem files, long r
 
     // Fast writers would use up the reserve within one interval: measure again after this fraction of it.
     private const int MeasureFraction = 16;
+
+    // With less than this fraction of the disk free, logs stop keeping records beyond their retention.
+    private const int LowFraction = 5;
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
     private long _writtenBytes;
     private long _unwrittenBytes;
@@ -41,7 +44,7 @@ internal sealed class DiskSpaceWatch(TurnContext turn, IFileSystem files, long r
 
     /// <summary>Takes a measurement.</summary>
     /// <returns>Whether it is the regular one of its interval, not an early one.</returns>
-    public bool Measured(long freeBytes)
+    public bool Measured(long freeBytes, long totalBytes)
     {
         bool isRegular = turn.Now >= _regularAt;
         Deadline = _regularAt = isRegular ? turn.Now + Interval : _regularAt;
@@ -67,6 +70,7 @@ internal sealed class DiskSpaceWatch(TurnContext turn, IFileSystem files, long r
 
         CopyBytesMax = isFull ? (available - (reserveBytes / FloorFraction)) / 2 : null;
         turn.Disk.AvailableBytes = forWrites;
+        turn.IsDiskLow = isFull || freeBytes < totalBytes / LowFraction;
         turn.IsDiskFull = isFull;
         turn.IsDiskExhausted = isExhausted;
         turn.CheckpointSpaceBytes = available - (reserveBytes / MeasureFraction);

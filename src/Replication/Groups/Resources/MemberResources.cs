@@ -19,6 +19,7 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
     private const int MinSessionWindow = 4;
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan SessionInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan LowDiskLifetime = TimeSpan.FromSeconds(15);
     private readonly List<PeerResources> _peers = [];
     private long _unwrittenBytes;
     private long _checkpointBytes;
@@ -161,7 +162,10 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
 
         _peers.RemoveAll(peer => peer.Id == from);
         long memory = member.HoldsData ? report.MemoryBytes : long.MaxValue;
-        _peers.Add(new PeerResources(from, report.HasKeyQuota ? memory : long.MaxValue, memory, report.IsDiskFull));
+        _peers.Add(new PeerResources(from, report.HasKeyQuota ? memory : long.MaxValue, memory, report.IsDiskFull)
+        {
+            LowDiskUntil = report.IsDiskLow && member.HoldsData ? turn.Now + LowDiskLifetime : null,
+        });
         if (report.WantsReply)
         {
             Report(membership, wantsReply: false);
@@ -169,6 +173,21 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
     }
 
     public void MembersAre(Membership membership) => _peers.RemoveAll(peer => membership.Find(peer.Id) is null);
+
+    /// <summary>Finds a data member with <see cref="TurnContext.IsDiskLow"/>; none if there is none. Only recent
+    /// reports count, so the caller must <see cref="Poll"/> every few seconds.</summary>
+    public NodeId FindLowDisk()
+    {
+        foreach (PeerResources peer in _peers)
+        {
+            if (peer.LowDiskUntil is { } until && turn.Now < until)
+            {
+                return peer.Id;
+            }
+        }
+
+        return turn.IsDiskLow ? self : NodeId.None;
+    }
 
     /// <summary>Tells whether a write could commit only by using the disk reserve of another voter.</summary>
     public bool IsQuorumOutOfSpace(Membership membership, IReadOnlyList<PeerStatus> peers) =>
@@ -200,14 +219,22 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
         _reportedDiskFull = turn.IsDiskFull;
         long allowance = _hasKeysOnDisk ? ResourceReport.WithoutQuota(OwnAllowance) : OwnAllowance;
         ResourceReport report = new(group, allowance, turn.IsDiskFull, wantsReply);
+        ResourceReport? low = turn.IsDiskLow
+            ? new(group, allowance, turn.IsDiskFull, wantsReply) { IsDiskLow = true }
+            : null;
         foreach (RaftMember member in membership.Members)
         {
             if (member.Id != self && CanReport(member.Id))
             {
-                turn.Messages.Send(member.Id, report);
+                turn.Messages.Send(
+                    member.Id,
+                    low is not null && turn.Transport.Supports(member.Id, Feature.WaitingRetention) ? low : report);
             }
         }
     }
 
-    private readonly record struct PeerResources(NodeId Id, long Allowance, long MemoryBytes, bool IsDiskFull);
+    private readonly record struct PeerResources(NodeId Id, long Allowance, long MemoryBytes, bool IsDiskFull)
+    {
+        public Instant? LowDiskUntil { get; init; }
+    }
 }

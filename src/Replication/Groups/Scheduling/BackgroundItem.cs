@@ -52,10 +52,11 @@ internal abstract class BackgroundItem(IInbox home) : ExecutorItem
 internal sealed class FreeSpaceItem(IInbox home, IFileSystem files) : BackgroundItem(home)
 {
     private long _freeBytes;
+    private long _totalBytes;
 
     protected override string Name => "Measuring the free space of the disk";
 
-    protected override void Work() => _freeBytes = files.GetFreeBytes();
+    protected override void Work() => (_freeBytes, _totalBytes) = (files.GetFreeBytes(), files.GetTotalBytes());
 
-    protected override void Completed(GroupExecutor executor) => executor.FreeSpaceIs(_freeBytes);
+    protected override void Completed(GroupExecutor executor) => executor.FreeSpaceIs(_freeBytes, _totalBytes);
 }

@@ -302,9 +302,10 @@ internal sealed class GroupExecutor
 
     /// <summary>Takes a measurement of the disk.</summary>
     /// <param name="freeBytes">The free bytes.</param>
-    public void FreeSpaceIs(long freeBytes)
+    /// <param name="totalBytes">The disk's size; 0 if it is unknown.</param>
+    public void FreeSpaceIs(long freeBytes, long totalBytes)
     {
-        if (!_space.Measured(freeBytes))
+        if (!_space.Measured(freeBytes, totalBytes))
         {
             return;
         }

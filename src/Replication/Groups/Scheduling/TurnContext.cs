@@ -29,6 +29,9 @@ internal sealed class TurnContext
     /// <summary>Gets or sets the batch that this turn fills.</summary>
     public PersistBatch Batch { get; set; } = null!;
 
+    /// <summary>Gets or sets whether less than a fifth of the disk is free, or it is below its reserve.</summary>
+    public bool IsDiskLow { get; set; }
+
     /// <summary>Gets or sets whether the disk is below its reserve.</summary>
     public bool IsDiskFull { get; set; }
 

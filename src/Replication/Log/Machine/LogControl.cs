@@ -40,22 +40,33 @@ internal sealed record LogControl(LogCommandKind Kind)
 
     public StandbyHold Standby { get; private init; }
 
+    /// <summary>Gets the flag of <see cref="Retain"/>.</summary>
+    public bool IsDiskLow => Retention.WaitUpToBytes == 0;
+
     public static bool IsOne(ReadOnlySpan<byte> command) =>
         command is [GroupFormat.Upgraded, >= (byte)LogCommandKind.SetRetention and <= (byte)LogCommandKind.Delete, ..];
 
     public static LogControl SetRetention(LogRetention retention) => retention switch
     {
-        { MaxAge.Ticks: <= 0 } or { MaxBytes: <= 0 } or { WaitUpToBytes: <= 0 } =>
+        { MaxAge.Ticks: <= 0 } or { MaxBytes: <= 0 } =>
             throw new ArgumentOutOfRangeException(
                 nameof(retention), retention, "A retention limit must be positive. Leave it unset for no limit."),
-        { MaxAge: null } when retention.WaitUpToBytes < retention.MaxBytes => throw new ArgumentException(
+        { WaitUpToBytes: < 0 } => throw new ArgumentOutOfRangeException(
+            nameof(retention), retention, "WaitUpToBytes must not be negative. Give 0 to wait for nobody."),
+        { MaxAge: null, WaitUpToBytes: > 0 } when retention.WaitUpToBytes < retention.MaxBytes => throw new ArgumentException(
             $"WaitUpToBytes ({retention.WaitUpToBytes}) is below MaxBytes ({retention.MaxBytes}), so the log would "
-            + "never wait. Give the total size up to which it may grow.", nameof(retention)),
+            + "never wait. Give the total size up to which it may grow, or 0 to wait for nobody.", nameof(retention)),
         _ => new(LogCommandKind.SetRetention) { Retention = retention },
     };
 
-    /// <summary>Applies the policy. The argument is the limit for <see cref="RetentionClock.Advance"/>.</summary>
-    public static LogControl Retain(long maxStep) => new(LogCommandKind.Retain) { TimeoutMilliseconds = maxStep };
+    /// <summary>Applies the policy.</summary>
+    /// <param name="maxStep">The limit for <see cref="RetentionClock.Advance"/>.</param>
+    /// <param name="isDiskLow">Whether a replica is short of space, which ends the default wait.</param>
+    public static LogControl Retain(long maxStep, bool isDiskLow = false) => new(LogCommandKind.Retain)
+    {
+        TimeoutMilliseconds = maxStep,
+        Retention = new() { WaitUpToBytes = isDiskLow ? 0 : null },
+    };
 
     public static LogControl Hold(StandbyHold standby) => new(LogCommandKind.Hold) { Standby = standby };
 

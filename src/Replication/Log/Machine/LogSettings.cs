@@ -7,6 +7,9 @@ namespace Replication.Log.Machine;
 /// <summary>The retention policy and the consumers of a log, ordered by name. Immutable.</summary>
 internal sealed record LogSettings(LogRetention Retention, StoredConsumer[] Consumers)
 {
+    // 0 encodes the default. A wait of one byte has nearly the meaning of no wait for release 0.5 too.
+    public const long NoWaitBytes = 1;
+
     public static LogSettings None { get; } = new(default, []);
 
     /// <summary>Gets the clock of an age limit. It is encoded last, after a nil in place of a consumer's name.
@@ -27,14 +30,14 @@ internal sealed record LogSettings(LogRetention Retention, StoredConsumer[] Cons
     {
         MaxAge = ReadNumber(ref reader) is > 0 and long ticks ? new TimeSpan(ticks) : null,
         MaxBytes = ReadNumber(ref reader) is > 0 and long bytes ? bytes : null,
-        WaitUpToBytes = ReadNumber(ref reader) is > 0 and long wait ? wait : null,
+        WaitUpToBytes = ReadNumber(ref reader) switch { 0 => null, NoWaitBytes => 0, long wait => wait },
     };
 
     public static void Write(ref MessagePackWriter writer, LogRetention retention)
     {
         writer.Write(retention.MaxAge?.Ticks ?? 0);
         writer.Write(retention.MaxBytes ?? 0);
-        writer.Write(retention.WaitUpToBytes ?? 0);
+        writer.Write(retention.WaitUpToBytes is long wait ? Math.Max(wait, NoWaitBytes) : 0);
     }
 
     /// <summary>Decodes settings; null if they are malformed.</summary>

@@ -42,7 +42,7 @@ internal readonly struct LogStreamMachine(
                 head.Settings = head.Settings.With(control.Retention, Now);
                 return Done;
             case LogCommandKind.Retain:
-                RetentionRules.Apply(head, state, context.Timestamp, control.TimeoutMilliseconds);
+                RetentionRules.Apply(head, state, context.Timestamp, control.TimeoutMilliseconds, control.IsDiskLow);
                 return Done;
             case LogCommandKind.Hold:
                 head.Hold(control.Standby);

@@ -68,9 +68,9 @@ internal sealed class LogLinkData(GroupClient group, LogStateMachine machine, Fo
     public IEnumerable<ShippedChange> ReadDifferences(EngineSnapshot state, long after) =>
         Records(state, Math.Max(after + 1, BoundsOf(state).First), BoundsOf(state).Next);
 
-    // Only retention waits for a standby, and only if it is told to.
+    // Only retention waits for a standby.
     public bool LacksHold(long id, long revision) =>
-        machine.PublishedHead is { IsPrimary: true, Settings.Retention.WaitUpToBytes: not null } head
+        machine.PublishedHead is { IsPrimary: true } head && RetentionRules.Waits(head)
         && head.HoldOf(id) != revision;
 
     // The hold of a deleted link has no effect, and the next probe repeats a proposal that failed.

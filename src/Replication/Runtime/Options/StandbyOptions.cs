@@ -36,6 +36,8 @@ public sealed class StandbyOptions
 
     internal bool IsEnabled => Clusters.Count > 0;
 
+    internal string[] ExcludedNames => Split(Exclude);
+
     internal ClusterAddress AddressOf(string cluster) => Parse(Clusters[cluster]);
 
     /// <summary>Gets how one of the clusters would become the other's standby.</summary>
@@ -45,7 +47,7 @@ public sealed class StandbyOptions
         Arbiter = string.IsNullOrWhiteSpace(Arbiter)
             ? null
             : new(Parse(Arbiter), ArbiterStore, LeaseDuration) { MaxLag = MaxLag },
-        Exclude = Split(Exclude),
+        Exclude = ExcludedNames,
     };
 
     internal IEnumerable<string> Problems()

@@ -67,6 +67,8 @@ internal sealed class NodeFiles(IFileSystem disk, ILogger logger) : IFileSystem
 
     public long GetFreeBytes() => Retry("", disk.GetFreeBytes, isRead: false);
 
+    long IFileSystem.GetTotalBytes() => Retry("", disk.GetTotalBytes, isRead: false);
+
     bool IFileSystem.TryLink(string source, string target) => disk.TryLink(source, target);
 
     private static bool ReadFailsFast(string path) => FileErrors.FailsFast

@@ -67,6 +67,8 @@ internal sealed class EncryptedFileSystem(IFileSystem stored, KeyRing keys) : IF
 
     public long GetFreeBytes() => stored.GetFreeBytes();
 
+    long IFileSystem.GetTotalBytes() => stored.GetTotalBytes();
+
     // Only files of this process are linked, and those are never plain.
     bool IFileSystem.TryLink(string source, string target) => stored.TryLink(source, target);
 

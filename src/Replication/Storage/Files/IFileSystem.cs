@@ -63,6 +63,9 @@ public interface IFileSystem
     /// <returns>Bytes that this process may still write.</returns>
     long GetFreeBytes();
 
+    /// <summary>Gets the disk's used and free bytes together; 0 if that is unknown.</summary>
+    internal long GetTotalBytes() => 0;
+
     /// <summary>Gives a file that no longer changes a second name, which must be free: a hard link.</summary>
     /// <returns>False if that is impossible for any reason. The caller then copies the bytes.</returns>
     internal bool TryLink(string source, string target) => false;

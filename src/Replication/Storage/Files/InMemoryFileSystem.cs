@@ -177,6 +177,8 @@ public sealed class InMemoryFileSystem : IFileSystem
         }
     }
 
+    long IFileSystem.GetTotalBytes() => CapacityBytes;
+
     /// <summary>
     /// Gets the disk as a power loss at this moment leaves it in the worst case: only what was synced, unlocked.
     /// </summary>

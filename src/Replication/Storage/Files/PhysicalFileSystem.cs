@@ -151,6 +151,13 @@ public sealed class PhysicalFileSystem : IFileSystem
     /// <inheritdoc/>
     public long GetFreeBytes() => Guard("get the free space of", _root, () => new DriveInfo(_root).AvailableFreeSpace);
 
+    // As in df, blocks that are reserved for others do not count.
+    long IFileSystem.GetTotalBytes() => Guard("get the size of", _root, () =>
+    {
+        DriveInfo drive = new(_root);
+        return drive.TotalSize - drive.TotalFreeSpace + drive.AvailableFreeSpace;
+    });
+
     bool IFileSystem.TryLink(string source, string target) => SystemCalls.TryLink(Full(source), Full(target));
 
     internal static StorageFailedException Failure(string operation, string path, int error)

@@ -25,7 +25,8 @@ public sealed class LogCommandTests : ToolTestBase
         await LogAsync("trim e --before 2");
         await FailAsync(2, "The new limits remove the oldest", Words("retention e --max-bytes 1B"));
         await FailAsync(2, "'kv' is a group of another kind", Words("info kv"));
-        await LogAsync("retention e --max-age 7d --max-bytes 1MiB");
+        Assert.Contains("waits for nobody", await LogAsync("retention e --max-bytes 1MiB --wait-up-to none"));
+        Assert.EndsWith("standbys", (await LogAsync("retention e --max-age 7d --wait-up-to default")).TrimEnd());
         await LogAsync("retention e --max-age none --wait-up-to 2MiB");
 
         Assert.Equal("v=1", (string?)(await JsonAsync(Words("read e")))["headers"]!["k"]);
