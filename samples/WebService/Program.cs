@@ -3,7 +3,6 @@ using System.Text.Json.Serialization;
 using Microsoft.AspNetCore.Mvc;
 using OpenTelemetry;
 using Replication;
-using Replication.Coordination;
 using Replication.Errors;
 using Replication.Log;
 
@@ -150,13 +149,6 @@ internal sealed record Order(
     string Item, int Quantity, string? Customer = null, string? Coupon = null, bool Shipped = false);
 
 internal sealed record Cart(string Item, int Quantity, string Customer);
-
-// Runs once in the cluster. Change the limits later with 'replication log retention events'.
-internal sealed class EventRetention(IReplicatedLog log) : ISingletonJob
-{
-    public Task RunAsync(LockHandle held, CancellationToken cancellationToken) =>
-        log.SetRetentionAsync(new() { MaxAge = TimeSpan.FromDays(7), MaxBytes = 1 << 30 }, cancellationToken).AsTask();
-}
 
 [JsonSourceGenerationOptions(JsonSerializerDefaults.Web)]
 [JsonSerializable(typeof(JsonPage<Order>))]

@@ -53,9 +53,10 @@ internal sealed record LogControl(LogCommandKind Kind)
                 nameof(retention), retention, "A retention limit must be positive. Leave it unset for no limit."),
         { WaitUpToBytes: < 0 } => throw new ArgumentOutOfRangeException(
             nameof(retention), retention, "WaitUpToBytes must not be negative. Give 0 to wait for nobody."),
-        { MaxAge: null, WaitUpToBytes: > 0 } when retention.WaitUpToBytes < retention.MaxBytes => throw new ArgumentException(
-            $"WaitUpToBytes ({retention.WaitUpToBytes}) is below MaxBytes ({retention.MaxBytes}), so the log would "
-            + "never wait. Give the total size up to which it may grow, or 0 to wait for nobody.", nameof(retention)),
+        { MaxAge: null, WaitUpToBytes: > 0 } when retention.WaitUpToBytes < retention.MaxBytes =>
+            throw new ArgumentException(
+                $"WaitUpToBytes ({retention.WaitUpToBytes}) is below MaxBytes ({retention.MaxBytes}), so the log would "
+                + "never wait. Give the total size up to which it may grow, or 0 for no wait.", nameof(retention)),
         _ => new(LogCommandKind.SetRetention) { Retention = retention },
     };
 
