@@ -359,11 +359,11 @@ public sealed class GroupChangesTests
             {
                 if (group.Kind == GroupKind.KeyValueStore)
                 {
-                    await host.KeyValueStore(group.Name).PutAsync(Bytes("k"), Bytes("v"));
+                    await host.KeyValueStore(group.Name).TryPutAsync(Bytes("k"), Bytes("v"));
                 }
                 else
                 {
-                    await host.ReplicatedLog(group.Name).AppendAsync(Bytes("r"));
+                    await host.ReplicatedLog(group.Name).TryAppendAsync(Bytes("r"));
                 }
             }
         }

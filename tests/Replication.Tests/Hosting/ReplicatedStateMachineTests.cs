@@ -75,7 +75,7 @@ public sealed class ReplicatedStateMachineTests : IDisposable
     {
         await _replicated.ProposeAsync(new byte[] { 1 });
         _group.IsLagging = true;
-        await _replicated.ProposeAsync(new byte[] { 2 });
+        await _replicated.TryProposeAsync(new byte[] { 2 });
         Assert.Equal(1, await _replicated.QueryAsync(m => m.Commands.Count, ReadConsistency.ConsistentPrefix));
         Assert.Equal(2, await _replicated.QueryAsync(m => m.Commands.Count));
     }

@@ -75,7 +75,7 @@ public sealed class KeyValueStoreTests : IDisposable
     {
         await _store.PutAsync(Bytes("k"), Bytes("old"));
         _group.IsLagging = true;
-        await _store.PutAsync(Bytes("k"), Bytes("new"));
+        await _store.TryPutAsync(Bytes("k"), Bytes("new"));
 
         KeyValueReadResult prefix = await _store.GetAsync(Bytes("k"), ReadConsistency.ConsistentPrefix);
         Assert.Equal(("old", ReadLevel.ConsistentPrefix, 1L),
@@ -100,7 +100,7 @@ public sealed class KeyValueStoreTests : IDisposable
     {
         await _store.WriteAsync(new KeyValueBatch().Put(Bytes("k"), Bytes("old")).Put(Bytes("a"), Bytes("other")));
         _group.IsLagging = true;
-        await _store.PutAsync(Bytes("k"), Bytes("new"));
+        await _store.TryPutAsync(Bytes("k"), Bytes("new"));
         _group.Lease = () => asked != "lease that ends meanwhile";
 
         IReadOnlyList<KeyValueReadResult> reads = await _store.MultiGetAsync(

@@ -43,7 +43,8 @@ public sealed class ChainFixtureTests : IDisposable
         long session = (await log.OpenSessionAsync(TimeSpan.FromHours(1))).Id;
         foreach (long number in (long[])[1, 3, 2, 3, 2])
         {
-            await log.AppendBatchAsync([new(Bytes($"{number}"))], new() { IsChained = true }, new(session, number, 1));
+            await log.TryAppendBatchAsync(
+                [new(Bytes($"{number}"))], new() { IsChained = true }, new(session, number, 1));
         }
 
         InMemoryFileSystem disk = await cluster.CutPowerAsync(1);

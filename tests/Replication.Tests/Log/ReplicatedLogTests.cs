@@ -86,7 +86,7 @@ public sealed class ReplicatedLogTests : IDisposable
     {
         await _log.AppendAsync(Bytes("a"));
         _group.IsLagging = true;
-        await _log.AppendAsync(Bytes("b"));
+        await _log.TryAppendAsync(Bytes("b"));
 
         Assert.Single(await ReadAll(1, ReadConsistency.ConsistentPrefix));
         Assert.Equal(2, (await ReadAll(1)).Count);

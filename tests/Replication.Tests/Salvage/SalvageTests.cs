@@ -130,7 +130,7 @@ public sealed class SalvageTests
 
         // The records are gone, so only the new history keeps a further attempt from executing.
         await node.StartAsync();
-        await node.Orders.AppendAsync(Bytes("n"), Bytes("ONCE"), resent);
+        await node.Orders.TryAppendAsync(Bytes("n"), Bytes("ONCE"), resent);
         Assert.Equal("ONCE", await node.Orders.GetStringAsync("n"));
     }
 
@@ -165,7 +165,7 @@ public sealed class SalvageTests
         (string, long)[] appends = [("ROTTEN", 1), ("b", 2), ("d", 4), ("c", 3), ("d", 4)];
         foreach ((string value, long sequence) in appends)
         {
-            await log.AppendBatchAsync([new(Bytes(value))], new() { IsChained = true }, new(session, sequence, 1));
+            await log.TryAppendBatchAsync([new(Bytes(value))], new() { IsChained = true }, new(session, sequence, 1));
         }
 
         await node.CrashAsync();
