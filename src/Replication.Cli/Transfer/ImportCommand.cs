@@ -45,6 +45,9 @@ internal static class ImportCommand
     private static readonly Option<bool> AllowUnproven = CommandLine.Flag(
         "--allow-unproven", "import a divergence report that is incomplete, from 0.4, or beyond the target's history");
 
+    private static readonly Option<bool> AllowFiltered = CommandLine.Flag(
+        "--allow-filtered", "import a filtered export, although that erases the masked fields of existing keys");
+
     private static readonly Option<WriteDurability> Durability = LogOptions.ExactDurability;
 
     private static readonly Option<string> Format = CommandLine.Option(
@@ -83,7 +86,7 @@ internal static class ImportCommand
         {
             Input, Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, DryRun,
             Durability, Format, CodePage, Separator, HeaderLine, NoHeader, NoQuotes, KeepCase, Records, SearchAfter,
-            AllowUnproven,
+            AllowUnproven, AllowFiltered,
         }.With([.. EtcdSourceOptions.All, EtcdImportCommand.ShortenLeases, EtcdImportCommand.Abandon]),
         ChooseAsync);
 
@@ -139,7 +142,7 @@ internal static class ImportCommand
         [
             Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, Durability, Format,
             CodePage, Separator, HeaderLine, KeepCase, TransferCommand.Log, SearchAfter, PartitionOptions.Number,
-            PartitionOptions.Key, NoHeader, NoQuotes, Records, AllowUnproven,
+            PartitionOptions.Key, NoHeader, NoQuotes, Records, AllowUnproven, AllowFiltered,
         ];
         Option[] forEtcd = [.. EtcdSourceOptions.All, EtcdImportCommand.ShortenLeases];
         Option[] unfit = hasFile ? [.. forEtcd, EtcdImportCommand.Abandon]
@@ -178,6 +181,7 @@ internal static class ImportCommand
             DryRun = parsed.GetValue(DryRun),
             Progress = progress,
             AllowUnproven = parsed.GetValue(AllowUnproven),
+            AllowFiltered = parsed.GetValue(AllowFiltered),
             OpenOutbox = name => context.Client.ReplicatedLog(name),
             OnSkipped = revision =>
             {

@@ -19,6 +19,7 @@ internal static class TransferCommand
         ("ExportOptions.IgnoreExpiry", "--ignore-expiry"), ("ImportOptions.SearchAfter", "--search-after"),
         ("ImportOptions.PartitionKey", "--partition-key"), ("ImportOptions.RecordsField", "--records"),
         ("ImportOptions.AllowUnproven", "--allow-unproven"), ("ExportOptions.AllowFiltered", "--allow-filtered"),
+        ("ImportOptions.AllowFiltered", "--allow-filtered"),
     ];
 
     public static Option<bool> IgnoreExpiry { get; } =

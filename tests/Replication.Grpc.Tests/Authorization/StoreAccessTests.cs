@@ -29,6 +29,22 @@ public sealed class StoreAccessTests : GuardedNodeTest
     }
 
     [Fact]
+    public async Task A_masked_export_replaces_values_only_if_the_import_accepts_the_loss()
+    {
+        await Local.PutAsync("app/1", Card);
+        using MemoryStream file = new();
+        await As("support").KeyValueStore("kv").ExportAsync(file, new() { AllowFiltered = true });
+
+        file.Position = 0;
+        await Assert.ThrowsAsync<Transfer.ImportFormatException>(async () => await Local.ImportAsync(file));
+        Assert.Equal(Card, await Local.GetStringAsync("app/1"));
+
+        file.Position = 0;
+        await Local.ImportAsync(file, new() { AllowFiltered = true });
+        Assert.DoesNotContain("card", await Local.GetStringAsync("app/1"), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Each_call_of_a_pipeline_has_its_own_result()
     {
         await Local.PutAsync("app/1", Card);

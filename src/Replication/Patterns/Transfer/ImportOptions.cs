@@ -23,6 +23,10 @@ public sealed class ImportOptions
     /// <summary>Gets or sets whether a key may occur more than once. Its last value wins. Stores only.</summary>
     public bool AllowDuplicates { get; set; }
 
+    /// <summary>Gets or sets whether an export that was made with <see cref="ExportOptions.AllowFiltered"/> is imported
+    /// although it may lack keys and masked fields. Otherwise nothing is written. Stores only.</summary>
+    public bool AllowFiltered { get; set; }
+
     /// <summary>Gets or sets whether all keys are imported as permanent, even expired ones. Stores only.</summary>
     public bool IgnoreExpiry { get; set; }
 

@@ -104,9 +104,11 @@ internal sealed class JsonRecord : IDisposable
         {
             Frame.Read(_frame!, _line);
             _import.Source ??= _frame!["name"].FirstOrDefault();
-            if (_frame!.Contains(ExportFrame.Filtered))
+            if (_frame!.Contains(ExportFrame.Filtered) && !_import.Options.AllowFiltered)
             {
-                _import.Warn("An access policy filtered this export, so it may lack keys, fields and whole values.");
+                throw new ImportFormatException(_line, "This export is filtered, so its values may lack masked fields, "
+                    + "which the import would erase. Export again as a caller who may read everything, or accept the "
+                    + "loss with ImportOptions.AllowFiltered.");
             }
 
             return;
