@@ -1,5 +1,6 @@
 using Replication.Cluster.Levels.Gates.Shell;
 using Replication.Kv;
+using Replication.Raft.Primitives;
 using Replication.Runtime;
 
 namespace Replication.Cluster.Levels.Legacy.Shell;
@@ -9,6 +10,11 @@ namespace Replication.Cluster.Levels.Legacy.Shell;
 /// log cannot be rolled back either.</remarks>
 internal sealed class UpgradeEvidence(HostedGroup group)
 {
+    // The wait must end well before a remote client's AttemptTimeout.
+    private const int Waits = 20;
+
+    private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(50);
+
     private readonly FormatWait _own = new(group.Client, group.Gate);
 
     public async ValueTask RequireAsync(string feature, CancellationToken cancellationToken)
@@ -17,6 +23,11 @@ internal sealed class UpgradeEvidence(HostedGroup group)
         {
             group.Client.ThrowIfUnreadable();
             await group.Client.ReadIndexForManyAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
+            for (int i = 0; i < Waits && group.Upgraded!.ExpectsRecord && FindMissing() is not null; i++)
+            {
+                await group.Client.DelayAsync(Delay, cancellationToken).ConfigureAwait(false);
+            }
+
             RequireOfMembers(feature);
         }
         else if (!await _own.ReachAsync(Feature.LeaseOwners, cancellationToken).ConfigureAwait(false))
@@ -25,9 +36,11 @@ internal sealed class UpgradeEvidence(HostedGroup group)
         }
     }
 
+    private NodeId? FindMissing() => group.Upgraded!.FindMissing(group);
+
     private void RequireOfMembers(string feature)
     {
-        if (group.Upgraded!.FindMissing(group) is { } node)
+        if (FindMissing() is { } node)
         {
             throw new KeyValueStoreException(
                 StoreError.UpgradePending,

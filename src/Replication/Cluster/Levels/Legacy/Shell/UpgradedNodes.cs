@@ -16,6 +16,9 @@ internal sealed class UpgradedNodes(IEnumerable<HostedGroup> groups, ITransport 
     // Whether each node ran release 0.3 when it was last seen.
     private readonly ConcurrentDictionary<NodeId, bool> _wasNew = new();
 
+    /// <summary>Gets whether the cluster is about to get its record.</summary>
+    public bool ExpectsRecord => level.IsOpening || level.IsFounding;
+
     /// <summary>Finds a member of a group that is not known to be upgraded; null if all are.</summary>
     public NodeId? FindMissing(HostedGroup group) => level.OfNewGroups.Allows(Feature.Record)
         ? null
