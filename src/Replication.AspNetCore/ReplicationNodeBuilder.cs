@@ -123,7 +123,8 @@ public sealed class ReplicationNodeBuilder
     }
 
     /// <summary>Adds a health check tagged <c>primary</c>, which is healthy while the node is ready and its cluster
-    /// accepts writes. A node whose settings name a standby has it anyway.</summary>
+    /// accepts writes, also to endpoints that run other checks. A node whose settings name a standby has it anyway, and
+    /// so does an endpoint that selects only this tag.</summary>
     /// <returns>This builder.</returns>
     public ReplicationNodeBuilder AddPrimaryHealthCheck()
     {

@@ -14,16 +14,17 @@ internal sealed class PrimaryHealthCheck(ReplicationNode node, IServiceProvider 
 
     private readonly NodeHealthCheck _readiness = new(node, services, isReadiness: true);
 
+    public static HealthCheckRegistration NewRegistration() => new(
+        Name, provider => new PrimaryHealthCheck(provider.GetRequiredService<ReplicationNode>(), provider),
+        failureStatus: null, tags: ["primary"]);
+
     /// <summary>Adds the check, unless it is there.</summary>
     public static void AddTo(HealthCheckServiceOptions options)
     {
         if (options.Registrations.All(known => known.Name != Name))
         {
-            options.Registrations.Add(new(Name, Create, failureStatus: null, tags: ["primary"]));
+            options.Registrations.Add(NewRegistration());
         }
-
-        static PrimaryHealthCheck Create(IServiceProvider provider) =>
-            new(provider.GetRequiredService<ReplicationNode>(), provider);
     }
 
     public static bool Refuses(ReplicationNode node) => node is { IsStarted: true, AcceptsWrites: false };

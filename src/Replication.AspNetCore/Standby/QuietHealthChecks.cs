@@ -33,8 +33,17 @@ internal sealed class QuietHealthChecks(HealthCheckService inner, IServiceProvid
         ReplicationNode node = provider.GetRequiredService<ReplicationNode>();
         Dictionary<string, HealthReportEntry> entries = new(StringComparer.OrdinalIgnoreCase);
         long start = Stopwatch.GetTimestamp();
-        foreach (HealthCheckRegistration own in provider.GetRequiredService<IOptions<HealthCheckServiceOptions>>()
-            .Value.Registrations.Where(IsWanted))
+        HealthCheckRegistration[] wanted =
+            [.. provider.GetRequiredService<IOptions<HealthCheckServiceOptions>>().Value.Registrations.Where(IsWanted)];
+
+        // An endpoint that asks only for the primary check would otherwise be healthy on a standby.
+        if (wanted is [] && PrimaryHealthCheck.NewRegistration() is var primary && IsWanted(primary))
+        {
+            entries[primary.Name] = EntryOf(primary, await primary.Factory(provider)
+                .CheckHealthAsync(new() { Registration = primary }, cancellationToken).ConfigureAwait(false));
+        }
+
+        foreach (HealthCheckRegistration own in wanted)
         {
             HealthCheckResult? result = own.Name switch
             {
@@ -46,9 +55,7 @@ internal sealed class QuietHealthChecks(HealthCheckService inner, IServiceProvid
             };
             if (result is { } known)
             {
-                entries[own.Name] = new(
-                    known.Status, known.Description, Stopwatch.GetElapsedTime(start), exception: null, data: null,
-                    own.Tags);
+                entries[own.Name] = EntryOf(own, known);
             }
         }
 
@@ -60,6 +67,10 @@ internal sealed class QuietHealthChecks(HealthCheckService inner, IServiceProvid
             Stopwatch.GetElapsedTime(start));
 
         bool IsWanted(HealthCheckRegistration check) => predicate?.Invoke(check) != false;
+
+        HealthReportEntry EntryOf(HealthCheckRegistration check, HealthCheckResult result) => new(
+            result.Status, result.Description, Stopwatch.GetElapsedTime(start), exception: null, data: null,
+            check.Tags);
     }
 
     // Returns null if the framework must run the check, to apply its timeout or to report its exception.
