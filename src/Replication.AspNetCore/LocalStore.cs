@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Replication.Encryption;
+using Replication.Errors;
 using Replication.Faster;
 using Replication.Hosting;
 using Replication.Kv;
@@ -27,7 +28,7 @@ public sealed class LocalStore : DelegatingKeyValueStore, IAsyncDisposable
     /// <param name="name">The store's name, the same each time.</param>
     /// <param name="cancellationToken">Stops the start.</param>
     /// <returns>The store. Dispose it to unlock the directory.</returns>
-    /// <exception cref="Errors.DataDirectoryException">The directory is in use, holds other files or belongs to a
+    /// <exception cref="DataDirectoryException">The directory is in use, holds other files or belongs to a
     /// cluster.</exception>
     public static Task<LocalStore> OpenAsync(
         string directory, string name = DefaultName, CancellationToken cancellationToken = default) =>
@@ -35,7 +36,7 @@ public sealed class LocalStore : DelegatingKeyValueStore, IAsyncDisposable
 
     /// <summary>Opens or creates a durable store, with the given settings.</summary>
     /// <exception cref="ArgumentException">A setting is invalid.</exception>
-    /// <exception cref="Errors.DataDirectoryException">The directory cannot be used.</exception>
+    /// <exception cref="DataDirectoryException">The directory cannot be used.</exception>
     public static Task<LocalStore> OpenAsync(
         string directory, KeyValueStoreOptions options, string name = DefaultName,
         CancellationToken cancellationToken = default)
@@ -48,8 +49,8 @@ public sealed class LocalStore : DelegatingKeyValueStore, IAsyncDisposable
 
     /// <summary>Opens or creates a durable store whose files are encrypted. A plain one is rewritten in the background.
     /// </summary>
-    /// <exception cref="Errors.EncryptionKeyException">The key is wrong or unreadable.</exception>
-    /// <exception cref="Errors.DataDirectoryException">The directory cannot be used.</exception>
+    /// <exception cref="EncryptionKeyException">The key is wrong or unreadable.</exception>
+    /// <exception cref="DataDirectoryException">The directory cannot be used.</exception>
     public static Task<LocalStore> OpenEncryptedAsync(
         string directory, IKeyWrapper keys, KeyValueStoreOptions? options = null, string name = DefaultName,
         CancellationToken cancellationToken = default)
@@ -115,7 +116,7 @@ public sealed class LocalStore : DelegatingKeyValueStore, IAsyncDisposable
         {
             return new LocalStore(host, name);
         }
-        catch (ArgumentException)
+        catch (GroupNotFoundException)
         {
             // The store was removed from this directory.
             await host.DisposeAsync().ConfigureAwait(false);

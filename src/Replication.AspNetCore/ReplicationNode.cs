@@ -71,7 +71,7 @@ public sealed class ReplicationNode
     /// <summary>Gets a token that is cancelled when this node stops leading a group, fails or stops.</summary>
     /// <param name="group">The name of a store, log or state machine.</param>
     /// <returns>The token. It is already cancelled if this node is not the leader.</returns>
-    /// <exception cref="ArgumentException">The started node has no such group.</exception>
+    /// <exception cref="GroupNotFoundException">The started node has no such group.</exception>
     /// <remarks>This is not a lock: a paused or partitioned node learns late that another one leads.</remarks>
     public CancellationToken GetLeadershipToken(string group)
     {
@@ -83,7 +83,7 @@ public sealed class ReplicationNode
     /// <param name="group">The name of a store, log or state machine.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
     /// <returns>The token of <see cref="GetLeadershipToken"/>.</returns>
-    /// <exception cref="ArgumentException">There is no such group.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such group.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled, or the application stopped.</exception>
     public async Task<CancellationToken> WaitForLeadershipAsync(
         string group, CancellationToken cancellationToken = default)

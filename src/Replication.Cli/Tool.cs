@@ -40,6 +40,7 @@ internal static class Tool
         StorageCorruptedException e => (ExitCode.Corrupted, e.Message),
         StorageFailedException e => (ExitCode.StorageFailed, e.Message),
         EncryptionKeyException e => (ExitCode.BadSetting, e.Message),
+        GroupNotFoundException e => (ExitCode.BadSetting, FlagNames.Insert(e.Message)),
         Access.YamlFileException e => (ExitCode.BadSetting, e.Message),
         ArgumentException e => (ExitCode.BadSetting,
             FlagNames.Insert(e.Message.Replace($" (Parameter '{e.ParamName}')", "", StringComparison.Ordinal))),

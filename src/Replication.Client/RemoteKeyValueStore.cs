@@ -71,7 +71,8 @@ public sealed class RemoteKeyValueStore : IKeyValueStore, IDurableHandle
     /// <param name="cancellationToken">Stops the wait, nothing else.</param>
     /// <returns>The value and what was served.</returns>
     /// <exception cref="QuorumUnavailableException">No node could serve the read in time. Safe to retry.</exception>
-    /// <exception cref="ArgumentException">The key is outside the limits, or there is no such store.</exception>
+    /// <exception cref="ArgumentException">The key is outside the limits.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such store.</exception>
     public async ValueTask<KeyValueReadResult> GetAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
@@ -92,7 +93,8 @@ public sealed class RemoteKeyValueStore : IKeyValueStore, IDurableHandle
     /// <param name="cancellationToken">Stops the wait, nothing else.</param>
     /// <returns>The keys with their values, in order of unsigned bytes.</returns>
     /// <exception cref="QuorumUnavailableException">No node could serve the read in time. Safe to retry.</exception>
-    /// <exception cref="ArgumentException">A limit is broken, or there is no such store.</exception>
+    /// <exception cref="ArgumentException">A limit is broken.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such store.</exception>
     /// <exception cref="KeyValueStoreException">The keys take several calls, and their revision was compacted between
     /// them.</exception>
     public ValueTask<IReadOnlyList<KeyValueItem>> ScanAsync(
@@ -112,7 +114,8 @@ public sealed class RemoteKeyValueStore : IKeyValueStore, IDurableHandle
     /// <param name="cancellationToken">Cancels the read.</param>
     /// <returns>The page, which says whether the range continues.</returns>
     /// <exception cref="QuorumUnavailableException">The level cannot be met now. Safe to retry.</exception>
-    /// <exception cref="ArgumentException">The limit is not positive, or there is no such store.</exception>
+    /// <exception cref="ArgumentException">The limit is not positive.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such store.</exception>
     public async ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from,
         ReadOnlyMemory<byte> to,

@@ -34,7 +34,8 @@ public sealed class RemoteStateMachine
     /// <param name="cancellationToken">Ends the wait; the outcome is then Indeterminate.</param>
     /// <returns>The machine's result. The outcome is Indeterminate if it does not fit into a message of 33 MiB.
     /// </returns>
-    /// <exception cref="ArgumentException">The command was refused, or no such machine is accessible.</exception>
+    /// <exception cref="ArgumentException">The command was refused.</exception>
+    /// <exception cref="Errors.GroupNotFoundException">No such machine is accessible.</exception>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<StateMachineResult> ProposeAsync(
         ReadOnlyMemory<byte> command, RequestId request = default, CancellationToken cancellationToken = default) =>
@@ -83,7 +84,8 @@ public sealed class RemoteStateMachine
     /// <param name="query">The query; copied before the call returns.</param>
     /// <param name="consistency">How fresh the state must be; linearizable by default.</param>
     /// <param name="cancellationToken">Cancels the query.</param>
-    /// <exception cref="ArgumentException">The query was refused, or no such machine is accessible.</exception>
+    /// <exception cref="ArgumentException">The query was refused.</exception>
+    /// <exception cref="Errors.GroupNotFoundException">No such machine is accessible.</exception>
     /// <exception cref="Errors.QuorumUnavailableException">The level cannot be met now. Safe to retry.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> QueryAsync(
         ReadOnlyMemory<byte> query, ReadConsistency consistency = default,

@@ -208,7 +208,7 @@ public sealed class ReplicationClient : IDisposable
     /// <param name="group">Its name.</param>
     /// <param name="cancellationToken">Ends the call.</param>
     /// <returns>The members.</returns>
-    /// <exception cref="ArgumentException">There is no such group.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such group.</exception>
     /// <exception cref="QuorumUnavailableException">No node answered in time.</exception>
     public Task<GroupMembership> GetMembersAsync(string group, CancellationToken cancellationToken = default)
     {
@@ -222,8 +222,8 @@ public sealed class ReplicationClient : IDisposable
     /// <param name="change">Who comes and who goes, all at once.</param>
     /// <param name="cancellationToken">Ends the wait; what was begun may still happen.</param>
     /// <returns>The members after it, committed.</returns>
-    /// <exception cref="ArgumentException">There is no such group, a node or its address can't be, or nobody would be
-    /// left to vote.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such group.</exception>
+    /// <exception cref="ArgumentException">A node or its address can't be, or nobody would be left to vote.</exception>
     /// <exception cref="QuorumUnavailableException">It was not done within
     /// <see cref="ReplicationClientOptions.CallTimeout"/>, which a new voter that receives much data needs to be long:
     /// make the same call again.</exception>
@@ -242,7 +242,8 @@ public sealed class ReplicationClient : IDisposable
     /// <param name="target">The new leader. A member with a higher priority later takes the leadership back.</param>
     /// <param name="cancellationToken">Ends the wait; the transfer may still happen.</param>
     /// <returns>Completes when the target leads.</returns>
-    /// <exception cref="ArgumentException">There is no such group, or the target cannot lead it.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such group.</exception>
+    /// <exception cref="ArgumentException">The target cannot lead it.</exception>
     /// <exception cref="ReplicationException">The target did not take over in time, the leader was not reached, or the
     /// certificate is neither an operator's nor a member's.</exception>
     public Task TransferLeadershipAsync(string group, NodeId target, CancellationToken cancellationToken = default)

@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 
@@ -62,7 +63,7 @@ internal sealed class LeadershipWatch(TimeProvider time)
                     End(group);
                 }
             }
-            catch (ArgumentException)
+            catch (GroupNotFoundException)
             {
                 // The group was removed.
                 End(group);

@@ -42,7 +42,7 @@ internal sealed class KeyRingRepository(HelperSource<PartitionedStore> source) :
         {
             return source.Turns.IsStarted && await source.CallAsync(AskAsync, cancellationToken).ConfigureAwait(false);
         }
-        catch (ReplicationException error) when (error is not AccessDeniedException)
+        catch (ReplicationException error) when (error is not (AccessDeniedException or GroupNotFoundException))
         {
             return false;
         }

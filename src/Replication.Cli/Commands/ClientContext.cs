@@ -88,20 +88,17 @@ internal sealed class ClientContext
             {
                 throw new NodeException(context.CodeOf(e), e.Message, e);
             }
-            catch (ReplicationException e)
+            catch (ReplicationException e) when (e is not GroupNotFoundException)
             {
                 throw Failure(context.Settings, e);
             }
-            catch (ArgumentException e)
-                when (context._groups is { } groups
-                    && e.Message.StartsWith("There is no group", StringComparison.Ordinal))
+            catch (GroupNotFoundException e) when (e.IsUnknownToCluster && context._groups is { } groups)
             {
                 string remedy = hasStore ? "Choose one with --store." : "'run' and 'dev' host logs with --logs NAME.";
                 string problem = e.Message;
-                if (groups.FirstOrDefault(name => e.Message.Contains($"group '{name}':", StringComparison.Ordinal))
-                    is { } other)
+                if (groups.Contains(e.Group))
                 {
-                    problem = $"'{PartitionName.StoreOf(other)}' is a group of another kind.";
+                    problem = $"'{PartitionName.StoreOf(e.Group)}' is a group of another kind.";
                     remedy = "'replication store list' shows which are stores and which are logs.";
                 }
 
@@ -112,9 +109,9 @@ internal sealed class ClientContext
     }
 
     public static NodeException Failure(NodeSettings settings, ReplicationException error) => new(
-        ExitCode.NotDone,
+        error is GroupNotFoundException ? ExitCode.BadSetting : ExitCode.NotDone,
         error.Message + (settings.Change.Endpoints.Count > 0 || error is AccessDeniedException or CatalogException
-            or ClusterException
+            or ClusterException or GroupNotFoundException
             ? ""
             : " The default endpoints are those of 'replication dev': start it, or give --endpoints."),
         error);

@@ -1,4 +1,5 @@
 using Replication.Cli.Output;
+using Replication.Errors;
 using Replication.Grpc;
 using Replication.Grpc.Surveys;
 
@@ -32,7 +33,7 @@ internal static class WaitNotices
 
             // Endpoints of several clusters make a survey fail, but need not stop the work.
             if (await Task.WhenAny(work, described) != work
-                && described.Exception?.InnerException is not ArgumentException)
+                && described.Exception?.InnerException is not (ArgumentException or GroupNotFoundException))
             {
                 foreach (string line in (await described).Where(shown.Add))
                 {

@@ -35,7 +35,8 @@ internal sealed class ClusterConnection : IDisposable
         {
             return await call(store);
         }
-        catch (ArgumentException error) when (store.IsOrdinary && (error is PartitionedNameException || _pair != null))
+        catch (GroupNotFoundException error)
+            when (store.IsOrdinary && (error is PartitionedNameException || _pair != null))
         {
             if (await FindPartitionsAsync(token) is { IsOrdinary: false } whole)
             {
@@ -55,7 +56,7 @@ internal sealed class ClusterConnection : IDisposable
                     ?? _first.OpenPartitionedStoreAsync(name, token))
                 : _store;
         }
-        catch (ArgumentException)
+        catch (GroupNotFoundException)
         {
             return _store;
         }

@@ -36,7 +36,7 @@ internal static class EtcdImportCommand
             progress.Clear();
             Print(context, result, isDryRun);
         }
-        catch (ReplicationException e)
+        catch (ReplicationException e) when (e is not GroupNotFoundException)
         {
             string state = import.HasBegun
                 ? "Repeat the command, or run 'import --abandon'. An unfinished import keeps etcd clients out."

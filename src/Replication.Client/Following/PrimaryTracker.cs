@@ -50,9 +50,11 @@ internal sealed class PrimaryTracker : IPrimaryTracker, IDisposable
             }
 
             await RefreshAsync(token).ConfigureAwait(false);
-            if (_clusters is [{ Failure: ArgumentException unknownGroup }, { Failure: ArgumentException }])
+            if (_clusters is [{ Failure: { } refusal }, var other] && IsRefusal(refusal) && IsRefusal(other.Failure))
             {
-                throw new ArgumentException(unknownGroup.Message);
+                throw refusal is GroupNotFoundException missing
+                    ? new GroupNotFoundException(missing.Group, missing.Message)
+                    : new ArgumentException(refusal.Message);
             }
 
             if (_clusters is [{ Failure: AccessDeniedException denial }, { Failure: AccessDeniedException }])
@@ -77,6 +79,8 @@ internal sealed class PrimaryTracker : IPrimaryTracker, IDisposable
         _isDisposed = true;
         _timer.Dispose();
     }
+
+    private static bool IsRefusal(Exception? failure) => failure is GroupNotFoundException or ArgumentException;
 
     private void Poll()
     {
@@ -133,7 +137,7 @@ internal sealed class PrimaryTracker : IPrimaryTracker, IDisposable
 
         // The cluster that does not respond, or that is a standby of the name, may have the real data.
         if (index is int chosen && index != old?.Index && Primary.IsUnused(_clusters[chosen].Status!)
-            && _clusters[1 - chosen] is { Failure: not ArgumentException, Status: not { Links.Count: 0 } })
+            && _clusters[1 - chosen] is { Status: not { Links.Count: 0 } } other && !IsRefusal(other.Failure))
         {
             index = null;
         }

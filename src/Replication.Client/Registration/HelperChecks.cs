@@ -118,7 +118,7 @@ internal static class HelperChecks
             return await store.CallAsync(whole => RefuseMergedAsync(whole, user, prefixes, token), token)
                 .ConfigureAwait(false);
         }
-        catch (ArgumentException) when (provider.GetServices<StoreLister>().ToArray() is [var list])
+        catch (GroupNotFoundException) when (provider.GetServices<StoreLister>().ToArray() is [var list])
         {
             // A store that is missing may still be created, unless a log has its name.
             if ((await list(token).ConfigureAwait(false))

@@ -34,7 +34,7 @@ internal sealed class HelperSource<T>(string name, T? registered, Func<Cancellat
         {
             return await call(whole).ConfigureAwait(false);
         }
-        catch (PartitionedNameException error) when (error.Name == name && whole == Registered && open is not null)
+        catch (PartitionedNameException error) when (error.Group == name && whole == Registered && open is not null)
         {
             _current = whole = await open(token).ConfigureAwait(false);
         }

@@ -67,7 +67,8 @@ internal sealed class CacheFeed(
     }
 
     private static bool EndsCopy(Exception error) => error
-        is AccessDeniedException or ArgumentException or KeyValueStoreException { IsSafeToRetry: false };
+        is AccessDeniedException or ArgumentException or GroupNotFoundException
+            or KeyValueStoreException { IsSafeToRetry: false };
 
     private async Task WatchAsync(int index, CancellationToken stop)
     {

@@ -27,8 +27,8 @@ internal sealed record Attempt(IsolatedSource Source, SourceResponse? Response, 
         null => CoverageStatus.Ok,
         TimeoutException or TimeoutRejectedException => CoverageStatus.TimedOut,
         AccessDeniedException { IsUnauthenticated: false } => CoverageStatus.Denied,
-        NotSupportedException or ArgumentException or KeyValueStoreException { Error: StoreError.NotMergeable } =>
-            CoverageStatus.Unsupported,
+        NotSupportedException or ArgumentException or PartitionedNameException
+            or KeyValueStoreException { Error: StoreError.NotMergeable } => CoverageStatus.Unsupported,
         _ => CoverageStatus.Missing,
     };
 
@@ -47,5 +47,5 @@ internal sealed record Attempt(IsolatedSource Source, SourceResponse? Response, 
     public static bool IsFault(Exception? error) => error is not (null or OperationCanceledException
         or ArgumentException or NotSupportedException or AccessDeniedException { IsUnauthenticated: false }
         or KeyValueStoreException or RateLimiterRejectedException or BrokenCircuitException
-        or TimeoutRejectedException or NotPrimaryException { IsFromStandby: true });
+        or TimeoutRejectedException or PartitionedNameException or NotPrimaryException { IsFromStandby: true });
 }

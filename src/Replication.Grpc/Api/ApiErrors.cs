@@ -68,7 +68,8 @@ internal sealed class ApiErrors(NodeId self, NodeAddresses addresses)
                 Moved = true,
             },
             error.Message),
-        GroupRemovedException => Of(group, RejectReason.UnknownGroup, outcome, error.Message),
+        PartitionedNameException => Of(group, RejectReason.InvalidArgument, outcome, error.Message),
+        GroupRemovedException or GroupNotFoundException => Of(group, RejectReason.UnknownGroup, outcome, error.Message),
         StorageFailedException or StorageCorruptedException =>
             Of(group, RejectReason.NodeFailed, outcome, error.Message),
         ObjectDisposedException => Of(group, RejectReason.Stopping, outcome, $"Node {self} is stopping."),

@@ -70,10 +70,6 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
                 await links.FindAsync(name, level.Fallback is not null, cancellationToken).ConfigureAwait(false);
             }
         }
-        catch (ArgumentException e)
-        {
-            throw errors.Of(group, RejectReason.InvalidArgument, WriteOutcome.Rejected, e.Message);
-        }
         catch (Exception e) when (errors.Explain(e, group, WriteOutcome.Rejected) is { } explained)
         {
             throw explained;

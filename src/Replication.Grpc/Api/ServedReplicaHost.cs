@@ -4,6 +4,7 @@ using Replication.Backup.Creating;
 using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Record.Shell;
 using Replication.Cluster.Recovery.Shell;
+using Replication.Errors;
 using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Grpc.Health;
@@ -103,7 +104,7 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
         {
             return get(host, group);
         }
-        catch (ArgumentException)
+        catch (Exception e) when (e is GroupNotFoundException or ArgumentException)
         {
             return null;
         }

@@ -173,7 +173,7 @@ internal sealed class ReadinessProbe(
             // A restarted voter may not have applied the entry that added it yet.
             return !statuses().Any(status => status.Name == group && !status.IsInTransit);
         }
-        catch (Exception e) when (e is GroupRemovedException or ArgumentException)
+        catch (Exception e) when (e is GroupRemovedException or GroupNotFoundException)
         {
             // The group was removed during this round.
             return true;

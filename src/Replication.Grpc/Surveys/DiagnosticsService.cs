@@ -102,8 +102,9 @@ internal sealed class DiagnosticsService(NodeReporter reporter, ApiErrors errors
         }
         catch (Exception e) when (e is ArgumentException or ReplicationException or ObjectDisposedException)
         {
+            bool isRefused = e is ArgumentException or GroupNotFoundException;
             throw new RpcException(
-                new Status(e is ArgumentException ? StatusCode.FailedPrecondition : StatusCode.Unavailable, e.Message));
+                new Status(isRefused ? StatusCode.FailedPrecondition : StatusCode.Unavailable, e.Message));
         }
     }
 

@@ -46,7 +46,7 @@ internal static class RequestTags
     {
         OperationCanceledException => Canceled,
         WriteFailedException failed => Of(failed.Outcome),
-        NotPrimaryException or GroupRemovedException or ArgumentException
+        NotPrimaryException or GroupRemovedException or GroupNotFoundException or ArgumentException
             or KeyValueStoreException { IsSafeToRetry: false } => Refused,
         ReplicationException { IsSafeToRetry: true } or ObjectDisposedException => Unavailable,
         _ => Error,

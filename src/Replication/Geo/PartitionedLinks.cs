@@ -127,8 +127,8 @@ public sealed class PartitionedLinks
     internal static async Task<PartitionedLinks> OpenAsync(
         string name, Task<int?> count, Func<string, GroupLinks> open) => await count.ConfigureAwait(false) is int known
             ? new(name, known, open)
-            : throw new ArgumentException(
-                $"There is no partitioned store or log '{name}'. For other groups, use Links.", nameof(name));
+            : throw new GroupNotFoundException(
+                name, $"There is no partitioned store or log '{name}'. For other groups, use Links.");
 
     /// <summary>Fails over each partition whose fencing epoch could be raised first.</summary>
     internal Task<IReadOnlyList<PartitionLinkResult>> FailoverInEpochAsync(string link, int epoch) => ChangeAsync(
@@ -171,7 +171,6 @@ public sealed class PartitionedLinks
             catch (Exception error)
                 when (error is ReplicationException or (ArgumentException and not ArgumentNullException))
             {
-                // A node reports a group that it does not know as a bad argument.
                 results[index] = new() { Partition = index, Error = error };
             }
         }).ConfigureAwait(false);

@@ -116,24 +116,24 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <summary>Gets a key-value store.</summary>
     /// <param name="group">The name it was defined with.</param>
     /// <returns>The store.</returns>
-    /// <exception cref="ArgumentException">There is no such store on this host.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such store on this host.</exception>
     public KeyValueStore KeyValueStore(string group) =>
         _groups.Find(group)?.Store ?? throw Router.Missing("key-value store", group);
 
     /// <summary>Gets a replicated log.</summary>
     /// <param name="group">The name it was defined with.</param>
     /// <returns>The log.</returns>
-    /// <exception cref="ArgumentException">There is no such log on this host.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such log on this host.</exception>
     public ReplicatedLog ReplicatedLog(string group) =>
         _groups.Find(group)?.Log ?? throw Router.Missing("replicated log", group);
 
     /// <summary>Gets the links of a store or log to other clusters.</summary>
-    /// <exception cref="ArgumentException">There is no such store or log with the built-in engine.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such store or log with the built-in engine.</exception>
     public GroupLinks Links(string group) => Router.Links(group);
 
     /// <summary>Gets a store or partition that works on any node and follows moves. It uses this node's replica if
     /// there is one. An unknown name fails at the first call.</summary>
-    /// <exception cref="ArgumentException">The name is that of a whole partitioned store.</exception>
+    /// <exception cref="GroupNotFoundException">The name is that of a whole partitioned store.</exception>
     public IKeyValueStore OpenStore(string group) => Router.OpenStore(group);
 
     /// <summary>Gets a log or partition, as <see cref="OpenStore"/> gets a store.</summary>
@@ -142,20 +142,20 @@ public sealed class ReplicaHost : IAsyncDisposable
     internal GroupRouter Router => _parts.Router;
 
     /// <summary>Opens a store that was created with partitions. It follows their moves.</summary>
-    /// <exception cref="ArgumentException">Nothing of this name is partitioned.</exception>
+    /// <exception cref="GroupNotFoundException">Nothing of this name is partitioned.</exception>
     public Task<PartitionedStore> OpenPartitionedStoreAsync(
         string name, CancellationToken cancellationToken = default) =>
         PartitionedStore.OpenAsync(
             name, Router.GetPartitionCountAsync(name, GroupKind.KeyValueStore, cancellationToken), OpenStore);
 
     /// <summary>Opens a log that was created with partitions. It follows their moves.</summary>
-    /// <exception cref="ArgumentException">Nothing of this name is partitioned.</exception>
+    /// <exception cref="GroupNotFoundException">Nothing of this name is partitioned.</exception>
     public Task<PartitionedLog> OpenPartitionedLogAsync(string name, CancellationToken cancellationToken = default) =>
         PartitionedLog.OpenAsync(
             name, Router.GetPartitionCountAsync(name, GroupKind.ReplicatedLog, cancellationToken), OpenLog);
 
     /// <summary>Gets the links of all partitions of a store or log.</summary>
-    /// <exception cref="ArgumentException">There is no partitioned store or log of this name.</exception>
+    /// <exception cref="GroupNotFoundException">There is no partitioned store or log of this name.</exception>
     public Task<PartitionedLinks> OpenPartitionedLinksAsync(
         string name, CancellationToken cancellationToken = default) =>
         PartitionedLinks.OpenAsync(name, Router.GetPartitionCountAsync(name, kind: null, cancellationToken), Links);
@@ -174,7 +174,8 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <typeparam name="TMachine">The machine's type.</typeparam>
     /// <param name="group">The name it was defined with.</param>
     /// <returns>The machine as a group.</returns>
-    /// <exception cref="ArgumentException">There is no such machine on this host, or it has another type.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such machine on this host, or it has another
+    /// type.</exception>
     public ReplicatedStateMachine<TMachine> StateMachine<TMachine>(string group)
         where TMachine : IStateMachine =>
         _groups.Find(group) is { Own: TMachine own } found
@@ -368,7 +369,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <summary>Gets what a group is on this node.</summary>
     /// <param name="group">Its name.</param>
     /// <returns>A copy as of the group's last turn.</returns>
-    /// <exception cref="ArgumentException">There is no such group on this host.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such group on this host.</exception>
     public GroupStatus Status(string group) => Find(group).Client.Status;
 
     /// <summary>Waits until this node has applied everything that a group committed before the call. This is the wait
@@ -376,7 +377,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <param name="group">The group's name.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
     /// <returns>Completes when a majority has confirmed the leader and this node has caught up.</returns>
-    /// <exception cref="ArgumentException">There is no such group on this host.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such group on this host.</exception>
     /// <exception cref="QuorumUnavailableException">That did not happen within
     /// <see cref="ReplicaHostOptions.ReadTimeout"/>.</exception>
     public async Task ReadBarrierAsync(string group, CancellationToken cancellationToken = default) =>
@@ -388,8 +389,8 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <param name="cancellationToken">Stops the wait.</param>
     /// <returns>Whether another node is known to lead when the call returns, at the latest after twice the longest
     /// election timeout.</returns>
-    /// <exception cref="ArgumentException">There is no such group on this host, or the target is no voter of
-    /// it.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such group on this host.</exception>
+    /// <exception cref="ArgumentException">The target is no voter of it.</exception>
     public async Task<bool> TransferLeadershipAsync(string group, NodeId target,
         CancellationToken cancellationToken = default)
     {
@@ -411,8 +412,8 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// again.</param>
     /// <returns>The members after it, committed. The call waits for new voters to catch up as long as it takes: they
     /// must run, in a directory made by <see cref="DataDirectory.InitializeToJoin"/>.</returns>
-    /// <exception cref="ArgumentException">There is no such group on this host, or nobody would be left to
-    /// vote.</exception>
+    /// <exception cref="GroupNotFoundException">There is no such group on this host.</exception>
+    /// <exception cref="ArgumentException">Nobody would be left to vote.</exception>
     /// <exception cref="QuorumUnavailableException">This node is no member of the group, no leader confirmed itself in
     /// time, or the leader refused for a reason that waiting doesn't mend.</exception>
     /// <remarks>Each group of a host has members of its own: change them one after the other.</remarks>

@@ -81,7 +81,8 @@ public enum StoreError
     /// <summary>The cluster is not the primary. Callers get a <see cref="NotPrimaryException"/> instead.</summary>
     NotPrimary = 15,
 
-    /// <summary>This standby does not have the keys: it copies another prefix, or is still seeding.</summary>
+    /// <summary>This standby does not have the keys: it copies another prefix, or is still seeding. Or a GeoAcked
+    /// write names a link that does not exist.</summary>
     NotReplicated = 16,
 
     /// <summary>An active-active link merges the keys, and does not allow this operation or read level.</summary>

@@ -84,7 +84,7 @@ public sealed class GatewayTests : GuardedNodeTest
         Assert.Equal("plan", await client.Gateway("all").ExplainAsync(new byte[1]));
         await Assert.ThrowsAsync<ArgumentException>(() => store.PutStringAsync("a", "1"));
         await Assert.ThrowsAsync<ArgumentException>(() => Watches.StartAsync(store));
-        await Assert.ThrowsAsync<ArgumentException>(() => client.KeyValueStore("kv").GetStringAsync("a"));
+        await Assert.ThrowsAsync<GroupNotFoundException>(() => client.KeyValueStore("kv").GetStringAsync("a"));
         await log.LineAsync(2080, "No access policy");
     }
 

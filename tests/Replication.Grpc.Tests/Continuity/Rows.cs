@@ -1,5 +1,6 @@
 using Replication.Backup;
 using Replication.Coordination;
+using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting;
 using Replication.Kv;
@@ -170,7 +171,7 @@ internal sealed class Rows(Scene scene, bool isRecent)
             ReplicationClient client = scene.Primary.Client;
             if ((await client.ListStoresAsync()).SingleOrDefault(store => store.Name == Tag) is not { } listed)
             {
-                await Assert.ThrowsAsync<ArgumentException>(() => client.KeyValueStore(Tag).GetStringAsync("k"));
+                await Assert.ThrowsAsync<GroupNotFoundException>(() => client.KeyValueStore(Tag).GetStringAsync("k"));
                 return "Not listed";
             }
 

@@ -180,7 +180,8 @@ public sealed class EtcdPortTests
         await Assert.ThrowsAsync<IOException>(
             () => EtcdServer.StartAsync(host, new() { Listen = new(IPAddress.Loopback, server.Address.Port) }));
         await RefusedAsync("loopback", new() { Listen = new(IPAddress.Any, 0) });
-        await RefusedAsync("missing", new() { Listen = endpoint, Store = "missing" });
+        await Assert.ThrowsAsync<Errors.GroupNotFoundException>(
+            () => EtcdServer.StartAsync(host, new() { Listen = endpoint, Store = "missing" }));
         await RefusedAsync("policy", new() { Listen = endpoint, PasswordFile = cluster.Passwords });
 
         async Task RefusedAsync(string text, EtcdServerOptions options) => Assert.Contains(

@@ -66,8 +66,8 @@ public sealed class DurabilityFallbackTests : TwoSiteTest
 
         await ExpectAsync(East, standby.WithFallback(WriteDurability.Quorum), WriteDurability.Quorum);
 
-        await Assert.ThrowsAsync<ArgumentException>(() => CommitAsync(standby));
-        await Assert.ThrowsAsync<ArgumentException>(() => CommitAsync(GeoOrQuorum));
+        await Assert.ThrowsAsync<KeyValueStoreException>(() => CommitAsync(standby));
+        await Assert.ThrowsAsync<KeyValueStoreException>(() => CommitAsync(GeoOrQuorum));
         TransactionResult unmet = await CommitAsync(standby.WithFallback(WriteDurability.Regions("mars")));
         Assert.Equal((WriteOutcome.Rejected, RejectReason.CopyRuleUnmet), (unmet.Outcome, unmet.Reason));
 

@@ -100,7 +100,7 @@ public sealed class GeoClientTests : TwoSiteTest
     {
         using GeoReplicationClient client = new(East.Options(), West.Options());
         IKeyValueStore store = client.KeyValueStore("kv");
-        await Assert.ThrowsAsync<ArgumentException>(() => client.GetPrimaryAsync("none"));
+        await Assert.ThrowsAsync<GroupNotFoundException>(() => client.GetPrimaryAsync("none"));
         await Assert.ThrowsAsync<ArgumentException>(
             () => store.TryWriteAsync(new KeyValueBatch().RequireVersion(Key, new(5))).AsTask());
 

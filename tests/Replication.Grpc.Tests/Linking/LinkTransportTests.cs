@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Replication.Errors;
 using Replication.Geo;
 using Replication.Groups.Resources;
 using Replication.Grpc.Tests.Security;
@@ -89,7 +90,7 @@ public sealed class LinkTransportTests : TwoSiteTest
         await Wait.UntilAsync(async () =>
             (await Assert.ThrowsAsync<LinkException>(() => West.Links.CreateAsync(new("dr", untrusted.Address))))
                 .Message.Contains("no trusted authority", StringComparison.Ordinal));
-        await Assert.ThrowsAsync<ArgumentException>(() => West.Client.Links("none").GetStatusAsync());
+        await Assert.ThrowsAsync<GroupNotFoundException>(() => West.Client.Links("none").GetStatusAsync());
 
         Assert.Empty((await East.Links.GetStatusAsync()).Links);
         Assert.Empty((await West.Links.GetStatusAsync()).Links);

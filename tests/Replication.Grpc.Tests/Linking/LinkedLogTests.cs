@@ -13,7 +13,8 @@ public sealed class LinkedLogTests : TwoSiteTest
     public async Task Geo_acked_writes_wait_for_the_standby_which_serves_only_weaker_reads()
     {
         var (primary, standby) = (East.Client.ReplicatedLog("log"), West.Client.ReplicatedLog("log"));
-        await Assert.ThrowsAsync<ArgumentException>(() => primary.WithDurability(Geo).AppendStringAsync("no link"));
+        await Assert.ThrowsAsync<KeyValueStoreException>(
+            () => primary.WithDurability(Geo).AppendStringAsync("no link"));
         await West.FollowAsync(East, "log");
         Assert.Equal(1, await primary.WithDurability(WriteDurability.All).AppendStringAsync("a"));
         Assert.Equal(1, await standby.ReadAsync(1, ReadConsistency.BoundedStaleness(new(1))).CountAsync());

@@ -54,7 +54,7 @@ public sealed class StandbyRouteTests : TwoSiteTest
         await West.FollowAsync(East, prefix: Key);
         IKeyValueStore store = East.Store.WithAcknowledgement(new()).WithDurability(Geo);
         await Assert.ThrowsAsync<ArgumentException>(() => store.TryPutAsync(new byte[1], Key).AsTask());
-        await Assert.ThrowsAsync<ArgumentException>(
+        await Assert.ThrowsAsync<KeyValueStoreException>(
             () => store.TryCommitAsync(Put, new() { Durability = WriteDurability.GeoAcked("typo") }).AsTask());
         long before = (await store.PutAsync(Key, Key)).Revision;
         await West.Links.PauseAsync("dr");

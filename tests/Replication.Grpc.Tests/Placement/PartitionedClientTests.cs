@@ -55,7 +55,7 @@ public sealed class PartitionedClientTests
         await cluster.CreateAsync("l", replicas: 1, partitions: 2, GroupKind.ReplicatedLog);
         await (await cluster.Connect().OpenPartitionedLogAsync("l")).AppendStringAsync("k", "v");
         ArgumentException wrongKind =
-            await Assert.ThrowsAsync<ArgumentException>(() => cluster.Connect().OpenPartitionedStoreAsync("l"));
+            await Assert.ThrowsAsync<GroupNotFoundException>(() => cluster.Connect().OpenPartitionedStoreAsync("l"));
         Assert.Contains("'l' is a log", wrongKind.Message);
         ReplicationClient client = cluster.Connect(
             options => options.CallTimeout = options.AttemptTimeout = options.ConnectTimeout = TimeSpan.FromSeconds(1));

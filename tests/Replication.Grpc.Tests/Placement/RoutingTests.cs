@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Replication.Errors;
 using Replication.Invoking.Routing;
 using Replication.Kv;
 using Replication.Partitioning;
@@ -136,7 +137,7 @@ public sealed class RoutingTests(ITestOutputHelper output)
 
         await PlacedGroups.RetryAsync(() => cluster[1].DeleteStoreAsync("a"));
         await Task.WhenAll(stores.Select(store => Wait.UntilAsync(
-            async () => await Record.ExceptionAsync(async () => await store.GetAsync("k")) is ArgumentException)));
+            async () => await Record.ExceptionAsync(async () => await store.GetAsync("k")) is GroupNotFoundException)));
         await Wait.UntilAsync(() => cluster[3 - outside].FindGroup("a") is null);
         await cluster.CreateAsync("a", replicas: 1);
 

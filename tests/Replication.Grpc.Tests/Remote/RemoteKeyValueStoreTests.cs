@@ -360,7 +360,8 @@ public class RemoteKeyValueStoreTests
         using ReplicationClient client = Client(1);
         await Assert.ThrowsAsync<ArgumentException>(() =>
             client.KeyValueStore("orders").TryPutAsync(default, Bytes("v")).AsTask());
-        await Assert.ThrowsAsync<ArgumentException>(() => client.KeyValueStore("nope").GetAsync(Bytes("k")).AsTask());
+        await Assert.ThrowsAsync<GroupNotFoundException>(
+            () => client.KeyValueStore("nope").GetAsync(Bytes("k")).AsTask());
         await Assert.ThrowsAsync<ReplicationException>(
             () => client.KeyValueStore("orders").TryPutAsync(Bytes("k"), new byte[5 << 20]).AsTask());
     }

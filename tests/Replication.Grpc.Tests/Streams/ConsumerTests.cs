@@ -110,7 +110,7 @@ public sealed class ConsumerTests : SingleNodeTest
         LogConsumer consumer =
             LogOf(true).CreateConsumer("c", new() { StopAtEnd = true, DeadLetterLog = Client.ReplicatedLog("typo") });
 
-        var error = await Assert.ThrowsAsync<ArgumentException>(() => consumer.RunAsync((_, _) => default));
+        var error = await Assert.ThrowsAsync<GroupNotFoundException>(() => consumer.RunAsync((_, _) => default));
 
         Assert.Contains("'typo'", error.Message, StringComparison.Ordinal);
     }
@@ -141,7 +141,7 @@ public sealed class ConsumerTests : SingleNodeTest
 
         // The wrapper has no GetInfoAsync, so only the append fails.
         await using RunningConsumer broken = Start(new InterceptedLog(Client.ReplicatedLog("missing")));
-        await Assert.ThrowsAsync<ArgumentException>(() => broken.Run);
+        await Assert.ThrowsAsync<GroupNotFoundException>(() => broken.Run);
         await using RunningConsumer working = Start(Client.ReplicatedLog("dead"));
         await working.Run;
 

@@ -1,5 +1,6 @@
 using System.Text;
 using Microsoft.Extensions.Time.Testing;
+using Replication.Errors;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
 using Replication.Log;
@@ -303,7 +304,7 @@ public sealed class ProducerTests : SingleNodeTest
         await EnqueueAsync(producer, "a");
         await producer.Drained();
 
-        await Assert.ThrowsAsync<ArgumentException>(() => EnqueueAsync(producer, "b"));
+        await Assert.ThrowsAsync<GroupNotFoundException>(() => EnqueueAsync(producer, "b"));
     }
 
     [Fact(Timeout = Limit)]

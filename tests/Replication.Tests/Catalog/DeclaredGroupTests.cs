@@ -142,7 +142,7 @@ public sealed class DeclaredGroupTests : IAsyncLifetime, IDisposable
 
         Assert.Equal(["audit", "kept", Store], (await host.ListStoresAsync()).Select(store => store.Name));
         Assert.Equal("paid", await host.KeyValueStore("kept").GetStringAsync("1"));
-        string refusal = Assert.Throws<ArgumentException>(() => host.KeyValueStore(Added)).Message;
+        string refusal = Assert.Throws<GroupNotFoundException>(() => host.KeyValueStore(Added)).Message;
         Assert.Contains("was deleted", refusal, StringComparison.Ordinal);
     }
 

@@ -54,7 +54,7 @@ public sealed class LogLinkTests
         await LinkTests.RefusedAsync(LinkError.Invalid, links.CreateAsync(link with { Prefix = new byte[1] }));
         await west.AppendManyAsync(1);
         await LinkTests.RefusedAsync(LinkError.NotEmpty, links.CreateAsync(link));
-        await Assert.ThrowsAsync<ArgumentException>(() => east.GeoLog().AppendStringAsync("x"));
+        await Assert.ThrowsAsync<KeyValueStoreException>(() => east.GeoLog().AppendStringAsync("x"));
 
         Assert.Empty(await east.Log().RecordsAsync());
         foreach (Site site in new[] { east, west })

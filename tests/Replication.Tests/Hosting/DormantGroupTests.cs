@@ -1,5 +1,6 @@
 using Replication.Backup;
 using Replication.Encryption;
+using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Identity;
@@ -37,7 +38,7 @@ public sealed class DormantGroupTests : IDisposable
         await using (ReplicaHost host = await _node.StartAsync(node => node.KeyValueStores.Add(Store)))
         {
             await host.KeyValueStore(Store).PutAsync("k", "v");
-            Assert.Matches("'x' is dormant", Assert.Throws<ArgumentException>(() => host.Status("x")).Message);
+            Assert.Matches("'x' is dormant", Assert.Throws<GroupNotFoundException>(() => host.Status("x")).Message);
             Assert.Matches("lacks: x", Assert.Single((await host.BackupAsync(backups)).Warnings));
         }
 

@@ -281,7 +281,7 @@ public sealed class GroupChangesTests
         await Assert.ThrowsAsync<GroupRemovedException>(async () =>
             await store.ScanAsync(default, default, 9, ReadConsistency.ConsistentPrefix));
         await Assert.ThrowsAsync<GroupRemovedException>(async () => await log.TryAppendAsync(Bytes("r")));
-        Assert.Throws<ArgumentException>(() => host.KeyValueStore("new"));
+        Assert.Throws<GroupNotFoundException>(() => host.KeyValueStore("new"));
         Assert.False(await host.RemoveGroupAsync("new"));
     }
 
@@ -367,7 +367,7 @@ public sealed class GroupChangesTests
                 }
             }
         }
-        catch (Exception error) when (error is GroupRemovedException or ArgumentException)
+        catch (Exception error) when (error is GroupRemovedException or GroupNotFoundException)
         {
             // It was removed meanwhile, and says so.
         }

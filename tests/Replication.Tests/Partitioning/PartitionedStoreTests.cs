@@ -1,4 +1,5 @@
 using Replication.Coordination;
+using Replication.Errors;
 using Replication.Kv;
 using Replication.Kv.Transactions;
 using Replication.Partitioning;
@@ -71,7 +72,7 @@ public sealed class PartitionedStoreTests : PartitionTestBase
 
         await CatalogCluster.RetryAsync(() => Cluster.Node(1).KeyValueStore("s#0/2").PutAsync(KeyIn(1, 2), "v"));
 
-        await RefusalAsync(() => Cluster.Node(1).OpenPartitionedStoreAsync("s"));
+        await Assert.ThrowsAsync<GroupNotFoundException>(() => Cluster.Node(1).OpenPartitionedStoreAsync("s"));
     }
 
     [Fact]

@@ -25,7 +25,7 @@ public sealed class RoutedHandleTests
         await cluster.MoveAsync("a", other, owner);
         await WriteAndSeeAsync(3);
 
-        ArgumentException misuse = Assert.Throws<ArgumentException>(() => cluster.Node(other).KeyValueStore("a"));
+        var misuse = Assert.Throws<GroupNotFoundException>(() => cluster.Node(other).KeyValueStore("a"));
         Assert.Contains("Use OpenStore", misuse.Message, StringComparison.Ordinal);
         cluster.Network.Isolate(new(owner));
         Assert.Throws<QuorumUnavailableException>(() => cluster.Node(other).Router.BackupSourceOf("a"));

@@ -70,7 +70,7 @@ internal sealed class RemoteRestore(RemoteCatalog catalog, RemoteCaller caller) 
                 ? new((RestorePhase)response.Phase, response.Next.Memory)
                 : throw Unavailable(response.Problem);
         }
-        catch (ArgumentException error)
+        catch (GroupNotFoundException error)
         {
             // The node may not have opened the new group yet.
             RestoreOrigin? listed =

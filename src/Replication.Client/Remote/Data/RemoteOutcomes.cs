@@ -149,7 +149,13 @@ internal static class RemoteOutcomes
             case WireReason.InvalidArgument:
                 throw new ArgumentException(detail);
             case WireReason.UnknownGroup:
-                throw new ArgumentException($"There is no group '{group}': {detail}");
+                throw new GroupNotFoundException(
+                    group,
+                    $"There is no group '{group}': {detail} A client creates no store or log: correct the name, or run "
+                    + "'replication store create'.")
+                {
+                    IsUnknownToCluster = true,
+                };
         }
     }
 

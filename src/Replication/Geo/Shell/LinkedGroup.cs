@@ -182,7 +182,7 @@ internal sealed class LinkedGroup
 
     /// <summary>Finds the link that a GeoAcked write names; null if it is the standby's, and may yet be created.
     /// </summary>
-    /// <exception cref="ArgumentException">There is none, so the name may be a mistake.</exception>
+    /// <exception cref="KeyValueStoreException">There is none, so the name may be a mistake.</exception>
     public async ValueTask<Link?> FindAsync(string name, bool hasFallback, CancellationToken cancellationToken)
     {
         Link? link = Find(_replica.State, name)
@@ -195,7 +195,10 @@ internal sealed class LinkedGroup
         if (name != Link.ManagedName || _replica.Environment.Cluster.Role is not { } cluster
             || cluster.Excluded.Contains(PartitionName.StoreOf(_replica.Group.Name)))
         {
-            throw new ArgumentException($"'{_replica.Group.Name}' has no link '{name}' to acknowledge the write.");
+            throw new KeyValueStoreException(
+                StoreError.NotReplicated,
+                $"'{_replica.Group.Name}' has no link '{name}' to acknowledge the write. Create the link or the "
+                + "standby, or choose another durability.");
         }
 
         if (cluster is { Role: GeoRole.Primary, Peer: not null })

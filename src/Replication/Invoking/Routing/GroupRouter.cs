@@ -99,7 +99,7 @@ internal sealed class GroupRouter : IGroupAccess
         if (wanted is not null && actual is not null && wanted != actual)
         {
             string kind = actual == GroupKind.ReplicatedLog ? "log" : "key-value store";
-            throw new ArgumentException($"'{name}' is a {kind}. Open it as one, or choose another name.", nameof(name));
+            throw new GroupNotFoundException(name, $"'{name}' is a {kind}. Open it as one, or choose another name.");
         }
     }
 
@@ -210,18 +210,19 @@ internal sealed class GroupRouter : IGroupAccess
     }
 
     /// <summary>Explains why this host does not have a group.</summary>
-    public ArgumentException Missing(string kind, string group) =>
+    public GroupNotFoundException Missing(string kind, string group) =>
         PartitionCountOf(group) is int count
             ? new PartitionedNameException(group, count)
-            : new ArgumentException(
+            : new GroupNotFoundException(
+                group,
                 _groups.Find(group) is null && IsPlaced(group)
                     ? $"Group '{group}' is placed on other nodes. Use OpenStore or OpenLog, which work on any node."
                     : _dormant.Find(group) is not null ? DormantGroups.Explain(group)
                     : View.Catalog.WasDeleted(group) && View.Catalog.Find(group) is null
                         ? $"There is no {kind} '{group}': it was deleted, and a declaration does not bring it back. "
                             + "Create it again with 'replication store create'."
-                    : $"There is no {kind} '{group}' on this host; its groups are: {string.Join(", ", _groups.Names)}.",
-                nameof(group));
+                    : $"There is no {kind} '{group}' on this host; its groups are: {string.Join(", ", _groups.Names)}. "
+                        + "Correct the name, or create it.");
 
     public QuorumUnavailableException Unreachable(string group) =>
         Unavailable($"Node {Self} cannot reach a replica of '{group}'.");

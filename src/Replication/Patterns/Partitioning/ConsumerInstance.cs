@@ -200,7 +200,8 @@ internal sealed class ConsumerInstance(
         {
             return await log.Partitions[index].GetInfoAsync(ReadConsistency.Linearizable, stop).ConfigureAwait(false);
         }
-        catch (Exception error) when (error is ReplicationException or OperationCanceledException)
+        catch (Exception error)
+            when (error is (ReplicationException and not GroupNotFoundException) or OperationCanceledException)
         {
             // The partition counts as free. The attempt to claim it logs an outage, and throws a lasting error.
             return null;

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
+using Replication.Errors;
 using Replication.Primitives;
 
 namespace Replication.Partitioning;
@@ -16,9 +17,10 @@ internal static class PartitionCalls
     public static async Task<T[]> OpenAsync<T>(string name, Task<int?> count, Func<string, T> open) =>
         await count.ConfigureAwait(false) is int known
             ? [.. PartitionName.GroupsOf(name, known).Select(open)]
-            : throw new ArgumentException(
+            : throw new GroupNotFoundException(
+                name,
                 $"There is no partitioned store or log '{name}'. Create it with partitions, or open it as an ordinary "
-                + "store or log.", nameof(name));
+                + "store or log.");
 
     /// <summary>Returns the results in the order of the partitions.</summary>
     public static async Task<TResult[]> EachAsync<T, TResult>(

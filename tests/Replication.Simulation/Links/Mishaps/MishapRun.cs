@@ -113,7 +113,7 @@ internal sealed class MishapRun
                 _oracle.Acknowledge(site, key, startedAt, site.State.Epoch, isGeoAcked);
                 _confirmedAt = isGeoAcked ? startedAt : _confirmedAt;
             }
-            catch (ArgumentException) when (isGeoAcked)
+            catch (KeyValueStoreException error) when (isGeoAcked && error.Error == StoreError.NotReplicated)
             {
                 // The link has just been deleted.
             }

@@ -1,4 +1,5 @@
 using KvProcesses.Processes;
+using Replication.Errors;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.Primitives;
@@ -24,8 +25,8 @@ public sealed class BadRequestTests
             "BatchOperationsMax is 1024", () => cluster.Client.Store.TryWriteAsync(TooManyOperations()));
         using ReplicationClient client = NewClient(cluster);
         RemoteKeyValueStore unknown = client.KeyValueStore("nobody");
-        await AssertMistakeAsync("nobody", () => unknown.TryPutAsync(key, key));
-        await AssertMistakeAsync("nobody", async () => await ReadAsync(unknown, key));
+        await Assert.ThrowsAsync<GroupNotFoundException>(async () => await unknown.TryPutAsync(key, key));
+        await Assert.ThrowsAsync<GroupNotFoundException>(() => ReadAsync(unknown, key));
 
         Assert.Equal("value", await cluster.GetAsync("key"));
         Assert.Equal(
