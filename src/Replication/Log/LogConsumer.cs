@@ -37,9 +37,9 @@ public sealed class LogConsumer
     /// <summary>Runs an instance, through outages, failovers and resets.</summary>
     /// <param name="handler">Gets one record at a time, which counts as handled when it returns. Its token fires when
     /// the claim is lost, or <see cref="LogConsumerOptions.ShutdownGracePeriod"/> after a stop.</param>
-    /// <param name="cancellationToken">Stops the run, which waits for the handler, tries for up to 10 s to commit and
-    /// release its claim, and returns normally.</param>
-    /// <exception cref="ArgumentException">The log or the dead-letter log does not exist.</exception>
+    /// <param name="cancellationToken">Stops the run, which waits for the handler, commits, releases its claim and
+    /// returns normally. It gives up on the commit 5 s after the stop, or 2 s after a slow handler.</param>
+    /// <exception cref="GroupNotFoundException">The log or the dead-letter log does not exist.</exception>
     /// <exception cref="LogTrimmedException">The next record was trimmed. Reset the consumer, or set
     /// <see cref="LogConsumerOptions.SkipTrimmed"/>.</exception>
     /// <exception cref="ReplicationException">The cluster refused a call for good; or the last retry of a record threw
@@ -141,7 +141,8 @@ public sealed class LogConsumer
             }
         }
         catch (Exception error) when (
-            error is ReplicationException or NotSupportedException or OperationCanceledException)
+            error is (ReplicationException and not GroupNotFoundException) or NotSupportedException
+                or OperationCanceledException)
         {
             // Records that succeed do not need that log.
         }
@@ -195,7 +196,7 @@ public sealed class LogConsumer
 
         bool isAtEnd = false;
         ExceptionDispatchInfo? trimmed = null;
-        ClaimKeeper keeper = new(_log, claim, requestedAt, _options, checkpoint);
+        ClaimKeeper keeper = new(_log, claim, requestedAt, _options, checkpoint, stop);
         await using (keeper.ConfigureAwait(false))
         {
             using var end = CancellationTokenSource.CreateLinkedTokenSource(stop, keeper.Ended);

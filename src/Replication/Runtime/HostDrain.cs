@@ -13,6 +13,9 @@ internal sealed class HostDrain(
     // The rest of a stop's 10 s is for closing the files.
     private static readonly TimeSpan DrainTime = TimeSpan.FromSeconds(4);
 
+    // A node that knows no leader at all waits only for an election that may be under way.
+    private static readonly TimeSpan LeaderlessDrainTime = TimeSpan.FromSeconds(1);
+
     // Parts of DrainTime: the wait for new leaders, and how long writes are forwarded to them afterwards.
     private static readonly TimeSpan HandOverTime = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan FarewellTime = TimeSpan.FromMilliseconds(200);
@@ -21,7 +24,8 @@ internal sealed class HostDrain(
     /// <returns>False if time ran out while writes were pending.</returns>
     public async Task<bool> RunAsync()
     {
-        Instant deadline = clock.Now + DrainTime;
+        bool isLeaderless = places.Values.All(place => place.Group.Status.Raft.Leader.IsNone);
+        Instant deadline = clock.Now + (isLeaderless ? LeaderlessDrainTime : DrainTime);
 
         // Writes wait during the transfer and are then forwarded. The responses name the new leader, so callers move on
         // without a refusal. If the chosen successor is gone, the others elect a leader without this node.

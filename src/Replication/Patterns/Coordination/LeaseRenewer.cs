@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Replication.Errors;
 using Replication.Kv;
 
@@ -9,6 +10,10 @@ internal sealed class LeaseRenewer(IKeyValueStore store, TimeProvider time, Leas
     private const int MaxSlowGrants = 3;
     private static readonly TimeSpan MinAttemptTimeout = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan RevokeTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan OutageRevokeWait = TimeSpan.FromMilliseconds(250);
+
+    // For each store object whose last revocation timed out, a task that ends when that no longer indicates an outage.
+    private static readonly ConditionalWeakTable<IKeyValueStore, Task> Outages = [];
 
     // Timers are limited to 49 days.
     private static readonly TimeSpan MaxPeriod = TimeSpan.FromDays(30);
@@ -100,11 +105,31 @@ internal sealed class LeaseRenewer(IKeyValueStore store, TimeProvider time, Leas
     }
 
     /// <summary>Tries for up to 5 s to revoke the lease, and returns whether it is known to be gone.</summary>
+    /// <remarks>If another revocation has just timed out, this one soon continues in the background. Otherwise a
+    /// process that stops during an outage would wait 5 s for each of its leases and locks.</remarks>
     public async Task<bool> TryRevokeAsync()
+    {
+        bool isOutage = Outages.TryGetValue(store, out Task? outage) && !outage.IsCompleted;
+        Task<bool> revoke = RevokeAsync();
+        await ((Task)revoke).WaitAsync(isOutage ? OutageRevokeWait : Timeout.InfiniteTimeSpan, time)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return revoke is { IsCompletedSuccessfully: true, Result: true };
+    }
+
+    private async Task<bool> RevokeAsync()
     {
         using CancellationTokenSource timeout = new(RevokeTimeout, time);
         Task<bool> revoke = Backoff.RetryAsync(AttemptAsync, default, timeout.Token);
         await ((Task)revoke).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (revoke.IsCompletedSuccessfully)
+        {
+            Outages.Remove(store);
+        }
+        else if (timeout.IsCancellationRequested)
+        {
+            Outages.AddOrUpdate(store, Task.Delay(RevokeTimeout, time));
+        }
+
         return revoke is { IsCompletedSuccessfully: true, Result: true };
 
         async Task<bool> AttemptAsync()

@@ -5,6 +5,10 @@ internal sealed class ClaimKeeper : IAsyncDisposable
 {
     private static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(10);
 
+    // A stopping process has 10 s in all. Its release ends this long after the stop, but gets at least the minimum.
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MinReleaseTime = TimeSpan.FromSeconds(2);
+
     private readonly Lock _lock = new();
     private readonly IReplicatedLog _log;
     private readonly ConsumerState _state;
@@ -13,14 +17,18 @@ internal sealed class ClaimKeeper : IAsyncDisposable
     private readonly long _requestedAt;
     private readonly CancellationTokenSource _ended;
     private readonly Task _committing;
+    private readonly CancellationToken _stop;
+    private readonly CancellationTokenRegistration _onStop;
+    private TimeSpan? _stoppedAt;
 
     public ClaimKeeper(
         IReplicatedLog log, LogConsumerClaim claim, long requestedAt, LogConsumerOptions options,
-        IConsumerCheckpoint? checkpoint = null)
+        IConsumerCheckpoint? checkpoint = null, CancellationToken stop = default)
     {
         (_log, _time, _requestedAt, _checkpoint) = (log, options.Time, requestedAt, checkpoint);
         _state = new(claim, options.ClaimTimeout, TimeSpan.Zero);
         _ended = new(_state.TimeLeft(Now), _time);
+        (_stop, _onStop) = (stop, stop.Register(NoteStop));
         _committing = KeepAsync(options.Tick);
     }
 
@@ -54,8 +62,10 @@ internal sealed class ClaimKeeper : IAsyncDisposable
         await _ended.CancelAsync().ConfigureAwait(false);
         await _committing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _ended.Dispose();
+        await _onStop.DisposeAsync().ConfigureAwait(false);
 
         using CancellationTokenSource deadline = new(ReleaseTimeout, _time);
+        using CancellationTokenRegistration hurry = _stop.Register(() => deadline.CancelAfter(TimeLeftToStop()));
         Task<bool> release = CommitAsync(release: true, deadline.Token);
         await ((Task)release).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         IsReleased = release is { IsCompletedSuccessfully: true, Result: true };
@@ -78,6 +88,23 @@ internal sealed class ClaimKeeper : IAsyncDisposable
         finally
         {
             await _ended.CancelAsync().ConfigureAwait(false);
+        }
+    }
+
+    private void NoteStop()
+    {
+        lock (_lock)
+        {
+            _stoppedAt = Now;
+        }
+    }
+
+    private TimeSpan TimeLeftToStop()
+    {
+        lock (_lock)
+        {
+            TimeSpan left = StopTimeout - (Now - _stoppedAt ?? TimeSpan.Zero);
+            return left > MinReleaseTime ? left : MinReleaseTime;
         }
     }
 
