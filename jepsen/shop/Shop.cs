@@ -25,7 +25,7 @@ internal class Shop<TOrder>(ShopSettings settings)
         ReplicationNodeBuilder node = builder.Services
             .AddReplicationNode(builder.Configuration.GetSection("Replication")).AddReplicatedLog(Log);
         Array.ForEach(settings.Stores, store => node.AddKeyValueStore(store));
-        builder.Services.AddSingletonJob<Ticker>(Store);
+        builder.Services.AddSingletonJob<Ticker>(Store, "Ticker");
         builder.Services.AddDataProtection().PersistKeysToReplication();
         builder.Services.AddAuthentication().AddCookie();
         builder.Services.AddJsonCollection<TOrder>(Store, "orders/", outbox: Log);

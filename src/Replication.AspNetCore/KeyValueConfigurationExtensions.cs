@@ -1,7 +1,10 @@
+using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using Replication.Configuration;
 using Replication.Stores;
 
@@ -30,20 +33,32 @@ public static class KeyValueConfigurationExtensions
     }
 
     /// <summary>Adds the settings of an injected store, embedded or remote. The application waits up to 10 s for them
-    /// before it starts its hosted services and the web server.</summary>
+    /// before it creates its hosted services and the web server.</summary>
+    /// <remarks>Without them, a client fails its start. An application with an embedded store starts, because its node
+    /// is part of the quorum. Until it has the settings it is not ready, its consumers and jobs wait, and all endpoints
+    /// but those of <c>MapHealthChecks</c> respond with 503.</remarks>
     /// <param name="builder">The application.</param>
     /// <param name="prefix">The start of the keys. A slash is added unless it is empty or ends with '/' or ':'.</param>
     /// <param name="storeName">The store, with or without partitions; null if there is only one.</param>
-    /// <param name="optional">Whether to start without the settings until the store can be read. Leave it true for an
-    /// embedded store, whose nodes must be running to form a quorum.</param>
+    /// <param name="optional">Whether to serve with the other sources' values until the store can be read.</param>
     public static IHostApplicationBuilder AddKeyValueConfiguration(
-        this IHostApplicationBuilder builder, string prefix, string? storeName = null, bool optional = true)
+        this IHostApplicationBuilder builder, string prefix, string? storeName = null, bool optional = false)
     {
         ArgumentNullException.ThrowIfNull(builder);
         StoreConfigurationSource source = new(prefix, optional);
         builder.Configuration.Add(source);
-        builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(
-            services => new StoreConfigurationLifetime(source, services, () =>
+        builder.Services.AddSingleton(source).AddOptions()
+            .Replace(ServiceDescriptor.Singleton(typeof(IOptions<>), typeof(SettingsOptions<>)));
+        if (!optional)
+        {
+            builder.Services.AddSingleton(new RequiredSettings(source.Prefix, source.Loaded.Task))
+                .TryAddEnumerable(ServiceDescriptor.Singleton<MatcherPolicy, SettingsGate>());
+        }
+
+        // A container may hold a lock while it creates a singleton, and the load resolves services on other threads.
+        builder.Services.Insert(0, ServiceDescriptor.Transient<IHostedService>(
+            services => StoreConfigurationLifetime.Load(
+                source, services,
                 HelperSources.Store(builder.Services, services, storeName, "AddKeyValueConfiguration"))));
         return builder;
     }

@@ -53,7 +53,7 @@ public static class ReplicationServiceCollectionExtensions
         services.AddSingleton<StoreLister>(
             provider => token => provider.GetRequiredService<ReplicationNode>().Host.ListStoresAsync(token));
         services.AddSingleton<IWorkTurns, NodeTurns>();
-        services.AddHostedService<NodeLifetime>();
+        services.AddSingleton<NodeLifetime>().AddHostedService(provider => provider.GetRequiredService<NodeLifetime>());
         services.AddHealthChecks()
             .AddTypeActivatedCheck<NodeHealthCheck>("replication-live", null, tags: ["live"], args: false)
             .AddTypeActivatedCheck<NodeHealthCheck>(NodeHealthCheck.ReadyName, null, tags: ["ready"], args: true);

@@ -19,7 +19,7 @@ public sealed class HostedConsumerTests : Applications
         int created = 0;
         IHost app = BuildWith(services => services
             .AddScoped(_ => ++created > 3 ? new Handler(_handled) : throw new InvalidOperationException("Not ready."))
-            .AddLogConsumer<Handler>("events", deadLetterLog: deadLetters, configure: options =>
+            .AddLogConsumer<Handler>("events", "Handler", deadLetterLog: deadLetters, configure: options =>
             {
                 (options.MaxRetries, options.RetryDelay, options.MaxRetryDelay) = (1, TimeSpan.Zero, TimeSpan.Zero);
                 (options.ClaimTimeout, options.CommitInterval) = (Waiting.Hour, TimeSpan.FromMilliseconds(10));
@@ -45,7 +45,8 @@ public sealed class HostedConsumerTests : Applications
     [InlineData("events", "added twice")]
     public async Task A_wrong_registration_fails_the_start(string log, string message)
     {
-        IHost app = BuildWith(services => services.AddLogConsumer<Handler>("events").AddLogConsumer<Handler>(log));
+        IHost app = BuildWith(services =>
+            services.AddLogConsumer<Handler>("events", "Handler").AddLogConsumer<Handler>(log, "Handler"));
 
         Assert.Contains(message, (await Assert.ThrowsAsync<InvalidOperationException>(() => app.StartAsync())).Message);
     }
@@ -54,7 +55,7 @@ public sealed class HostedConsumerTests : Applications
     public async Task A_partitioned_log_is_consumed_once_it_exists()
     {
         IHost app = BuildWith(services => services.AddScoped(_ => new Handler(_handled))
-            .AddPartitionedLogConsumer<Handler>("p", configure: options => options.MaxRetryDelay = options.RetryDelay));
+            .AddPartitionedLogConsumer<Handler>("p", "c", options => options.MaxRetryDelay = options.RetryDelay));
         await app.StartAsync();
         ReplicaHost host = await app.Services.GetRequiredService<ReplicationNode>().WaitForStartAsync();
         await host.CreateStoreAsync("p", GroupKind.ReplicatedLog, new StoreLayout { Partitions = 2 });
@@ -67,6 +68,10 @@ public sealed class HostedConsumerTests : Applications
         await Wait.UntilAsync(() => _handled.Distinct().Count() == 2);
         await app.StopAsync();
     }
+
+    [Fact]
+    public void A_consumer_does_not_take_the_name_of_its_class() => Assert.Throws<ArgumentNullException>(
+        "name", () => new ServiceCollection().AddLogConsumer<Handler>(null, null!));
 
     private IHost BuildWith(Action<IServiceCollection> register) => Build("", (services, section) => register(services
         .UseInMemoryReplicationNode().AddReplicationNode(section).AddReplicatedLog("events").AddReplicatedLog("dead")

@@ -76,7 +76,7 @@ public sealed class SingletonJobTests : Applications
     [InlineData("ordres", "AddKeyValueStore(\"ordres\")")]
     public async Task A_job_without_a_clear_store_fails_the_start(string? store, string advice)
     {
-        IHost app = Build($"Endpoints={Address(1)}", (services, section) => services.AddSingletonJob<Job>(store)
+        IHost app = Build($"Endpoints={Address(1)}", (services, section) => services.AddSingletonJob<Job>(store, "Job")
             .AddReplicationClient(section).AddKeyValueStore("orders").AddKeyValueStore("users"));
 
         Exception error = await Assert.ThrowsAsync<InvalidOperationException>(() => app.StartAsync());
@@ -86,11 +86,15 @@ public sealed class SingletonJobTests : Applications
 
     [Fact]
     public void Two_jobs_cannot_share_a_name() => Assert.Throws<ArgumentException>(
-        "name", () => new ServiceCollection().AddSingletonJob<Job>().AddSeedJob<Job>());
+        "name", () => new ServiceCollection().AddSingletonJob<Job>(null, "Job").AddSeedJob<Job>(null, "Job"));
 
-    private static void AddJob(IServiceCollection services) => services.AddSingletonJob<Job>();
+    [Fact]
+    public void A_job_does_not_take_the_name_of_its_class() => Assert.Throws<ArgumentNullException>(
+        "name", () => new ServiceCollection().AddSingletonJob<Job>(null, null!));
 
-    private static void AddSeed(IServiceCollection services) => services.AddSeedJob<Job>();
+    private static void AddJob(IServiceCollection services) => services.AddSingletonJob<Job>(null, "Job");
+
+    private static void AddSeed(IServiceCollection services) => services.AddSeedJob<Job>(null, "Job");
 
     private Task<Run> NextAsync() => _runs.Reader.ReadAsync().AsTask().WaitAsync(Patience);
 

@@ -100,7 +100,7 @@ public sealed class StandbyServiceTests : Applications
 
         // The deploy reaches the standby first.
         await StopAsync(sites[1]);
-        IHost west = await StartSiteAsync(West, services => services.AddSeedJob<Seeder>());
+        IHost west = await StartSiteAsync(West, services => services.AddSeedJob<Seeder>(null, "Seeder"));
         await ReadyAsync(west);
         Assert.Equal(0, _seen.Reader.Count);
 
@@ -111,7 +111,7 @@ public sealed class StandbyServiceTests : Applications
         await ReadyAsync(west);
 
         await StopAsync(sites[0]);
-        IHost east = await StartSiteAsync(East, services => services.AddSeedJob<Seeder>());
+        IHost east = await StartSiteAsync(East, services => services.AddSeedJob<Seeder>(null, "Seeder"));
         await ReadyAsync(east);
         await Node(east).Host.Links("orders").SwitchoverAsync("dr");
         Assert.True(await IsAsync(east, "ready"));

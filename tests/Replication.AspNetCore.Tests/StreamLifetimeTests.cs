@@ -60,7 +60,7 @@ public sealed class StreamLifetimeTests : Applications
     {
         FakeTimeProvider time = new();
         IHost app = Build("", (services, section) => services.UseInMemoryReplicationNode(time)
-            .AddLogConsumer<Handler>(configure: options => options.CommitInterval = TimeSpan.FromMilliseconds(10))
+            .AddLogConsumer<Handler>(null, "Handler", options => options.CommitInterval = TimeSpan.FromMilliseconds(10))
             .AddReplicationNode(section).AddReplicatedLog("events"));
         await app.StartAsync();
 

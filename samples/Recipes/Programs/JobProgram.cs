@@ -13,7 +13,7 @@ public static class JobProgram
         // snippet: program
         HostApplicationBuilder builder = Host.CreateApplicationBuilder(args);
         builder.Services.AddReplicationNode(builder.Configuration.GetSection("Replication")).AddKeyValueStore("shop");
-        builder.Services.AddSingletonJob<Reporter>("shop");
+        builder.Services.AddSingletonJob<Reporter>("shop", name: "reporter");
         using IHost app = builder.Build();
         await app.StartAsync();
 

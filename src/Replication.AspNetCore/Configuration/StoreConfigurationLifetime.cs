@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Replication.Lifetime;
 using Replication.Partitioning;
 using Replication.Standby;
 using Replication.Stores;
@@ -8,27 +9,51 @@ using Replication.Stores;
 namespace Replication.Configuration;
 
 /// <summary>Follows the settings of an injected store while the application runs.</summary>
-internal sealed class StoreConfigurationLifetime(
-    StoreConfigurationSource source, IServiceProvider services, Func<HelperSource<PartitionedStore>> find)
-    : IHostedService
+internal sealed class StoreConfigurationLifetime(StoreConfigurationSource source) : IHostedService
 {
-    public Task StartAsync(CancellationToken cancellationToken)
+    /// <summary>Loads the settings, unless that has begun.</summary>
+    /// <remarks>This blocks, because the host constructs all hosted services and validates its options before it starts
+    /// any of them. Whatever they read by then would have the code's defaults.</remarks>
+    public static StoreConfigurationLifetime Load(
+        StoreConfigurationSource source, IServiceProvider services, HelperSource<PartitionedStore> store)
     {
-        HelperSource<PartitionedStore> store = find();
-        ReplicationNode? node = services.GetService<ReplicationNode>();
+        if (source.Store is null)
+        {
+            CancellationToken stop = services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
+            Task.Run(() => LoadAsync(source, services, store, stop), stop).GetAwaiter().GetResult();
+        }
 
-        // A standby follows its copy, so that its start does not depend on the other region.
-        bool forwards = node?.Route is not null && store.Turns is NodeTurns;
+        return new(source);
+    }
+
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StopAsync(CancellationToken cancellationToken) => source.Provider!.StopAsync();
+
+    private static async Task LoadAsync(
+        StoreConfigurationSource source, IServiceProvider services, HelperSource<PartitionedStore> store,
+        CancellationToken cancellationToken)
+    {
+        ReplicationNode? node = store.Turns is NodeTurns ? services.GetRequiredService<ReplicationNode>() : null;
+        if (node is not null)
+        {
+            // A failed start would take this node from the quorum that the others need for their settings.
+            source.MayLoadLate = true;
+
+            // The checks create declared partitions, which may hold the settings.
+            services.GetService<StartCheckService>()?.Begin();
+            await services.GetRequiredService<NodeLifetime>().StartingAsync(cancellationToken).ConfigureAwait(false);
+        }
+
         source.Connect(
             (work, stop) => store.RunAsync(whole => work([.. whole.Partitions.Select(Local)]), stop),
             services.GetService<ILoggerFactory>());
 
         // A node that waits for bootstrap has no settings yet, and must answer health probes meanwhile.
-        bool skipWait = source.IsOptional && node is { IsStarted: false };
-        return source.Provider!.StartAsync(!skipWait, cancellationToken);
+        await source.Provider!.StartAsync(wait: store.Turns.IsStarted, cancellationToken).ConfigureAwait(false);
 
-        IKeyValueStore Local(IKeyValueStore each) => forwards ? NodeHandles.LocalStore(node!, each.Name) : each;
+        // A standby follows its copy, so that its start does not depend on the other region.
+        IKeyValueStore Local(IKeyValueStore each) =>
+            node is { Route: not null } ? NodeHandles.LocalStore(node, each.Name) : each;
     }
-
-    public Task StopAsync(CancellationToken cancellationToken) => source.Provider!.StopAsync();
 }

@@ -37,7 +37,7 @@ internal sealed class StoreConfigurationProvider(StoreConfigurationSource source
         await _loaded.Task.WaitAsync(wait ? Timeout : TimeSpan.Zero, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellationToken.ThrowIfCancellationRequested();
-        if (!_loaded.Task.IsCompletedSuccessfully && !source.IsOptional)
+        if (!_loaded.Task.IsCompletedSuccessfully && !source.IsOptional && !source.MayLoadLate)
         {
             await StopAsync().ConfigureAwait(false);
             Exception cause = _error ?? new TimeoutException($"No response within {Timeout.TotalSeconds} s.");
@@ -90,6 +90,7 @@ internal sealed class StoreConfigurationProvider(StoreConfigurationSource source
         List<KeyValuePage>[] lists = await PartitionCalls.EachAsync(partitions, ListAsync, stop).ConfigureAwait(false);
         _entries.Clear();
         Apply(lists.SelectMany(pages => pages).SelectMany(page => page.Items).Select(item => (item, false)));
+        source.Loaded.TrySetResult();
         _loaded.TrySetResult();
         if (Array.Exists(lists, pages => pages[0].Revision == 0))
         {

@@ -15,6 +15,13 @@ internal sealed class StoreConfigurationSource(string prefix, bool optional) : I
 
     public bool IsOptional => optional;
 
+    /// <summary>Gets or sets whether the application starts without the settings, and waits for them afterwards.
+    /// </summary>
+    public bool MayLoadLate { get; set; }
+
+    /// <summary>Gets what completes when the configuration first has the settings.</summary>
+    public TaskCompletionSource Loaded { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
     /// <summary>Gets what runs work on the store's partitions; null until it is connected.</summary>
     public PartitionRun? Store { get; private set; }
 

@@ -35,6 +35,11 @@ internal sealed class NodeHealthCheck(ReplicationNode node, IServiceProvider ser
             return problem;
         }
 
+        if (RequiredSettings.FindProblem(services.GetServices<RequiredSettings>()) is { } missing)
+        {
+            return missing;
+        }
+
         foreach (SingletonJobService job in services.GetServices<SingletonJobService>())
         {
             if (await job.DelaysReadinessAsync(cancellationToken).ConfigureAwait(false))

@@ -27,10 +27,14 @@ internal sealed class NodeLifetime(
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _gate = new();
     private Task _waiting = Task.CompletedTask;
+    private Task? _started;
     private Task? _stopped;
     private ReplicaHost? _host;
 
-    public async Task StartingAsync(CancellationToken cancellationToken)
+    // Settings in a store make the first call, before the host does.
+    public Task StartingAsync(CancellationToken cancellationToken) => _started ??= StartNodeAsync(cancellationToken);
+
+    private async Task StartNodeAsync(CancellationToken cancellationToken)
     {
         _options.Warnings.ForEach(_logger.DoubtfulSetting);
         _options.IgnoredKeys.ForEach(_logger.ToolSettingIgnored);

@@ -42,7 +42,7 @@ public static class InboxServiceCollectionExtensions
             ? Task.CompletedTask
             : throw new InvalidOperationException(
                 $"AddInbox names consumer '{inbox.Consumer}', which is not registered. Pass that name to "
-                + "AddLogConsumer. Without a name, a consumer has that of its handler's class.");
+                + "AddLogConsumer.");
 
         public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
     }

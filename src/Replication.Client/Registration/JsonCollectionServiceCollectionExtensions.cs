@@ -83,7 +83,7 @@ public static class JsonCollectionServiceCollectionExtensions
         }
 
         return services.AddSingleton<IHostedService>(provider => new JsonCollectionService<T>(
-            provider.GetRequiredKeyedService<JsonCollection<T>>(prefix), StoreOf(provider).Turns,
+            provider, provider.GetRequiredKeyedService<JsonCollection<T>>(prefix), StoreOf(provider).Turns,
             provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Outbox") ?? NullLogger.Instance));
     }
 

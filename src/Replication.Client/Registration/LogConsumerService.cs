@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Replication.Diagnostics;
 using Replication.Log;
 
@@ -12,12 +11,11 @@ internal delegate Task ConsumerRun(Func<LogRecord, CancellationToken, ValueTask>
 /// <remarks>A failure must not stop the host: each embedded node would take over and stop in turn.</remarks>
 internal sealed class LogConsumerService<THandler>(
     IServiceProvider services, string log, string name, LogConsumerOptions options, IWorkTurns turns, ConsumerRun run)
-    : BackgroundService
+    : HostedWork(services)
     where THandler : class, ILogHandler
 {
     // A consumer that stops before a switchover commits its position, so the other region repeats no record.
-    protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
-        turns.RunAsync(log, ConsumeAsync, stoppingToken);
+    protected override Task WorkAsync(CancellationToken stop) => turns.RunAsync(log, ConsumeAsync, stop);
 
     private async Task ConsumeAsync(CancellationToken stoppingToken)
     {
@@ -26,7 +24,7 @@ internal sealed class LogConsumerService<THandler>(
             try
             {
                 // A handler that cannot be created would otherwise send every record to the dead-letter log.
-                AsyncServiceScope scope = services.CreateAsyncScope();
+                AsyncServiceScope scope = Services.CreateAsyncScope();
                 await using (scope.ConfigureAwait(false))
                 {
                     scope.ServiceProvider.GetRequiredService<THandler>();
@@ -51,7 +49,7 @@ internal sealed class LogConsumerService<THandler>(
 
     private async ValueTask HandleAsync(LogRecord record, CancellationToken token)
     {
-        AsyncServiceScope scope = services.CreateAsyncScope();
+        AsyncServiceScope scope = Services.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
         {
             await scope.ServiceProvider.GetRequiredService<THandler>().HandleAsync(record, token).ConfigureAwait(false);

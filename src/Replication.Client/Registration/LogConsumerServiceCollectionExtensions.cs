@@ -19,18 +19,19 @@ public static class LogConsumerServiceCollectionExtensions
     /// <param name="services">The services.</param>
     /// <param name="log">An added log; null for the only one. Instances share its partitions, if it has any.
     /// </param>
-    /// <param name="name">The name under which the position is stored; null for that of the handler's class.</param>
+    /// <param name="name">The name under which the position is stored. Services that use one name share one consumer,
+    /// and a new name starts over.</param>
     /// <param name="configure">Changes the consumer's settings.</param>
     /// <param name="deadLetterLog">Another added log, which takes records after their last retry.</param>
     /// <returns>The services.</returns>
     public static IServiceCollection AddLogConsumer<
         [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] THandler>(
-        this IServiceCollection services, string? log = null, string? name = null,
+        this IServiceCollection services, string? log, string name,
         Action<LogConsumerOptions>? configure = null, string? deadLetterLog = null)
         where THandler : class, ILogHandler
     {
         ArgumentNullException.ThrowIfNull(services);
-        name ??= typeof(THandler).Name;
+        ArgumentNullException.ThrowIfNull(name);
         return Add<THandler>(
             services, provider => HelperSources.Log(services, provider, log, $"Consumer '{name}'"), name, configure,
             deadLetterLog);
@@ -41,19 +42,20 @@ public static class LogConsumerServiceCollectionExtensions
     /// <typeparam name="THandler">The handler, which is resolved in a new scope for each attempt.</typeparam>
     /// <param name="services">The services, which must have a node or a client.</param>
     /// <param name="log">A log that was created with partitions. Do not add it with <c>AddReplicatedLog</c>.</param>
-    /// <param name="name">The name under which the positions are stored; null for that of the handler's class.</param>
+    /// <param name="name">The name under which the positions are stored. Services that use one name share one
+    /// consumer, and a new name starts over.</param>
     /// <param name="configure">Changes the consumer's settings.</param>
     /// <param name="deadLetterLog">An added log, which takes records after their last retry.</param>
     /// <returns>The services.</returns>
     public static IServiceCollection AddPartitionedLogConsumer<
         [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] THandler>(
-        this IServiceCollection services, string log, string? name = null,
+        this IServiceCollection services, string log, string name,
         Action<LogConsumerOptions>? configure = null, string? deadLetterLog = null)
         where THandler : class, ILogHandler
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrEmpty(log);
-        name = LogControl.CheckName(name ?? typeof(THandler).Name);
+        LogControl.CheckName(name);
         return Add<THandler>(services, Find, name, configure, deadLetterLog);
 
         HelperSource<PartitionedLog> Find(IServiceProvider provider) =>

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Replication.Coordination;
 using Replication.Errors;
@@ -12,11 +11,13 @@ namespace Replication;
 /// <summary>Runs work while it holds a lock, and competes for the lock again after any failure.</summary>
 /// <remarks>A failure must not stop the host: each embedded node would take over and stop in turn.</remarks>
 internal sealed class SingletonJobService(
-    HelperSource<PartitionedStore> store, string name, Func<LockHandle, CancellationToken, Task> work, ILogger logger)
-    : BackgroundService
+    IServiceProvider services, HelperSource<PartitionedStore> store, string name,
+    Func<LockHandle, CancellationToken, Task> work, ILogger logger)
+    : HostedWork(services)
 {
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MarkGrace = TimeSpan.FromSeconds(2);
     private static readonly RetrySchedule Pauses = new(TimeSpan.FromMilliseconds(500), MaxPause);
 
     /// <summary>Gets whether the store records the first success, after which no instance runs the work.</summary>
@@ -30,8 +31,7 @@ internal sealed class SingletonJobService(
     public static string[] PrefixesOf(string name, bool runsOnce) =>
         [$"{LibraryKeys.Locks}/job:{name}/", .. runsOnce ? [$"{LibraryKeys.Seeded}/{name}"] : (string[])[]];
 
-    protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
-        store.Turns.RunAsync(store.Name, RunAsync, stoppingToken);
+    protected override Task WorkAsync(CancellationToken stop) => store.Turns.RunAsync(store.Name, RunAsync, stop);
 
     public async Task RunAsync(CancellationToken stoppingToken)
     {
@@ -113,15 +113,19 @@ internal sealed class SingletonJobService(
             }
 
             logger.JobStarted(name, held.FencingToken);
-            await WorkAsync(held, turn.Token).ConfigureAwait(false);
+            await RunJobAsync(held, turn.Token).ConfigureAwait(false);
 
             // Work that returns after its cancellation may have left something out.
             turn.Token.ThrowIfCancellationRequested();
             if (RunsOnce)
             {
+                // A stop gives the mark time to commit, or the finished seed would run again.
+                using var giveUp = CancellationTokenSource.CreateLinkedTokenSource(held.Lost);
+                using CancellationTokenRegistration onStop = stop.Register(() => giveUp.CancelAfter(MarkGrace));
                 KeyValueTransaction record =
                     new KeyValueTransaction().If(held.Guard).Then(TxnOperation.Put(DoneKey, $"{held.FencingToken}"));
-                TransactionResult result = await locks.TryCommitAsync(record, default, held.Lost).ConfigureAwait(false);
+                TransactionResult result =
+                    await locks.TryCommitAsync(record, default, giveUp.Token).ConfigureAwait(false);
                 return result.EnsureCommitted().Succeeded;
             }
 
@@ -136,7 +140,7 @@ internal sealed class SingletonJobService(
         return false;
     }
 
-    private async Task WorkAsync(LockHandle held, CancellationToken token)
+    private async Task RunJobAsync(LockHandle held, CancellationToken token)
     {
         Task running = Task.Run(() => work(held, token), token);
         await running.WaitAsync(token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

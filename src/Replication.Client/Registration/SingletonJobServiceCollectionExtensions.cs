@@ -21,26 +21,26 @@ public static class SingletonJobServiceCollectionExtensions
     /// <param name="services">The services.</param>
     /// <param name="store">The store that holds the job's lock, with or without partitions; null for the only one.
     /// </param>
-    /// <param name="name">What identifies the job on all instances; null for the name of its class.</param>
+    /// <param name="name">What identifies the job in its store. Services that use one name share one job, and a seed
+    /// with a new name runs again.</param>
     /// <returns>The services.</returns>
     /// <exception cref="ArgumentException">The name is empty, or another job has it.</exception>
     public static IServiceCollection AddSingletonJob<[DynamicallyAccessedMembers(Constructors)] TJob>(
-        this IServiceCollection services, string? store = null, string? name = null)
+        this IServiceCollection services, string? store, string name)
         where TJob : class, ISingletonJob => Add<TJob>(services, store, name, runsOnce: false);
 
     /// <summary>Runs a job on one instance at a time until it has succeeded once, which the store records. An embedded
     /// node is not ready before that, except on a standby. A failed run is repeated from the start.</summary>
     /// <inheritdoc cref="AddSingletonJob"/>
     public static IServiceCollection AddSeedJob<[DynamicallyAccessedMembers(Constructors)] TJob>(
-        this IServiceCollection services, string? store = null, string? name = null)
+        this IServiceCollection services, string? store, string name)
         where TJob : class, ISingletonJob => Add<TJob>(services, store, name, runsOnce: true);
 
     private static IServiceCollection Add<[DynamicallyAccessedMembers(Constructors)] TJob>(
-        IServiceCollection services, string? store, string? name, bool runsOnce)
+        IServiceCollection services, string? store, string name, bool runsOnce)
         where TJob : class, ISingletonJob
     {
         ArgumentNullException.ThrowIfNull(services);
-        name ??= typeof(TJob).Name;
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
         if (services.Any(known => known.ServiceType == typeof(SingletonJobService) && Equals(known.ServiceKey, name)))
         {
@@ -61,7 +61,7 @@ public static class SingletonJobServiceCollectionExtensions
             return check;
         });
         services.AddKeyedSingleton(name, (provider, _) => new SingletonJobService(
-            HelperSources.Store(services, provider, store, user), name,
+            provider, HelperSources.Store(services, provider, store, user), name,
             (held, token) => RunAsync<TJob>(provider, held, token),
             provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Jobs") ?? NullLogger.Instance)
         {

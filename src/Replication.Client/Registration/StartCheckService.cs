@@ -37,10 +37,19 @@ internal sealed class StartCheckService(IEnumerable<StartCheck> checks, ILoggerF
     // Some checks create a store, for which other hosted services may wait in their start.
     public Task StartingAsync(CancellationToken cancellationToken)
     {
-        CancellationToken stop = _stop.Token;
-        _first = Array.ConvertAll(_checks, check => Task.Run(() => check.AttemptAsync(stop), stop));
-        _loops = Task.WhenAll(_checks.Zip(_first, (check, attempt) => RepeatAsync(check, attempt, stop)));
+        Begin();
         return Task.CompletedTask;
+    }
+
+    /// <summary>Begins the checks, unless they have begun.</summary>
+    public void Begin()
+    {
+        if (_first is [])
+        {
+            CancellationToken stop = _stop.Token;
+            _first = Array.ConvertAll(_checks, check => Task.Run(() => check.AttemptAsync(stop), stop));
+            _loops = Task.WhenAll(_checks.Zip(_first, (check, attempt) => RepeatAsync(check, attempt, stop)));
+        }
     }
 
     public async Task StartAsync(CancellationToken cancellationToken)

@@ -30,8 +30,7 @@ internal static class HelperFeatures
         new("[Distributed cache](distributed-cache.md)",
             at => at.Services.AddKeyValueCache("shop", $"app/{at.Id}/cache/"), CachesAsync),
         new("[Dynamic settings](dynamic-settings.md)",
-            at => at.Builder.AddKeyValueConfiguration(
-                $"app/{at.Id}/config/", "shop", optional: at.Site.Kind != StoreKind.Partitioned),
+            at => at.Builder.AddKeyValueConfiguration($"app/{at.Id}/config/", "shop"),
             ReloadsAsync),
         new("[Data Protection](hosting.md#cookies-on-all-instances)",
             at => at.Services.AddDataProtection().PersistKeysToReplication(at.Id == "node" ? "keys-node" : "keys"),

@@ -14,7 +14,8 @@ public sealed class PartitionedRegionTests : Regions
     {
         (WebApplication east, WebApplication west) = await StartBothAsync();
         Program = node => node.AddPartitionedStore("shop", 2).AddPartitionedLog("mail", 3).Services
-            .AddSingletonJob<Worker>("shop").AddSeedJob<Seeder>("shop").AddLogConsumer<Mailer>("mail")
+            .AddSingletonJob<Worker>("shop", "Worker").AddSeedJob<Seeder>("shop", "Seeder")
+            .AddLogConsumer<Mailer>("mail", "Mailer")
             .AddJsonCollection<Order>("shop", "orders/", outbox: "mail");
 
         foreach (string region in first == East ? (string[])[East, West] : [West, East])

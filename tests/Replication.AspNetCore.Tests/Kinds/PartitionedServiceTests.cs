@@ -93,11 +93,11 @@ public sealed class PartitionedServiceTests : Applications
         string ofClient = await RefusalOfAsync(Worker(client => client
             .AddPartitionedStore("shop", 8).AddPartitionedStore("events", 4).AddPartitionedStore("plain", 4)));
         Assert.Contains("'events' is a log", await RefusalOfAsync(Worker(client => client.Services
-            .AddJsonCollection<int>("events", "n/", partitioned: true).AddSingletonJob<Job>("events"))));
+            .AddJsonCollection<int>("events", "n/", partitioned: true).AddSingletonJob<Job>("events", "Job"))));
         await Node(first).Host.CreateStoreAsync("mail", GroupKind.ReplicatedLog);
         await StopAsync(first);
         Assert.Contains("'mail' is a log", await RefusalOfAsync(
-            Embedded(node => node.AddCatalogStore("mail").Services.AddSingletonJob<Job>())));
+            Embedded(node => node.AddCatalogStore("mail").Services.AddSingletonJob<Job>(null, "Job"))));
         string ofNode = await RefusalOfAsync(Embedded(node => node
             .AddPartitionedStore("shop", 8).AddPartitionedStore("events", 4).AddPartitionedStore("plain", 4)));
 
@@ -127,7 +127,8 @@ public sealed class PartitionedServiceTests : Applications
         Assert.Equal("v", await cache.GetStringAsync("k"));
 
         static void AddHelpers(IServiceCollection services) =>
-            services.AddSingletonJob<Job>().AddSeedJob<Job>(name: "seed").AddLogConsumer<Job>().AddKeyValueCache();
+            services.AddSingletonJob<Job>(null, "Job").AddSeedJob<Job>(null, "seed")
+                .AddLogConsumer<Job>(null, "Job").AddKeyValueCache();
     }
 
     [Fact]
@@ -153,11 +154,11 @@ public sealed class PartitionedServiceTests : Applications
     [Fact]
     public async Task A_job_delays_readiness_until_its_partitions_exist_unless_earlier_releases_were_ready()
     {
-        IHost catalog = Embedded(node => node.AddCatalogStore("shop").Services.AddSingletonJob<Job>());
+        IHost catalog = Embedded(node => node.AddCatalogStore("shop").Services.AddSingletonJob<Job>(null, "Job"));
         await ReadyAsync(await FoundAsync(catalog));
         await StopAsync(catalog);
         IHost app = Embedded(node => node.Services
-            .AddJsonCollection<int>("shop", "n/", partitioned: true).AddSingletonJob<Job>("shop"));
+            .AddJsonCollection<int>("shop", "n/", partitioned: true).AddSingletonJob<Job>("shop", "Job"));
         await app.StartAsync();
 
         await UntilAsync(Node(app).IsReadyAsync);
@@ -171,7 +172,7 @@ public sealed class PartitionedServiceTests : Applications
     [Fact]
     public async Task A_cluster_that_keeps_the_formats_of_the_previous_release_creates_what_is_declared()
     {
-        await FoundAsync(Embedded(node => node.AddPartitionedStore("shop", 2).Services.AddSingletonJob<Job>()
+        await FoundAsync(Embedded(node => node.AddPartitionedStore("shop", 2).Services.AddSingletonJob<Job>(null, "Job")
             .Configure<ReplicationNodeOptions>(options => options.Host.MaxLevel = Cluster.Levels.ClusterLevel.Record)));
 
         await UntilAsync(() => _seen.Contains("job"));
@@ -205,7 +206,7 @@ public sealed class PartitionedServiceTests : Applications
         await StopAsync(first);
         using LoggedEvents log = new();
         void AddJob(ReplicationNodeBuilder node) =>
-            node.AddKeyValueStore("shop").Services.AddSingleton<ILoggerProvider>(log).AddSingletonJob<Job>();
+            node.AddKeyValueStore("shop").Services.AddSingleton<ILoggerProvider>(log).AddSingletonJob<Job>(null, "Job");
 
         Assert.Contains("Job 'Job' needs conditions or leases under '_locks/", await RefusalOfAsync(Embedded(AddJob)));
 

@@ -16,7 +16,8 @@ public sealed class DeploymentTests : Regions
     [InlineData(West, East)]
     public async Task An_empty_region_waits_for_the_other_and_only_the_primary_seeds(string first, string second)
     {
-        Program = node => node.Services.AddSeedJob<Seeder>().AddDataProtection().PersistKeysToReplication();
+        Program = node => node.Services.AddSeedJob<Seeder>(null, "Seeder")
+            .AddDataProtection().PersistKeysToReplication();
         WebApplication early = await StartRegionAsync(first);
         await PassesAsync(() => Assert.ThrowsAsync<NotPrimaryException>(() => Store(early).PutAsync("a", "1")));
         Assert.False(await IsAsync(early, "ready") || await IsAsync(early, "primary"));
@@ -44,7 +45,7 @@ public sealed class DeploymentTests : Regions
         (WebApplication east, WebApplication west) = await StartBothAsync();
         Dictionary<string, WebApplication> apps = new() { [East] = east, [West] = west };
         Program = node => node.AddKeyValueStore("stock").AddReplicatedLog("mail").Services
-            .AddSeedJob<Seeder>("stock").AddLogConsumer<Mailer>("mail")
+            .AddSeedJob<Seeder>("stock", "Seeder").AddLogConsumer<Mailer>("mail", "Mailer")
             .AddJsonCollection<Order>("stock", "items/", outbox: "mail");
 
         foreach (string region in new[] { first, second })
@@ -67,7 +68,7 @@ public sealed class DeploymentTests : Regions
     [Fact]
     public async Task A_region_that_returns_empty_becomes_the_standby_and_runs_no_seed()
     {
-        Program = node => node.Services.AddSeedJob<Seeder>();
+        Program = node => node.Services.AddSeedJob<Seeder>(null, "Seeder");
         (WebApplication east, WebApplication west) = await StartBothAsync();
         await Store(east).PutAsync("a", "1");
         await UntilAsync(async () => await Store(west).CountAsync("a", ReadConsistency.Eventual) == 1);
@@ -120,5 +121,18 @@ public sealed class DeploymentTests : Regions
         HealthReport report = await ForAsync(
             () => Get<HealthCheckService>(app).CheckHealthAsync(), all => all.Status == HealthStatus.Healthy);
         Assert.Equal(checks, report.Entries.Values.Count(entry => entry.Tags.Contains("primary")));
+    }
+
+    [Fact]
+    public async Task An_endpoint_for_the_primary_tag_alone_is_not_healthy_for_lack_of_a_check()
+    {
+        IHost app = Build($"ClusterName=shop NodeId=1 Members:1={Address(1)}");
+        await app.StartAsync();
+        using Grpc.ReplicationClient client = Client(1);
+
+        Assert.False(await IsAsync(app, "primary"));
+        Assert.Empty((await Get<HealthCheckService>(app).CheckHealthAsync(_ => false)).Entries);
+        await client.BootstrapAsync();
+        await UntilAsync(() => IsAsync(app, "primary"));
     }
 }

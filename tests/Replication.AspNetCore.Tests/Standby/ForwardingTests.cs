@@ -23,7 +23,7 @@ public sealed class ForwardingTests : Regions
         Options += options => options.Host.WriteTimeout = TimeSpan.FromSeconds(5);
         Program = node => node.Services.AddKeyValueCache()
             .AddJsonCollection<Order>("parts", "orders/", outbox: "events", partitioned: true)
-            .AddLogConsumer<Mailer>();
+            .AddLogConsumer<Mailer>(null, "Mailer");
         (WebApplication east, WebApplication west) = await StartBothAsync();
         await Node(east).Host.CreateStoreAsync("parts", GroupKind.KeyValueStore, new StoreLayout { Partitions = 2 });
         await CopiedAsync(west, [.. PartitionName.GroupsOf("parts", 2)]);

@@ -14,7 +14,8 @@ public sealed class HandoverTests : Regions
     private static readonly RangeQuery JobLocks = new(KeyRange.Prefix("_locks/job:"));
 
     // The second collection's relay waits for the first one's lock, as that of another instance would.
-    public HandoverTests() => Program = node => node.Services.AddSingletonJob<Reporter>().AddLogConsumer<Mailer>()
+    public HandoverTests() => Program = node => node.Services.AddSingletonJob<Reporter>(null, "Reporter")
+        .AddLogConsumer<Mailer>(null, "Mailer")
         .AddJsonCollection<Order>("orders", "orders/", outbox: "events")
         .AddJsonCollection<string>("orders", "notes/", outbox: "events").AddKeyValueCache()
         .AddDataProtection().PersistKeysToReplication();

@@ -84,8 +84,9 @@ public sealed class FirstStartTests : Regions
 
     private static void AddEverything(IServiceCollection services)
     {
-        services.AddJsonCollection<Order>("orders", "orders/", outbox: "events").AddLogConsumer<Mailer>()
-            .AddSeedJob<Seeder>("orders").AddSingletonJob<Reporter>("orders").AddKeyValueCache("orders")
+        services.AddJsonCollection<Order>("orders", "orders/", outbox: "events").AddLogConsumer<Mailer>(null, "Mailer")
+            .AddSeedJob<Seeder>("orders", "Seeder").AddSingletonJob<Reporter>("orders", "Reporter")
+            .AddKeyValueCache("orders")
             .AddReplicationSessions().AddDataProtection().PersistKeysToReplication();
 
         // This registers the framework's Data Protection services again.
