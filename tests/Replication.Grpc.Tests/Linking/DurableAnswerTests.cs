@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Kv;
 using Replication.Log;
@@ -26,8 +27,9 @@ public sealed class DurableAnswerTests : TwoSiteTest
         Inbox inbox = new(store, "billing");
         Task<JsonTransactionResult> first = inbox.TransactAsync(Event, tx => AddAsync(tx, effects));
         await Wait.UntilAsync(async () => await effects.GetAsync("a") is not null);
+        await using ServiceProvider services = new ServiceCollection().BuildServiceProvider();
         using SingletonJobService seed = new(
-            new HelperSource<PartitionedStore>("kv", new("kv", [store.WithDurability(Geo)])), "s",
+            services, new HelperSource<PartitionedStore>("kv", new("kv", [store.WithDurability(Geo)])), "s",
             (_, _) => Task.CompletedTask, NullLogger.Instance)
         { RunsOnce = true };
 

@@ -218,7 +218,7 @@ public sealed class ForwardingTests
             () => whole.WatchAsync(new ChangeQuery(KeyRange.All)).FirstAsync().AsTask());
         Assert.Throws<PartitionedNameException>(() => cluster[1].KeyValueStore("a"));
         Assert.Throws<PartitionedNameException>(() => cluster[1].OpenStore("a"));
-        var stale = await Assert.ThrowsAsync<ArgumentException>(
+        var stale = await Assert.ThrowsAsync<GroupNotFoundException>(
             async () => await client.KeyValueStore("a#0/8").GetAsync("k"));
         Assert.Contains("has 4 partitions", stale.Message, StringComparison.Ordinal);
         Assert.Equal(4, await client.GetPartitionCountAsync("a", default));

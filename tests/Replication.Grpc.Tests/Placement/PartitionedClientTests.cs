@@ -54,7 +54,7 @@ public sealed class PartitionedClientTests
         await cluster.CreateAsync("s", replicas: 1, partitions: 2);
         await cluster.CreateAsync("l", replicas: 1, partitions: 2, GroupKind.ReplicatedLog);
         await (await cluster.Connect().OpenPartitionedLogAsync("l")).AppendStringAsync("k", "v");
-        ArgumentException wrongKind =
+        GroupNotFoundException wrongKind =
             await Assert.ThrowsAsync<GroupNotFoundException>(() => cluster.Connect().OpenPartitionedStoreAsync("l"));
         Assert.Contains("'l' is a log", wrongKind.Message);
         ReplicationClient client = cluster.Connect(

@@ -1,5 +1,6 @@
 using System.Buffers;
 using Recipes;
+using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Sessions;
@@ -36,10 +37,10 @@ public sealed class RemoteStateMachineTests : SingleNodeTest
     [InlineData("kv")]
     public async Task A_group_that_has_not_opted_in_is_not_served(string group)
     {
-        await RefusedAsync("IRemotelyAccessible", Client.StateMachine(group).TryProposeAsync(One));
-        await RefusedAsync("IRemotelyAccessible", Client.StateMachine(group).QueryAsync(One));
-        await RefusedAsync("IRemotelyAccessible", Client.StateMachine(group).OpenSessionAsync());
-        await RefusedAsync("no replicated log", Client.ReplicatedLog(group).TryAppendAsync(One));
+        await MissingAsync("IRemotelyAccessible", Client.StateMachine(group).TryProposeAsync(One));
+        await MissingAsync("IRemotelyAccessible", Client.StateMachine(group).QueryAsync(One));
+        await MissingAsync("IRemotelyAccessible", Client.StateMachine(group).OpenSessionAsync());
+        await MissingAsync("no replicated log", Client.ReplicatedLog(group).TryAppendAsync(One));
     }
 
     [Fact]
@@ -78,6 +79,9 @@ public sealed class RemoteStateMachineTests : SingleNodeTest
 
     private static async Task RefusedAsync<T>(string message, ValueTask<T> call) => Assert.Contains(
         message, (await Assert.ThrowsAsync<ArgumentException>(call.AsTask)).Message, StringComparison.Ordinal);
+
+    private static async Task MissingAsync<T>(string message, ValueTask<T> call) => Assert.Contains(
+        message, (await Assert.ThrowsAsync<GroupNotFoundException>(call.AsTask)).Message, StringComparison.Ordinal);
 
     private class PrivateMachine : IStateMachine
     {

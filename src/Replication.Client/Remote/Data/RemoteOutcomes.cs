@@ -151,8 +151,8 @@ internal static class RemoteOutcomes
             case WireReason.UnknownGroup:
                 throw new GroupNotFoundException(
                     group,
-                    $"There is no group '{group}': {detail} A client creates no store or log: correct the name, or run "
-                    + "'replication store create'.")
+                    $"There is no group '{group}': {detail} Correct the name, or create it first: "
+                    + "'replication store create' adds a store or log.")
                 {
                     IsUnknownToCluster = true,
                 };
