@@ -1,7 +1,9 @@
+using Replication.Cluster.Levels;
 using Replication.Geo;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Simulation.Links;
+using Replication.Storage.Engine;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Streams;
 using Replication.Testing.Histories;
@@ -93,13 +95,15 @@ internal sealed class StreamRun(GeoWorld world)
         LogInfo info = await node.Log.GetInfoAsync(ReadConsistency.ConsistentPrefix).ConfigureAwait(false);
         if (info.Retention == default && info.Consumers.Count == Consumers.Length && node.Head!.IsPrimary)
         {
-            LogRetention limit = world.Random.Chance(0.5)
+            bool canWaitByDefault =
+                world.Ends.All(site => site.Running.Any(each => each.Head.Has(Feature.WaitingRetention)));
+            LogRetention limit = world.Random.Chance(canWaitByDefault ? 0.3 : 0.7)
                 ? new() { MaxBytes = world.Random.LogBetween(1 << 10, 16 << 10) }
                 : new() { MaxAge = TimeSpan.FromSeconds(1) };
 
             // The default wait outlasts a run under an age limit, but consumers fall behind twice a size limit.
-            await node.Log.SetRetentionAsync(limit with { WaitUpToBytes = limit.MaxAge is null ? 1L << 30 : null })
-                .ConfigureAwait(false);
+            long? wait = canWaitByDefault && limit.MaxAge is not null ? null : 1L << 30;
+            await node.Log.SetRetentionAsync(limit with { WaitUpToBytes = wait }).ConfigureAwait(false);
         }
         else if (info.FirstPosition > 1 && info.Consumers.Any(each => each.Lag > 0 && each.Lag == info.Count))
         {
