@@ -68,6 +68,7 @@ public sealed class ReleasedClusterTests
     [Theory]
     [InlineData("4b21e51e.tar.gz")]
     [InlineData("10761f4c.tar.gz")]
+    [InlineData("255ae747.tar.gz")]
     public void A_fixture_has_the_identity_and_catalog_formats_of_its_release(string name)
     {
         using ReleasedFixture fixture = new(name);

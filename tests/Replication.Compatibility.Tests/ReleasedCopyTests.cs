@@ -3,7 +3,6 @@ using Replication.Compatibility.Tests.Support;
 using Replication.Encryption;
 using Replication.Hosting;
 using Replication.Kv;
-using Replication.Storage.Identity;
 
 namespace Replication.Compatibility.Tests;
 
@@ -54,7 +53,7 @@ public sealed class ReleasedCopyTests
     {
         using ReleasedFixture fixture = new(name);
         await using FixtureNodes nodes = new(fixture.PathOf("imported"), minute: 10);
-        DataDirectory.Initialize(nodes.FilesOf(1), FixtureNodes.ClusterId, new(1), [nodes.Member(1)], Guid.NewGuid());
+        nodes.Initialize(nodes: 1);
         await nodes.StartAsync(1);
         ReplicaHost host = nodes[1];
         await FixtureWrites.CreateGroupsAsync(host, replicas: 1);

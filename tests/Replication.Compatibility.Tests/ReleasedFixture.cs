@@ -15,17 +15,23 @@ internal sealed class ReleasedFixture : IDisposable
     {
         using GZipStream archive = new(File.OpenRead(Path.Combine(Archives, name)), CompressionMode.Decompress);
         TarFile.ExtractToDirectory(archive, _root, overwriteFiles: false);
-        Manifest = JsonSerializer.Deserialize<ClusterManifest>(File.ReadAllText(PathOf(ClusterManifest.FileName)))!;
     }
 
     public static TheoryData<string> Names => [.. new DirectoryInfo(Archives).GetFiles().Select(file => file.Name)];
 
-    public static TheoryData<string> Recoveries =>
-        [.. new DirectoryInfo(Path.Combine(Archives, "recovery")).GetFiles().Select(file => $"recovery/{file.Name}")];
+    public static TheoryData<string> Recoveries => NamesIn("recovery");
 
-    public ClusterManifest Manifest { get; }
+    public ClusterManifest Manifest => field ??= ReadManifest<ClusterManifest>();
 
     public string KeyPath => PathOf(ClusterManifest.KeyFileName);
+
+    public static TheoryData<string> NamesIn(string folder) =>
+        [.. new DirectoryInfo(Path.Combine(Archives, folder)).GetFiles().Select(file => $"{folder}/{file.Name}")];
+
+    /// <summary>Opens a situation of release 0.5.</summary>
+    public static ReleasedFixture Situation(string name) => new($"255ae747/{name}.tar.gz");
+
+    public T ReadManifest<T>() => JsonSerializer.Deserialize<T>(File.ReadAllText(PathOf(ClusterManifest.FileName)))!;
 
     public string PathOf(string name) => Path.Combine(_root, name);
 

@@ -6,6 +6,7 @@ using Replication.Etcd;
 using Replication.Faster;
 using Replication.Grpc;
 using Replication.Hosting;
+using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
@@ -21,9 +22,18 @@ internal sealed class FixtureNodes(string root, int minute) : IAsyncDisposable
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     private readonly FixedDate _time = new(Date.AddMinutes(minute));
-    private readonly IReadOnlyList<int> _ports = FreePorts.Take(4);
     private readonly ConcurrentDictionary<int, ReplicaHost> _hosts = [];
     private readonly ConcurrentDictionary<int, EtcdServer> _servers = [];
+
+    public Guid Id { get; init; } = ClusterId;
+
+    public IReadOnlyList<int> Ports { get; init; } = FreePorts.Take(4);
+
+    /// <summary>Gets or sets the engine. Only a definition tells the built-in one.</summary>
+    public IKeyValueEngineFactory Engines { get; set; } = Activator.CreateInstance<ReplicaHostDefinition>().Engines;
+
+    /// <summary>Gets or sets what changes the definition of each node that starts.</summary>
+    public Action<ReplicaHostDefinition>? Define { get; set; }
 
     /// <summary>Gets the key file of node 1. The other nodes are not encrypted.</summary>
     public string? KeyPath { get; init; }
@@ -36,9 +46,19 @@ internal sealed class FixtureNodes(string root, int minute) : IAsyncDisposable
 
     public ReplicaHost this[int node] => _hosts[node];
 
-    public ClusterMember Member(int node) => new(new(node), new Uri($"http://127.0.0.1:{_ports[node - 1]}"));
+    public ClusterMember Member(int node) => new(new(node), new Uri($"http://127.0.0.1:{Ports[node - 1]}"));
 
     public PhysicalFileSystem FilesOf(int node) => new(Path.Combine(root, $"node{node}"));
+
+    /// <summary>Creates the directories of a new cluster.</summary>
+    public void Initialize(int nodes)
+    {
+        ClusterMember[] founders = [.. Enumerable.Range(1, nodes).Select(Member)];
+        foreach (ClusterMember node in founders)
+        {
+            DataDirectory.Initialize(FilesOf(node.NodeId.Value), Id, node.NodeId, founders, Guid.NewGuid());
+        }
+    }
 
     public Task StartAsync(params int[] nodes) => Task.WhenAll(nodes.Select(StartNodeAsync));
 
@@ -69,24 +89,31 @@ internal sealed class FixtureNodes(string root, int minute) : IAsyncDisposable
         }
     }
 
+    /// <summary>Stops all nodes, and then starts the given ones.</summary>
+    public async Task RestartAsync(params int[] nodes)
+    {
+        await DisposeAsync();
+        await StartAsync(nodes);
+    }
+
     public async ValueTask DisposeAsync() => await Task.WhenAll(_hosts.Keys.Select(StopAsync));
 
     private async Task StartNodeAsync(int node)
     {
         // The directories hold the ports of the run that wrote them.
-        GrpcTransportOptions network = new() { Listen = new(IPAddress.Loopback, _ports[node - 1]) };
-        foreach (ClusterMember member in Enumerable.Range(1, _ports.Count).Select(Member))
+        GrpcTransportOptions network = new() { Listen = new(IPAddress.Loopback, Ports[node - 1]) };
+        foreach (ClusterMember member in Enumerable.Range(1, Ports.Count).Select(Member))
         {
             network.PeerAddresses[member.NodeId] = network.AdvertisedAddresses[member.NodeId] = member.Address;
         }
 
-        DataDirectory directory = DataDirectory.Open(FilesOf(node), ClusterId, new(node));
+        DataDirectory directory = DataDirectory.Open(FilesOf(node), Id, new(node));
         GrpcTransport transport = new(network, directory, time: _time);
-        _hosts[node] = await ReplicaHost.StartAsync(new()
+        ReplicaHostDefinition definition = new()
         {
             Options = new()
             {
-                ClusterId = ClusterId,
+                ClusterId = Id,
                 NodeId = new(node),
                 EncryptionKey = node == 1 ? KeyPath : null,
                 CheckpointLogBytes = CheckpointLogBytes,
@@ -96,13 +123,16 @@ internal sealed class FixtureNodes(string root, int minute) : IAsyncDisposable
                 WriteTimeout = TimeSpan.FromMinutes(1),
             },
             Directory = directory,
+            Engines = Engines,
             Records = new FasterRecordLogFactory(),
             Transport = transport,
             TimeProvider = _time,
             LoggerFactory = LoggerOf(node),
             KeyValueStores = { "kv" },
             ReplicatedLogs = { "log" },
-        });
+        };
+        Define?.Invoke(definition);
+        _hosts[node] = await ReplicaHost.StartAsync(definition);
         transport.Serve(this[node]);
     }
 

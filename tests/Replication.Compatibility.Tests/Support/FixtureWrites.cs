@@ -50,7 +50,7 @@ internal static class FixtureWrites
         await Task.WhenAll(Tags.Select(tag => events.AppendStringAsync(tag, $"keyed {round}")));
     }
 
-    private static async Task WriteAsync(IKeyValueStore store, string prefix, int round)
+    public static async Task WriteAsync(IKeyValueStore store, string prefix, int round)
     {
         long lease = (await store.GrantLeaseAsync(Year)).Id;
         (await store.CommitAsync(new KeyValueTransaction().Then(
@@ -65,7 +65,7 @@ internal static class FixtureWrites
         await store.ExpireAtAsync($"{prefix}/binary/{round - 1}", Deadline);
     }
 
-    private static async Task WriteAsync(IReplicatedLog log, string prefix, int round)
+    public static async Task WriteAsync(IReplicatedLog log, string prefix, int round)
     {
         Dictionary<string, string> headers = new() { ["type"] = $"größe {round}", ["empty"] = "" };
         LogMessage[] batch = [new(Encoding.UTF8.GetBytes($"{prefix} {round}"), headers), new(new byte[] { 0, 255 })];

@@ -215,6 +215,7 @@ public sealed class ReleasedDataTests : IDisposable
     [InlineData("9b31b873.tar.gz")]
     [InlineData("4b21e51e.tar.gz")]
     [InlineData("10761f4c.tar.gz")]
+    [InlineData("255ae747.tar.gz")]
     public async Task Every_replica_keeps_its_history_leases_and_holds(string fixture)
     {
         FixtureManifest manifest = Extract(fixture);

@@ -136,6 +136,7 @@ public sealed class CatalogRecoveryTests : IDisposable
     [InlineData("format3.zip")]
     [InlineData("4b21e51e.zip")]
     [InlineData("10761f4c.zip")]
+    [InlineData("255ae747.zip")]
     [InlineData(null)]
     public async Task A_directory_with_a_catalog_opens(string? fixture)
     {

@@ -28,6 +28,7 @@ public sealed class RecordFixtureTests : IDisposable
     [InlineData("stamps.zip")]
     [InlineData("10761f4c-record.zip")]
     [InlineData("format6.zip")]
+    [InlineData("255ae747-record.zip")]
     [InlineData("format7.zip")]
     [InlineData(null)]
     public async Task A_directory_with_the_record_opens(string? fixture)
@@ -43,7 +44,7 @@ public sealed class RecordFixtureTests : IDisposable
         AssertFiles(files, fixture switch
         {
             null or "format7.zip" => ClusterLevel.Guarded,
-            "format6.zip" => ClusterLevel.Standby,
+            "format6.zip" or "255ae747-record.zip" => ClusterLevel.Standby,
             _ => ClusterLevel.Record,
         });
 

@@ -19,6 +19,7 @@ public sealed class LinkFormatTests : IDisposable
     [InlineData("format4.zip")]
     [InlineData("4b21e51e.zip")]
     [InlineData("10761f4c.zip")]
+    [InlineData("255ae747.zip")]
     [InlineData(null)]
     public async Task Roles_reports_and_merge_state_are_kept_and_the_links_resume(string? fixture)
     {

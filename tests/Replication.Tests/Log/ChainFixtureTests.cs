@@ -18,6 +18,7 @@ public sealed class ChainFixtureTests : IDisposable
     [Theory]
     [InlineData("chained.zip")]
     [InlineData("10761f4c.zip")]
+    [InlineData("255ae747.zip")]
     [InlineData(null)]
     public async Task Chained_batches_are_replayed_as_they_were_applied(string? fixture)
     {

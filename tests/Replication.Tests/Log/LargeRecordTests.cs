@@ -240,6 +240,7 @@ public sealed class LargeRecordTests : IAsyncDisposable
 
     [Theory]
     [InlineData("format6-payloads.zip")]
+    [InlineData("255ae747-payloads.zip")]
     [InlineData(null)]
     public async Task The_directory_of_a_crashed_node_opens(string? fixture)
     {

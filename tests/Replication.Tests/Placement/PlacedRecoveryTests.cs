@@ -106,6 +106,7 @@ public sealed class PlacedRecoveryTests : IDisposable
     [InlineData("placed.zip")]
     [InlineData("4b21e51e-placed.zip")]
     [InlineData("10761f4c-placed.zip")]
+    [InlineData("255ae747-placed.zip")]
     [InlineData(null)]
     public async Task A_directory_with_placed_groups_opens(string? fixture)
     {

@@ -33,6 +33,7 @@ public sealed class StandbyFormatTests : IDisposable
     /// <summary>The directory is that of a primary which was fenced in epoch 5.</summary>
     [Theory]
     [InlineData("standby.zip")]
+    [InlineData("255ae747.zip")]
     [InlineData(null)]
     public async Task A_directory_with_a_standby_record_opens_in_its_role(string? fixture)
     {

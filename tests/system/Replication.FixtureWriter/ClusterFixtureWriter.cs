@@ -47,15 +47,9 @@ internal sealed class ClusterFixtureWriter(string live, string output)
     private async Task WriteTablesAsync()
     {
         await using FixtureNodes nodes = new(live, minute: 0) { CheckpointLogBytes = 64 << 10 };
-        ClusterMember[] founders = [.. Enumerable.Range(1, 3).Select(nodes.Member)];
-        foreach (ClusterMember node in founders)
-        {
-            DataDirectory.Initialize(
-                nodes.FilesOf(node.NodeId.Value), ClusterId, node.NodeId, founders, Guid.NewGuid());
-        }
-
+        nodes.Initialize(nodes: 3);
         DataDirectory.InitializeToJoin(
-            nodes.FilesOf(4), ClusterId, new(4), [.. founders, nodes.Member(4)], Guid.NewGuid());
+            nodes.FilesOf(4), ClusterId, new(4), [.. Enumerable.Range(1, 4).Select(nodes.Member)], Guid.NewGuid());
         await nodes.StartAsync(1, 2, 3, 4);
         await nodes.ServeEtcdAsync(1);
         await FixtureWrites.CreateGroupsAsync(nodes[1], replicas: 3);

@@ -21,6 +21,12 @@ await new ClusterFixtureWriter($"{live}-cluster", $"{output}-cluster").WriteAsyn
 #if RECOVERY
 await new RecoveryFixtureWriter($"{live}-recovery", $"{output}-recovery", libraries).WriteAsync();
 #endif
+#if SERVICE
+await new ServiceFixtureWriter($"{live}-service", $"{output}-service").WriteAsync();
+#endif
+#if SITUATIONS
+await Replication.FixtureWriter.Situations.SituationTable.WriteAsync($"{live}-situations", $"{output}-situations");
+#endif
 
 FixtureCluster cluster = new(live, day: 0);
 ClusterMember[] members = [.. Nodes.Select(node => new ClusterMember(node, new Uri($"http://127.0.0.1:700{node}")))];

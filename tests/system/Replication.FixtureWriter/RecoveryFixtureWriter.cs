@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Replication.Compatibility.Tests.Support;
-using Replication.Storage.Identity;
 using static Replication.Compatibility.Tests.Support.FixtureNodes;
 
 namespace Replication.FixtureWriter;
@@ -23,13 +22,7 @@ internal sealed class RecoveryFixtureWriter(string live, string output, string l
         List<FixtureContent> contents = [];
         await using (FixtureNodes nodes = new(live, minute: 0) { LoggerOf = node => new Events(node, OnEvent) })
         {
-            ClusterMember[] founders = [.. Enumerable.Range(1, 4).Select(nodes.Member)];
-            foreach (ClusterMember node in founders)
-            {
-                DataDirectory.Initialize(
-                    nodes.FilesOf(node.NodeId.Value), ClusterId, node.NodeId, founders, Guid.NewGuid());
-            }
-
+            nodes.Initialize(nodes: 4);
             await nodes.StartAsync(1, 2, 3, 4);
             await FixtureWrites.CreateGroupsAsync(nodes[1], replicas: 3);
             await FixtureWrites.WriteAsync(nodes[1], round: 1);

@@ -87,6 +87,7 @@ public sealed class PartialBackupTests : ScheduleTestBase
     [Theory]
     [InlineData("format3-lineages.zip")]
     [InlineData("10761f4c-lineages.zip")]
+    [InlineData("255ae747-lineages.zip")]
     [InlineData(null)]
     public async Task The_fixture_of_format_3_restores(string? fixture)
     {

@@ -48,6 +48,7 @@ public sealed class IndexBackupTests : BackupTestBase
 
     [Theory]
     [InlineData("format6-indexes.zip")]
+    [InlineData("255ae747-indexes.zip")]
     [InlineData(null)]
     public async Task The_fixture_restores(string? fixture)
     {
