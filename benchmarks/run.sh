@@ -25,7 +25,7 @@ run() {
     exec dotnet "benchmarks/Replication.$1/bin/Release/net11.0/Replication.$1.dll" "${@:2}"
 }
 
-release=10761f4c
+release=255ae747
 baseline=$PWD/artifacts/native-$release
 
 build_baseline() (

@@ -10,7 +10,7 @@ namespace Replication.Load.Page;
 internal static class PageCommand
 {
     /// <summary>The last release, whose commit <c>run.sh</c> builds.</summary>
-    public const string Baseline = "0.4";
+    public const string Baseline = "0.5";
 
     private const string PagePath = "docs/reference/performance.md";
     private const string TrialFolder = "artifacts/performance";

@@ -22,7 +22,7 @@ internal static class ShopPrograms
 
     public static Release Previous { get; } = new() { Program = "previous_shop", Stores = [Store] };
 
-    /// <summary>Gets what a standby runs on the previous release, where a service could not run there.</summary>
+    /// <summary>Gets what a standby runs on the previous release, before the clusters are paired.</summary>
     public static Release PreviousStandby { get; } = new() { Program = Release.Previous, Stores = [Store, CookieKeys] };
 
     /// <summary>Gets the programs for the shell.</summary>
@@ -39,13 +39,26 @@ internal static class ShopPrograms
         {
             string repository = SourceCopy.FindRepository(AppContext.BaseDirectory);
             string release = Release.BuildPrevious(repository);
+            string source = ExtractPrevious(repository, Path.Combine(buildDirectory, "source"));
+            string output = Path.Combine(buildDirectory, "output");
             SystemCommand.Run(
-                $"dotnet build {repository}/jepsen/shop -c Release -v quiet --disable-build-servers "
-                + $"--artifacts-path {buildDirectory} -p:PreviousRelease={release} -p:TreatWarningsAsErrors=false");
+                $"dotnet build {source}/jepsen/shop -c Release -v quiet --disable-build-servers "
+                + $"--artifacts-path {output} -p:PreviousRelease={release} -p:TreatWarningsAsErrors=false");
             programs[Release.Previous] = Path.Combine(release, "Replication.Cli.dll");
-            programs[Previous.Program] = Path.Combine(buildDirectory, "bin", "ShopService", "release", Assembly);
+            programs[Previous.Program] = Path.Combine(output, "bin", "ShopService", "release", Assembly);
         }
 
         return programs;
+    }
+
+    // The current source may use what the release lacks.
+    private static string ExtractPrevious(string repository, string folder)
+    {
+        Directory.CreateDirectory(folder);
+        SystemCommand.Run(
+            $"git -C {repository} archive -o {folder}.tar {Release.PreviousCommit} "
+            + "jepsen/shop Directory.Build.props Directory.Packages.props");
+        SystemCommand.Run($"tar -x -f {folder}.tar -C {folder}");
+        return folder;
     }
 }

@@ -7,8 +7,7 @@ internal sealed record Release
 {
     public const string Current = "current";
     public const string Previous = "previous";
-
-    private const string PreviousCommit = "10761f4c";
+    public const string PreviousCommit = "255ae747";
 
     public string Program { get; init; } = Current;
 

@@ -4,7 +4,7 @@ using KvProcesses.Workloads;
 
 namespace Harness.Disasters.Steps;
 
-/// <summary>The start on release 0.4, with a link for each store and log, and the way to a standby cluster.</summary>
+/// <summary>The start on release 0.5, with a link for each store and log, and the way to a standby cluster.</summary>
 internal static class UpgradeSteps
 {
     public static async Task FoundAsync(ShopDeployment run)

@@ -30,21 +30,23 @@ internal static class DeploySteps
             Release old = site.Release;
             Machine[] order = random.Shuffle(site.Machines);
             site.Release = old with { Program = Release.Current };
-            await site.RollAsync(order[..1]);
+            await site.RollAsync(order[..^1]);
             if (order.Length > 1)
             {
                 await run.Doctor.ExpectAsync(site, "mixed-versions");
-                await site.RollAsync(order[1..]);
             }
 
-            if (random.Flip())
+            // The last node opens the gate, which ends the rollback.
+            if (order.Length > 1 && random.Flip())
             {
-                Machine[] rolledBack = [random.Pick(order)];
+                Machine[] rolledBack = [random.Pick(order[..^1])];
                 site.Release = old;
                 await site.RollAsync(rolledBack);
                 site.Release = old with { Program = Release.Current };
                 await site.RollAsync(rolledBack);
             }
+
+            await site.RollAsync(order[^1..]);
         }
     }
 

@@ -5,7 +5,7 @@ namespace Replication.SystemTests.Upgrades;
 
 /// <summary>The upgrade that CI runs. Its commit is <c>newest_release</c> in .ci/run.</summary>
 [Collection(nameof(UpgradeTestBase))]
-public sealed class NewestUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output, "10761f4c")
+public sealed class NewestUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output, "255ae747")
 {
     private static readonly string[] Hold = ["--hold-upgrade", "true"];
 
@@ -32,10 +32,10 @@ public sealed class NewestUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
         await RestartAsync(2, Current);
         await RestartAsync(1, Current);
         await Wait.UntilAsync("node 3 has passed the gate", () =>
-            Cluster.Nodes[3].Log.Recent(500).Any(line => line.Contains("formats of release 0.5")));
+            Cluster.Nodes[3].Log.Recent(500).Any(line => line.Contains("formats of release 0.6")));
         await StopAsync(3);
         NodeStartException error = await Assert.ThrowsAsync<NodeStartException>(() => StartAsync(3, Released));
-        Assert.Matches("format version 3", error.Message);
+        Assert.Matches("format version 4", error.Message);
         await StartAsync(3, Current);
 
         await AssertNothingLostAsync(inserts, 1);

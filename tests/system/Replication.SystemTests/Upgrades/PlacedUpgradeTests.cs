@@ -223,4 +223,6 @@ public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit
     public sealed class From03(ITestOutputHelper output) : PlacedUpgradeTests(output, "4b21e51e");
 
     public sealed class From04(ITestOutputHelper output) : PlacedUpgradeTests(output, "10761f4c");
+
+    public sealed class From05(ITestOutputHelper output) : PlacedUpgradeTests(output, "255ae747");
 }

@@ -7,6 +7,7 @@ using Xunit.Abstractions;
 namespace Replication.SystemTests.Upgrades;
 
 [Collection(nameof(UpgradeTestBase))]
+[Trait("Size", "Full")]
 public sealed class ReleasedIndexTests(ITestOutputHelper output) : UpgradeTestBase(output, "10761f4c")
 {
     private const string Ann = """{"mail":"ann"}""";
