@@ -43,6 +43,9 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
 
     public static Profile History { get; } = new("history", RevisionProfiles.History);
 
+    /// <summary>Gets the settings that <see cref="History"/> draws for every fifth seed.</summary>
+    public static Profile Outages { get; } = new("outages", RevisionProfiles.Outages);
+
     public static Profile Geo { get; } = new("geo", GeoProfile.Draw);
 
     public static Profile Mesh { get; } = new("mesh", GeoProfile.DrawMesh);
@@ -111,7 +114,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         + $"; NAME{RevisionsSuffix} turns revisions on";
 
     private static IEnumerable<Profile> All =>
-        [Default, .. Mix.Select(part => part.Profile), Flushes, Transfers, Removals];
+        [Default, .. Mix.Select(part => part.Profile), Flushes, Transfers, Removals, Outages];
 
     /// <summary>Finds a profile. A seed that is recorded without one belongs to the swarm.</summary>
     public static Profile Named(string? name) => name is null ? Swarm

@@ -41,20 +41,26 @@ internal sealed class ClockNemesis(IClusterDriver driver) : INemesis
         bool hadEffect = _victims.Count > 0;
         foreach (int node in _victims)
         {
-            hadEffect &= await IsSeenAsync(node).ConfigureAwait(false);
+            hadEffect &= await ShowsAsync(node, isWrong: true).ConfigureAwait(false);
             driver.Clocks!.Jump(node, 0);
+        }
+
+        // To nodes that the next fault restarts, a correction that they have not seen would look like downtime.
+        foreach (int node in _victims)
+        {
+            await ShowsAsync(node, isWrong: false).ConfigureAwait(false);
         }
 
         return hadEffect;
     }
 
-    private async Task<bool> IsSeenAsync(int node)
+    private async Task<bool> ShowsAsync(int node, bool isWrong)
     {
         long start = TimeProvider.System.GetTimestamp();
         while (TimeProvider.System.GetElapsedTime(start) < SeenWithin)
         {
             if (await driver.ClockAsync(node).ConfigureAwait(false) is { } time
-                && (time - TimeProvider.System.GetUtcNow()).Duration() > Seen)
+                && ((time - TimeProvider.System.GetUtcNow()).Duration() > Seen) == isWrong)
             {
                 return true;
             }

@@ -325,6 +325,9 @@ internal sealed record SimulationConfig
 
     public bool IsPlaced => PlacedReplicas > 0;
 
+    /// <summary>Gets whether the faults are those of <c>OutagePlan</c>.</summary>
+    public bool HasOutages { get; init; }
+
     /// <summary>Gets by how much a node's monotonic clock runs fast or slow at most when the run begins.</summary>
     public int ClockDriftPartsPerMillion { get; init; } = 50;
 

@@ -42,6 +42,9 @@ internal static class GroupMessages
             case RepairReport or RepairEntries or DropMessage:
                 group.Repair?.Received(from, message);
                 break;
+            case ClockReading reading:
+                group.VoterClocks.Received(from, reading);
+                break;
             case ResourceReport report:
                 group.Resources.Received(from, report, group.Raft.Membership);
                 break;

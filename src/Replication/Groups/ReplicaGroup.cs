@@ -94,6 +94,7 @@ internal sealed class ReplicaGroup : IDisposable
         _compactions = _machine.Compaction is { } compaction ? new(_context, _applier, compaction) : null;
         Repair = origin.Repairable is { } engine ? new(this, _context, _log, _applier, engine, _machine) : null;
         Reads = new GroupReads(_context);
+        VoterClocks = new VoterClocks(_context);
         Proposals = new GroupProposals(_context, origin, LogWriter, pending, Resources, new ProposalBackpressure(
             IsDamaged: () => IsDamaged,
             IsLogFull: () => _compactor.CheckFull(CheckpointId.Index),
@@ -170,6 +171,8 @@ internal sealed class ReplicaGroup : IDisposable
     /// <summary>Gets the node's clock guard. Thread-safe.</summary>
     public ClockGuard Clock => _turn.Clock;
 
+    public VoterClocks VoterClocks { get; }
+
     public RaftConfig Config => _raft.Config;
 
     public ref readonly RaftStatus Raft => ref _raft.Status;
@@ -199,6 +202,7 @@ internal sealed class ReplicaGroup : IDisposable
     /// reads.</summary>
     public void StepCore()
     {
+        VoterClocks.Observe();
         Repair?.Check();
         if (LogWriter.TryAdvanceDurable())
         {

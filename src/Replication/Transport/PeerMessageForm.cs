@@ -31,6 +31,9 @@ internal static partial class PeerMessageForm
             case ClockReport clock:
                 WriteClockReport(ref writer, clock);
                 break;
+            case ClockReading reading:
+                WriteClockReading(ref writer, reading);
+                break;
             case RepairReport repair:
                 WriteRepairReport(ref writer, repair);
                 break;
@@ -91,6 +94,8 @@ internal static partial class PeerMessageForm
                 };
             case PeerMessageKind.ClockReport:
                 return ReadClockReport(ref reader, group);
+            case PeerMessageKind.ClockReading:
+                return ReadClockReading(ref reader, group);
             case PeerMessageKind.RepairReport:
                 return ReadRepairReport(ref reader, group);
             case PeerMessageKind.RepairEntries:
@@ -149,6 +154,7 @@ internal static partial class PeerMessageForm
             PeerMessageKind.RepairEntries => RepairEntriesFields,
             PeerMessageKind.Drop => DropFields,
             PeerMessageKind.ClockReport => ClockReportFields,
+            PeerMessageKind.ClockReading => ClockReadingFields,
             PeerMessageKind.HealthReport => HealthReportFields,
             PeerMessageKind.SnapshotOffer => SnapshotOfferFields,
             PeerMessageKind.ShipmentOffer => SnapshotOfferFields + 1,

@@ -29,5 +29,6 @@ internal enum PeerMessageKind : byte
     RepairReport = 49,
     RepairEntries = 50,
     Drop = 51,
+    ClockReading = 55,
     Recovery = 60,
 }

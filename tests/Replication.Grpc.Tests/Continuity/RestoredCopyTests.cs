@@ -26,6 +26,24 @@ public sealed class RestoredCopyTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
+    public async Task A_copy_does_not_bring_back_a_key_whose_ttl_has_passed_since_the_backup()
+    {
+        SkippingClock clock = new();
+        await using TestCluster cluster = await StartAsync(1, clock);
+        ReplicationClient client = cluster.Connect();
+        await client.KeyValueStore("kv").PutStringAsync("code", "1", TimeSpan.FromHours(1));
+        await client.KeyValueStore("kv").PutStringAsync("later", "2", TimeSpan.FromHours(4));
+        await Wait.UntilAsync(() => cluster[1].FindGroup("kv")!.Store!.Replica.Head!.Anchor is { IsAgreed: true });
+        await client.BackupAsync(Storage);
+        clock.Shift(TimeSpan.FromHours(2));
+
+        await RestoreAsync(client, new() { Groups = ["kv"] });
+
+        Assert.Null(await client.KeyValueStore("c").GetStringAsync("code"));
+        Assert.Equal("2", await client.KeyValueStore("c").GetStringAsync("later"));
+    }
+
+    [Fact]
     public async Task A_store_comes_back_as_of_a_time_and_serves_nothing_before()
     {
         await using TestCluster cluster = await StartAsync(1);
@@ -243,9 +261,13 @@ public sealed class RestoredCopyTests : IDisposable
             () => copy.PutStringAsync("u/b", """{"n":1.0}"""))).IndexName);
     }
 
-    private static async Task<TestCluster> StartAsync(int nodes)
+    private static async Task<TestCluster> StartAsync(int nodes, TimeProvider? time = null)
     {
-        TestCluster cluster = await TestCluster.StartOnLoopbackAsync(nodes);
+        TestCluster cluster = await new TestCluster(TestCluster.OnLoopback(nodes))
+        {
+            Id = Guid.NewGuid(),
+            Time = time ?? TimeProvider.System,
+        }.StartAllAsync();
         await Wait.UntilAsync(
             () => Enumerable.Range(1, nodes).All(node => cluster[node].Router.View.Catalog.HasRecord));
         return cluster;

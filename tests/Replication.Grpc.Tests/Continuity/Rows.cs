@@ -129,7 +129,7 @@ internal sealed class Rows(Scene scene, bool isRecent)
             Assert.True(await GrantAsync() > lease, "A lease id went back.");
             await PutAsync($"leased/{Tag}/more", "v", lease);
             Assert.Equal("v", await Store.GetStringAsync($"leased/{Tag}"));
-            return await TimeLeftAsync(lease);
+            return await TimeLeftAsync(lease, "Keeps its time");
         };
     }
 
@@ -138,7 +138,8 @@ internal sealed class Rows(Scene scene, bool isRecent)
         string key = $"expiring/{Tag}";
         await RetryAsync(() => Store.PutStringAsync(key, "v", Ttl));
         long lease = (await Store.GetExpiryAsync(key)).Lease!.Value.Id;
-        return async () => await Store.GetStringAsync(key) is null ? "Key absent" : await TimeLeftAsync(lease);
+        return async () =>
+            await Store.GetStringAsync(key) is null ? "Key absent" : await TimeLeftAsync(lease, "Runs on");
     }
 
     public async Task<Check> LockAsync()
@@ -251,13 +252,13 @@ internal sealed class Rows(Scene scene, bool isRecent)
         }
     }
 
-    private async Task<string> TimeLeftAsync(long lease)
+    private async Task<string> TimeLeftAsync(long lease, string otherwise)
     {
         TimeSpan used = Ttl - (await Store.GetLeaseAsync(lease))!.Value.Remaining;
         Assert.InRange(used, TimeSpan.Zero, Ttl / 2);
 
         // Only an old lease has used enough time to show a restart. A recent one must merely be there.
-        return !isRecent && used < Age / 2 ? "Restarts" : "Keeps its time";
+        return !isRecent && used < Age / 2 ? "Restarts" : otherwise;
     }
 
     private Task<long> GrantAsync() => RetryAsync(async () => (await Store.GrantLeaseAsync(Ttl)).Id);

@@ -29,8 +29,10 @@ internal sealed class ReadRequests(SimulatedCluster cluster, StoreKeys keys, Ref
 
         async Task<StoreReply> SendAsync(KeyValueStore store, RequestId _)
         {
+            long invokedAt = cluster.Now;
             KeyValueReadResult read = await store.GetAsync(key, level).ConfigureAwait(false);
             Note(level, read.Level);
+            CheckExpiry(invokedAt, read.Level, read.Revision);
 
             // A replica that has not applied the gate yet reports no position to check.
             return read.Revision == 0 && read.Level >= ReadLevel.ConsistentPrefix
@@ -85,8 +87,10 @@ internal sealed class ReadRequests(SimulatedCluster cluster, StoreKeys keys, Ref
     private async Task<StoreReply> PageAsync(
         KeyValueStore store, StoreUser user, RangeQuery query, ReadConsistency level)
     {
+        long invokedAt = cluster.Now;
         KeyValuePage page = await store.ReadRangeAsync(query, level).ConfigureAwait(false);
         Note(level, page.Level);
+        CheckExpiry(invokedAt, page.Level, page.Revision);
         if (page.Revision == 0 && page.Level >= ReadLevel.ConsistentPrefix)
         {
             return new() { Kind = AnswerKind.NotDone };
@@ -159,6 +163,16 @@ internal sealed class ReadRequests(SimulatedCluster cluster, StoreKeys keys, Ref
         StoreError.Compacted => reference.HasCompacted(level),
         _ => false,
     });
+
+    private void CheckExpiry(long invokedAt, ReadLevel served, long revision)
+    {
+        if (served == ReadLevel.Linearizable)
+        {
+            reference.Downtime.Served(
+                invokedAt,
+                keys.In(StoreKeys.All).Select(key => reference.ItemAt(key, revision)).OfType<KeyValueItem>());
+        }
+    }
 
     private void Note(ReadConsistency asked, ReadLevel served)
     {

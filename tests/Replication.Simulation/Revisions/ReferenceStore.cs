@@ -37,11 +37,14 @@ internal sealed class ReferenceStore
     {
         SimulatedDisk disk = new(cluster.Config.Seed);
         _cluster = cluster;
+        Downtime = new DowntimeOracle(cluster);
         _engine = new LsmEngineFactory()
             .Open(disk, new SegmentRecordLogFactory(), "reference", new KeyValueEngineOptions());
         _machine = new SessionedStateMachine(
             new KvStateMachine(_engine, disk), EngineSizes.SessionLimitsOf(cluster.Config));
     }
+
+    public DowntimeOracle Downtime { get; }
 
     public bool HasRevisions => _head is not null;
 
@@ -80,6 +83,7 @@ internal sealed class ReferenceStore
         if (state.Metadata is StoreHead head)
         {
             _head = head;
+            Downtime.Applied(state, head);
             _timeOfRevision.TryAdd(head.Revision, context.Timestamp);
             Copy(new HistoryReader(state, head, _cache), _copied ?? head.Start);
         }

@@ -12,6 +12,7 @@ namespace Replication.Simulation.Revisions;
 /// <summary>Makes the requests of <see cref="StoreClients"/> to one group, and checks their history.</summary>
 internal sealed class StoreRequests
 {
+    private readonly SimulatedCluster _cluster;
     private readonly SimulationConfig _config;
     private readonly StoreUser[] _users;
     private readonly StoreKeys _keys;
@@ -22,7 +23,7 @@ internal sealed class StoreRequests
 
     public StoreRequests(SimulatedCluster cluster)
     {
-        _config = cluster.Config;
+        (_cluster, _config) = (cluster, cluster.Config);
         _users = [.. Enumerable.Range(0, cluster.Config.Clients).Select(id => new StoreUser(id))];
         _keys = new StoreKeys(cluster.Config.RegisterKeys);
         Reference = new ReferenceStore(cluster);
@@ -78,7 +79,7 @@ internal sealed class StoreRequests
         yield return ("tentative-outcome", _tentative.Check());
         yield return ("store-reads", StoreCheck.Reads(history));
         yield return ("store-watches", StoreCheck.Watches(history));
-        yield return ("store-leases", StoreCheck.Leases(history));
+        yield return ("store-leases", StoreCheck.CheckLeases(history, DowntimeOracle.TrustsWallClocks(_cluster)));
         if (_config.IsPlaced)
         {
             yield return ("linearizability", StoreCheck.AsLinearizable(history, ReadLevel.Linearizable));

@@ -76,10 +76,12 @@ public abstract class BackupTestBase : IAsyncLifetime
     }
 
     protected async Task<ReplicaHost> StartAsync(
-        IFileSystem disk, Action<KeyValueStoreOptions>? configure = null, IKeyWrapper? keys = null)
+        IFileSystem disk, Action<KeyValueStoreOptions>? configure = null, IKeyWrapper? keys = null,
+        TimeProvider? time = null)
     {
         _hosts.Add(await new TestCluster
         {
+            Time = time ?? TimeProvider.System,
             Configure = options =>
             {
                 SingleNode.Configure(options);

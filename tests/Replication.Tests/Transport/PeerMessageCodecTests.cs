@@ -32,7 +32,7 @@ public sealed class PeerMessageCodecTests
             .Concat(typeof(PeerMessage).Assembly.GetTypes()
                 .Where(t => t.IsSubclassOf(typeof(PeerMessage)) && t != typeof(RaftPeerMessage)));
         Assert.All(known, t => Assert.Contains(t, sampled));
-        Assert.Equal(25, sampled.Count);
+        Assert.Equal(26, sampled.Count);
     }
 
     [Fact]
@@ -179,7 +179,7 @@ public sealed class PeerMessageCodecTests
         {
             Assert.Equivalent(expected, actual);
         }
-        else if (expected is RepairReport or DropMessage or PlacementMessage or RecoveryMessage)
+        else if (expected is RepairReport or DropMessage or PlacementMessage or RecoveryMessage or ClockReading)
         {
             Assert.Equivalent(expected, actual);
         }

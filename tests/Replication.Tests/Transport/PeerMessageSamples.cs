@@ -117,6 +117,8 @@ internal static class PeerMessageSamples
         yield return ("resource-report-low-disk", new ResourceReport(Group, 1, false, false) { IsDiskLow = true });
         yield return ("format-report", new FormatReport(Group, askedAt: 7, format: 0, waitingFor: [2, 3]));
         yield return ("clock-report", new ClockReport(1L << 40, wantsReply: true));
+        yield return ("clock-reading",
+            new ClockReading(Group, new(3), serial: 500, askedAt: 7) { IsReply = true, Wall = 1L << 40, Steady = 9 });
         yield return ("repair-report", new RepairReport(new(7), RepairStatus.WantsState, new(3), new(70_000)));
         AppendEntries committed = new()
         {

@@ -4,7 +4,11 @@ using static Replication.Testing.Checkers.Stores.StoreOperations;
 namespace Replication.Testing.Checkers.Stores;
 
 /// <summary>Checks when leases end, and what happens to their keys.</summary>
-internal sealed class LeaseRules(History history, ChangeLog log)
+/// <param name="history">The history.</param>
+/// <param name="log">Its changes.</param>
+/// <param name="trustsWallClocks">False if most wall clocks may have been wrong across a restart. That looks like
+/// downtime, which counts toward a key's own time to live.</param>
+internal sealed class LeaseRules(History history, ChangeLog log, bool trustsWallClocks)
 {
     private readonly RevisionTimeline _reported = new(history.Ok("txn", "read", "watch", "feed"));
     private readonly Operation[] _linearizable = [.. ReadRules.Linearizable(history)];
@@ -66,7 +70,7 @@ internal sealed class LeaseRules(History history, ChangeLog log)
 
         return Late(lease, alive) ?? Late(lease, withKeys)
             ?? (ended is null ? Verdict.Unknown($"The history does not show the end of lease {lease.Id}.")
-                : isReplaced ? null
+                : isReplaced || (lease.Grant.F == "txn" && !trustsWallClocks) ? null
                 : Early(lease, ended));
     }
 

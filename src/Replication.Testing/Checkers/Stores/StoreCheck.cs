@@ -21,7 +21,7 @@ public static class StoreCheck
     public static Verdict Watches(History history) => WithLog(history, log => new WatchRules(history, log).Check());
 
     /// <summary>Checks that leases expire, never early, stay ended, and delete their keys in one revision.</summary>
-    public static Verdict Leases(History history) => WithLog(history, log => new LeaseRules(history, log).Check());
+    public static Verdict Leases(History history) => CheckLeases(history, trustsWallClocks: true);
 
     /// <summary>Checks that fencing tokens rise, that a lock is exclusive until its release or TTL, and that former
     /// holders cannot make fenced writes.</summary>
@@ -33,6 +33,9 @@ public static class StoreCheck
         RegisterProjection.Of(history, new ChangeLog(history), level) is var registers && registers.Ok("read").Any()
             ? LinearizabilityChecker.Check(registers, LinearizabilityModels.Register)
             : Verdict.Unknown($"No read was served at the level {level}."));
+
+    internal static Verdict CheckLeases(History history, bool trustsWallClocks) =>
+        WithLog(history, log => new LeaseRules(history, log, trustsWallClocks).Check());
 
     internal static void AddTo(HistoryChecks checks)
     {

@@ -5,9 +5,9 @@ namespace Replication.Testing.Simulation.Clocks;
 
 /// <summary>The clocks of one node: a monotonic one whose rate is off by a bounded part, and a wall clock that drifts
 /// and jumps.</summary>
-/// <remarks>The algorithm needs nothing of the wall clock; it stamps log time. The rate error of the monotonic one is
-/// bounded by <see cref="DriftMax"/>, five times what quartz does, unless the run asks for more: leases rely on
-/// it.</remarks>
+/// <remarks>Raft needs nothing of the wall clock; it stamps log time and measures downtime. The rate error of the
+/// monotonic one is bounded by <see cref="DriftMax"/>, five times what quartz does, unless the run asks for more:
+/// leases rely on it.</remarks>
 internal sealed class NodeClock
 {
     /// <summary>The wall clock at the start of every run: 2023-11-14, in milliseconds since 1970.</summary>
@@ -17,10 +17,16 @@ internal sealed class NodeClock
     public const double DriftMax = 0.0005;
 
     private const long NanosecondsPerMillisecond = 1_000_000;
+
+    // A smaller jump leaves a clock as right as the others.
+    private const long MinJumpMilliseconds = 100;
     private double _rate = 1;
     private long _trueOrigin;
     private long _localOrigin;
     private long _wallOffsetMilliseconds;
+
+    /// <summary>Gets whether the wall clock was ever set to a wrong time.</summary>
+    public bool HasJumped { get; private set; }
 
     /// <summary>Draws how wrong the clocks are when a run begins.</summary>
     /// <param name="random">The node's numbers for its clocks.</param>
@@ -44,13 +50,19 @@ internal sealed class NodeClock
     /// <param name="partsPerMillion">How much faster than true time.</param>
     public void SetRate(long now, long partsPerMillion)
     {
+        long before = Utc(now);
         _localOrigin = Local(now);
         _trueOrigin = now;
         _rate = 1 + (partsPerMillion * 1e-6);
+        HasJumped |= Math.Abs(Utc(now) - before) > MinJumpMilliseconds;
     }
 
     /// <summary>Moves the wall clock.</summary>
-    public void Jump(long milliseconds) => _wallOffsetMilliseconds += milliseconds;
+    public void Jump(long milliseconds)
+    {
+        _wallOffsetMilliseconds += milliseconds;
+        HasJumped |= Math.Abs(_wallOffsetMilliseconds) > MinJumpMilliseconds;
+    }
 
     /// <summary>Gets the monotonic clock.</summary>
     /// <param name="now">True time in nanoseconds.</param>

@@ -31,6 +31,11 @@ internal sealed class FaultPlanner
     /// <summary>Draws a plan.</summary>
     public static FaultPlan Draw(SimulationConfig config)
     {
+        if (config.HasOutages)
+        {
+            return OutagePlan.Draw(config);
+        }
+
         FaultPlanner planner = new(config);
         if (planner._kinds.Count > 0)
         {

@@ -184,8 +184,8 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
         }
 
         // A leader proposes these itself.
-        if (command.GateFormat > 0
-            || command.Kind is StoreCommandKind.Retain or StoreCommandKind.Expire or StoreCommandKind.AdvanceLeaseClock)
+        if (command.GateFormat > 0 || command.Kind is StoreCommandKind.Retain or StoreCommandKind.Expire
+            or StoreCommandKind.AdvanceLeaseClock or StoreCommandKind.TimedTick)
         {
             replica.Of.Oracle.Proposals.Proposed(StateHash.Of(payload.Span));
         }

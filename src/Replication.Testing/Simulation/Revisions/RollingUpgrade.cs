@@ -28,14 +28,15 @@ internal sealed class RollingUpgrade : SimulationActor
     public bool Holds(SimulatedNode node) =>
         _cluster.Config.Seed % 4 == 3 && node.Boots == 0
         && _cluster.Config is { HasEtcdClients: false, IsPlaced: false, HasTightDisks: false }
-        && _cluster.Config is { HasStampingClients: false, HasLinkMishaps: false, HasStandbyCluster: false };
+        && _cluster.Config is { HasStampingClients: false, HasLinkMishaps: false, HasStandbyCluster: false }
+        && !_cluster.Config.HasOutages;
 
     /// <summary>Gets what a starting replica knows of the cluster's level. A third of the seeds never has the record,
     /// a third has it as soon as all nodes agree, and in the rest a node learns of it when it restarts.</summary>
     public NodeLevel LevelOf(SimulatedNode node)
     {
         SimulationConfig config = _cluster.Config;
-        bool needsNewest = config.HasLinkMishaps || config.HasStandbyCluster;
+        bool needsNewest = config.HasLinkMishaps || config.HasStandbyCluster || config.HasOutages;
         ulong mode = config.HasTightDisks || config.HasStampingClients || needsNewest ? 1 : config.Seed / 4 % 3;
         if (mode == 0 || (mode == 2 && node.Boots == 0)
             || _cluster.Nodes.Any(each => !HasEnabled(each.Number) || Holds(each)))

@@ -36,6 +36,7 @@ internal sealed class CopyContent(
             Settings = head?.SettingsAt(revision),
             Indexes = ShippedIndexes.Encode(head?.Indexes ?? [], revision),
             Segments = HistorySegments.Between(head?.Segments, 0, revision),
+            BackupTime = head?.Anchor?.BackupTime,
         };
         return new(position, store.Position, from => rows.Rows(KeySpace.User, from, default).Select(Ship));
 

@@ -65,6 +65,7 @@ internal static class StoreExport
 
         destination.Write(
             head.IsEtcd ? ChangeFrames.EtcdMark : head.Has(Feature.Deadlines) ? ChangeFrames.Format2Mark : []);
+        ChangeFrames.WriteTime(destination, head.Anchor?.BackupTime);
         if (ShippedIndexes.Encode(head.Indexes, head.Revision) is { } indexes)
         {
             destination.Write(ChangeFrames.IndexesMark);

@@ -18,7 +18,11 @@ internal static class ChangeFrames
     /// <summary>Gets what takes the place of <see cref="Format2Mark"/> for a store in etcd mode.</summary>
     public static ReadOnlySpan<byte> EtcdMark => [2, 1, 0, 0xFF];
 
-    /// <summary>Gets what follows either mark if the store has indexes. A frame of them comes next.</summary>
+    /// <summary>Gets what follows either mark if the voters agreed on the time of the store's state. That time comes
+    /// next, in Unix milliseconds (8 bytes, little-endian).</summary>
+    private static ReadOnlySpan<byte> TimeMark => [2, 3, 0, 0xFF];
+
+    /// <summary>Gets what follows those if the store has indexes. A frame of them comes next.</summary>
     public static ReadOnlySpan<byte> IndexesMark => [2, 2, 0, 0xFF];
 
     /// <summary>Writes a frame. An empty one ends the data.</summary>
@@ -31,6 +35,30 @@ internal static class ChangeFrames
         BinaryPrimitives.WriteInt32LittleEndian(length, frame.Length);
         destination.Write(length);
         destination.Write(frame.Span);
+    }
+
+    public static void WriteTime(Stream destination, long? time)
+    {
+        if (time is { } known)
+        {
+            Span<byte> bytes = stackalloc byte[sizeof(long)];
+            BinaryPrimitives.WriteInt64LittleEndian(bytes, known);
+            destination.Write(TimeMark);
+            destination.Write(bytes);
+        }
+    }
+
+    /// <summary>Reverses <see cref="WriteTime"/>.</summary>
+    public static long? ReadTime(BlockingStream.Reader source)
+    {
+        if (!source.TrySkip(TimeMark))
+        {
+            return null;
+        }
+
+        Span<byte> bytes = stackalloc byte[sizeof(long)];
+        source.ReadExactly(bytes);
+        return BinaryPrimitives.ReadInt64LittleEndian(bytes);
     }
 
     /// <exception cref="InvalidDataException">The frame is malformed.</exception>

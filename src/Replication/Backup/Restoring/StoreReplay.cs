@@ -88,6 +88,7 @@ internal sealed class StoreReplay
         bool isFormat2 = isEtcd || frames.TrySkip(ChangeFrames.Format2Mark);
         _head.IsUpgraded |= isFormat2;
         _hasIncrements = true;
+        _head.Anchor = TimeAnchor.OfBackup(ChangeFrames.ReadTime(frames));
         StoreIndex[] indexes = ChangeFrames.ReadIndexes(frames);
         while (ChangeFrames.Read(frames) is [_, ..] changes)
         {
@@ -143,6 +144,9 @@ internal sealed class StoreReplay
         _head.BeginEpoch(entropy, branchTime);
         _leases.BeginEpoch();
         RevisionJump.AfterLoss(context, _head, _history);
+
+        // The first leader counts the time since the backup toward the keys' own leases, also those restarted here.
+        _head.Anchor = TimeAnchor.OfBackup(_head.Anchor?.BackupTime);
         foreach (LeaseRow lease in _leases.Scan())
         {
             bool keepsTime = lease.IsUnrenewed && lease.RenewedBy > _balancesAfter && !mayLackRenewals;

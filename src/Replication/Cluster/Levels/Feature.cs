@@ -69,4 +69,7 @@ internal enum Feature
 
     /// <summary>Retention waits for consumers and standbys by default, and members report a low disk.</summary>
     WaitingRetention,
+
+    /// <summary>Downtime counts toward a key's own time to live.</summary>
+    Downtime,
 }

@@ -38,6 +38,7 @@ internal static class FormatLevels
         new(Protocol: 9, "0.6", ClusterLevel.Guarded, GroupFormat.Guarded,
         [
             Feature.WaitingRetention,
+            Feature.Downtime,
         ]),
     ];
 

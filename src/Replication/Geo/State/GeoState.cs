@@ -208,6 +208,11 @@ internal sealed record LinkPosition(
     [JsonPropertyName("Segments")]
     public HistorySegment[]? Segments { get; init; }
 
+    /// <summary>Gets when a restored copy was backed up, in Unix milliseconds, if the voters agreed on that. Needs
+    /// <see cref="Cluster.Levels.Feature.Downtime"/>.</summary>
+    [JsonPropertyName("BackupTime")]
+    public long? BackupTime { get; init; }
+
     [JsonIgnore]
     public StorePosition Point => new(0, Epochs[^1].HistoryId, Revision, new HybridTimestamp(Closed));
 

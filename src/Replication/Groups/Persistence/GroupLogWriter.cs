@@ -27,8 +27,15 @@ internal sealed class GroupLogWriter(GroupContext group, GroupLog log, GroupPayl
     /// <summary>Gets the bytes of the write-ahead log that the group still needs.</summary>
     public long NeededBytes => log.RecordBytes;
 
+    /// <inheritdoc cref="LogClock.Read"/>
+    public long ReadLogTime() => _clock.Read(group.Turn.UtcUnixMilliseconds, group.Turn.Now);
+
     /// <summary>Makes the timestamps of later entries exceed this one.</summary>
-    public void RaiseTimestamp(HybridTimestamp timestamp) => log.RaiseTimestamp(timestamp);
+    public void RaiseTimestamp(HybridTimestamp timestamp)
+    {
+        _clock.Raise(log.LastTimestamp, timestamp, group.Turn.Now);
+        log.RaiseTimestamp(timestamp);
+    }
 
     /// <summary>Appends an entry that this node creates as leader.</summary>
     public void AppendOwn(LogIndex index, EntryKind kind, ReadOnlyMemory<byte> payload) => log.Append(new LogEntry(

@@ -34,6 +34,15 @@ internal sealed class LogClock
             Anchor(last.UnixMilliseconds, now);
         }
 
+        long paced = Read(utcUnixMilliseconds, now);
+        _last = last.Next(paced);
+        return _last;
+    }
+
+    /// <summary>Gets the current log time in milliseconds. Later entries of this term exceed it by at least half of
+    /// the monotonic time until they are stamped.</summary>
+    public long Read(long utcUnixMilliseconds, Instant now)
+    {
         long paced = _anchorMilliseconds + ((now - _anchoredAt).Ticks / (2 * TimeSpan.TicksPerMillisecond));
         if (utcUnixMilliseconds >= paced)
         {
@@ -41,8 +50,17 @@ internal sealed class LogClock
             Anchor(paced, now);
         }
 
-        _last = last.Next(paced);
-        return _last;
+        return paced;
+    }
+
+    /// <summary>Follows a client's timestamp above the last entry, without losing the pace since that entry.</summary>
+    public void Raise(HybridTimestamp last, HybridTimestamp raised, Instant now)
+    {
+        if (last == _last && raised > last)
+        {
+            _last = raised;
+            Read(raised.UnixMilliseconds, now);
+        }
     }
 
     private void Anchor(long milliseconds, Instant now)

@@ -180,6 +180,7 @@ internal sealed class GroupExecutor
     public void RunTurn(Instant now, long utcUnixMilliseconds, InboxItem? items)
     {
         Turn.Now = now;
+        Turn.WallUnixMilliseconds = utcUnixMilliseconds;
         Turn.UtcUnixMilliseconds = Turn.Clock.Read(utcUnixMilliseconds, now);
         TimeSpan stall = _stalls.TurnBegins(now, hasItems: items is not null);
         if (stall > TimeSpan.Zero)

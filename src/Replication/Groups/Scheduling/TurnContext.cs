@@ -23,6 +23,10 @@ internal sealed class TurnContext
     /// <see cref="Clock"/> accepts it.</summary>
     public long UtcUnixMilliseconds { get; set; }
 
+    /// <summary>Gets or sets the wall clock of the current turn, whether or not <see cref="Clock"/> accepts it.
+    /// </summary>
+    public long WallUnixMilliseconds { get; set; }
+
     /// <summary>Gets the clock guard that all executors of the node share.</summary>
     public ClockGuard Clock { get; init; } = new();
 

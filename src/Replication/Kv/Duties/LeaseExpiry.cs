@@ -1,6 +1,7 @@
 using Replication.Cluster.Levels;
 using Replication.Groups;
 using Replication.Groups.Proposals;
+using Replication.Groups.Scheduling;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
@@ -12,7 +13,7 @@ namespace Replication.Kv.Duties;
 /// <summary>Runs the lease timers on every replica. On the leader, proposes expiries and advances the lease clock.
 /// </summary>
 /// <remarks>A committed tick of the lease clock proves a quorum. The timers stop when the next tick is overdue, or when
-/// there is no leader.</remarks>
+/// there is no leader. While keys have their own time to live, each tick is a <see cref="TimedTick"/>.</remarks>
 internal sealed class LeaseExpiry(LeaseTimers timers)
 {
     public const int MaxLeasesPerEntry = 1024;
@@ -20,27 +21,47 @@ internal sealed class LeaseExpiry(LeaseTimers timers)
     private const int MinStartupStep = 100;
     private const int MinStep = 500;
 
+    // The shortest time in which a whole millisecond has certainly passed.
+    private const int ImmediateStep = 2;
+
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan CommitAllowance = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan MaxQueueDelay = TimeSpan.FromSeconds(1);
 
-    private readonly LeaderProposer _expiries = new();
-    private readonly LeaderProposer _ticks = new();
+    private readonly Proposers _urgent = new(new(), new());
+    private readonly Proposers _first = new(new() { GoesFirst = true }, new() { GoesFirst = true });
     private long _leaseClock = -1;
+    private long _dueAt;
     private Instant _tickedAt;
+
+    /// <summary>Gets or sets whether <see cref="DowntimeHold"/> keeps other proposals waiting for these.</summary>
+    public bool GoesFirst { get; set; }
+
+    private LeaderProposer Expiries => (GoesFirst ? _first : _urgent).Expiries;
+
+    private LeaderProposer Ticks => (GoesFirst ? _first : _urgent).Ticks;
 
     /// <summary>Runs a turn, and returns when it needs the next.</summary>
     /// <param name="group">The group.</param>
+    /// <param name="turn">The turn.</param>
     /// <param name="head">The published head.</param>
-    /// <param name="now">The monotonic time.</param>
     /// <param name="leads">Whether this node leads and has applied all earlier terms.</param>
     /// <param name="isWritable">Whether the cluster accepts keep-alives, as far as this node knows.</param>
-    public Instant Run(ReplicaGroup group, StoreHead head, Instant now, bool leads, bool isWritable)
+    public Instant Run(ReplicaGroup group, TurnContext turn, StoreHead head, bool leads, bool isWritable)
     {
+        Instant now = turn.Now;
         timers.Update(now);
         QuorumClock clock = timers.Clock;
         if (head.LeaseClock != _leaseClock)
         {
             (_leaseClock, _tickedAt) = (head.LeaseClock, clock.Now);
+        }
+
+        if (head.Anchor is { DueAt: long dueAt } && dueAt != _dueAt)
+        {
+            // The timers may have been scheduled before the downtime was published.
+            _dueAt = dueAt;
+            timers.StopLeading();
         }
 
         clock.RunUntil(isWritable ? _tickedAt + timers.AtLeast(head.LeaseStep) + CommitAllowance : clock.Now);
@@ -50,32 +71,55 @@ internal sealed class LeaseExpiry(LeaseTimers timers)
             return Instant.Never;
         }
 
-        if (now >= _expiries.ReadyAt
+        if (now >= Expiries.ReadyAt
             && timers.TakeExpired(head, clock.Now, clock.Now + RetryDelay, MaxLeasesPerEntry) is { } due)
         {
-            _expiries.Propose(group, StoreCommand.Of(StoreCommandKind.Expire, [.. due]).ToPayload());
+            Expiries.Propose(group, StoreCommand.Of(StoreCommandKind.Expire, [.. due]).ToPayload());
         }
 
+        bool isIdle = timers.Deadline == Instant.Never && timers.HasAllTimers && head.Anchor is null;
         return Instant.Min(
-            timers.Deadline == Instant.Never && timers.HasAllTimers ? Instant.Never : Tick(group, head, now),
-            now < _expiries.ReadyAt ? _expiries.ReadyAt : clock.When(timers.Deadline));
+            isIdle ? Instant.Never : Tick(group, turn, head),
+            now < Expiries.ReadyAt ? Expiries.ReadyAt : clock.When(timers.Deadline));
     }
 
-    private Instant Tick(ReplicaGroup group, StoreHead head, Instant now)
+    private Instant Tick(ReplicaGroup group, TurnContext turn, StoreHead head)
     {
         QuorumClock clock = timers.Clock;
         long step = head.Has(Feature.LeaseBalances) ? Math.Min(head.LeaseStep, StepFrom(_tickedAt)) : head.LeaseStep;
-        Instant dueAt = Instant.Max(clock.When(_tickedAt + timers.AtLeast(step)), _ticks.ReadyAt);
-        if (now < dueAt)
+        bool isTimed = head.CountsDowntime && timers.MayHaveKeyTtls;
+        bool isAnchored = head.Anchor is { IsAgreed: true } anchor && anchor.Term == group.Raft.CurrentTerm.Value;
+        step = (isTimed ? isAnchored : head.Anchor is null) ? step : ImmediateStep;
+        Instant dueAt = Instant.Max(clock.When(_tickedAt + timers.AtLeast(step)), Ticks.ReadyAt);
+        if (turn.Now < dueAt)
         {
             return dueAt;
         }
 
-        long[] numbers = head.Has(Feature.LeaseBalances)
-            ? [_leaseClock, timers.Elapsed(clock.Now - _tickedAt), StepFrom(clock.Now)]
-            : [_leaseClock];
-        _ticks.Propose(group, StoreCommand.Of(StoreCommandKind.AdvanceLeaseClock, numbers).ToPayload());
-        return _ticks.ReadyAt;
+        (long elapsed, long next) = (timers.Elapsed(clock.Now - _tickedAt), StepFrom(clock.Now));
+        StoreCommand tick;
+        if (!isTimed)
+        {
+            long[] numbers = head.Has(Feature.LeaseBalances) ? [_leaseClock, elapsed, next] : [_leaseClock];
+            tick = StoreCommand.Of(StoreCommandKind.AdvanceLeaseClock, numbers);
+        }
+        else if (group.VoterClocks.Ask(_leaseClock, group.LogWriter.ReadLogTime(), group.Config) is { } time)
+        {
+            // Log time does not follow a jump that the node's guard has not accepted.
+            bool isAlone = group.Raft.Membership is { IsJoint: false } members
+                && members.Members.Count(member => member.Votes) == 1
+                && turn.UtcUnixMilliseconds == turn.WallUnixMilliseconds;
+            long maxDelay = (long)(group.Config.ElectionTimeoutMax + MaxQueueDelay).TotalMilliseconds;
+            TimedTick timed = new(_leaseClock, elapsed, next, time, maxDelay, (long)(timers.Drift * 1e6), isAlone);
+            tick = StoreCommand.Of(StoreCommandKind.TimedTick, timed.ToNumbers());
+        }
+        else
+        {
+            return group.VoterClocks.Deadline;
+        }
+
+        Ticks.Propose(group, tick.ToPayload());
+        return Ticks.ReadyAt;
     }
 
     // A stop loses up to one step, and an outage can go unnoticed for one. So steps are short in a process that has
@@ -87,4 +131,6 @@ internal sealed class LeaseExpiry(LeaseTimers timers)
         return (long)Math.Clamp(
             Math.Min(uptime / 8, Math.Max(untilExpiry / 10, MinStep)), MinStartupStep, LeaseTable.TickMilliseconds);
     }
+
+    private sealed record Proposers(LeaderProposer Expiries, LeaderProposer Ticks);
 }

@@ -23,6 +23,9 @@ internal sealed class RevisionGate(
 
     protected override bool IsNew => machine.LogTime == default;
 
+    /// <summary>Tells whether the entry that restarts the leases after a recovery is still to come.</summary>
+    public bool AwaitsEpoch(Term term) => IsRecovered(term);
+
     protected override bool IsRecovered(Term term) =>
         (machine.PublishedHead?.Incarnation ?? 1) < environment.IncarnationIn(term);
 

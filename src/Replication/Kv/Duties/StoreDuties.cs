@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Groups;
 using Replication.Groups.Scheduling;
 using Replication.Kv.Indexes;
@@ -20,6 +21,7 @@ internal sealed class StoreDuties : IGroupDuties
     private readonly LeaseExpiry _leases;
     private readonly LeaseLoader _loader;
     private readonly DeadlineExpiry _deadlines;
+    private readonly DowntimeHold? _downtime;
     private readonly ExactExpiry? _exact;
     private readonly IndexDuty _indexes = new();
 
@@ -33,6 +35,7 @@ internal sealed class StoreDuties : IGroupDuties
         _deadlines = new DeadlineExpiry(machine);
         machine.Timers.Clock.Replacement = environment.TestClock;
         _exact = environment.TestClock is null ? null : new ExactExpiry(machine.Timers);
+        _downtime = _exact is null ? new DowntimeHold(machine) : null;
         _floor = new EpochFloorDuty(machine, environment);
         Gate = new RevisionGate(machine, options, environment, _retention);
 
@@ -57,9 +60,12 @@ internal sealed class StoreDuties : IGroupDuties
             bool isWritable = leads
                 ? Machine.Guard!.IsActive(head.Geo, turn.Now)
                 : head.IsPrimary && !group.Raft.Leader.IsNone;
+            bool mayExpire = leads && !Gate.AwaitsEpoch(group.Raft.CurrentTerm);
+            _leases.GoesFirst = leads && _downtime?.IsActive(group, turn) == true;
             deadline = Instant.Min(
                 deadline,
-                _exact?.Run(group, turn, head, leads) ?? _leases.Run(group, head, turn.Now, leads, isWritable));
+                _exact?.Run(group, turn, head, leads) ?? _leases.Run(group, turn, head, mayExpire, isWritable));
+            deadline = Instant.Min(deadline, _downtime?.Run(group, turn) ?? Instant.Never);
             deadline = Instant.Min(deadline, _deadlines.Run(group, turn, leads && head.IsPrimary));
             _loader.Run(group);
 
@@ -77,12 +83,14 @@ internal sealed class StoreDuties : IGroupDuties
         Gate.HoldsWrites(group, turn) || _floor.HoldsWrites() || HoldsReads(group, turn);
 
     public bool HoldsReads(ReplicaGroup group, TurnContext turn) =>
-        _deadlines.Holds(group, turn) || _exact?.Holds(group, turn) == true || Gate.HoldsReads(group, turn);
+        _deadlines.Holds(group, turn) || (_exact?.Holds(group, turn) ?? _downtime!.Holds(group, turn))
+        || Gate.HoldsReads(group, turn);
 
     public bool IsUrgent(ReadOnlySpan<byte> payload) =>
-        payload is [CommandEnvelope.Format, (byte)CommandKind.Command, StoreCommand.Format, var kind, ..]
+        payload is [CommandEnvelope.Format, (byte)CommandKind.Command, var format, var kind, ..]
+        && format is StoreCommand.Format or GroupFormat.Guarded
         && (StoreCommandKind)kind is StoreCommandKind.KeepAlive or StoreCommandKind.Revoke
-            or StoreCommandKind.Expire or StoreCommandKind.AdvanceLeaseClock;
+            or StoreCommandKind.Expire or StoreCommandKind.AdvanceLeaseClock or StoreCommandKind.TimedTick;
 
     public bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message) =>
         Gate.Intercept(group, turn, from, message);

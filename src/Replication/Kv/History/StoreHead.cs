@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using MessagePack;
+using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo.State;
 using Replication.Indexing;
@@ -18,6 +19,7 @@ internal sealed record StoreHead : GroupHead
     public const int MaxChunkBytes = 16 << 10;
 
     private const long LeaseStepTag = 10;
+    private const long AnchorTag = 11;
     private const long EtcdTag = 50;
     private const long JumpEpochTag = 55;
     private const long ImportTag = 56;
@@ -53,6 +55,13 @@ internal sealed record StoreHead : GroupHead
 
     /// <summary>Gets or sets the most milliseconds that the next tick adds to the lease clock.</summary>
     public long LeaseStep { get; set; } = LeaseTable.TickMilliseconds;
+
+    /// <summary>Gets or sets when the lease clock last ran; null if that is unknown or no key depends on it.</summary>
+    public TimeAnchor? Anchor { get; set; }
+
+    /// <summary>Gets whether ticks may carry the voters' time. A restored store has an anchor before its gate.
+    /// </summary>
+    public bool CountsDowntime => Anchor is not null || FormatLevels.HasFeature(Format, Feature.Downtime);
 
     public long LastLeaseId { get; set; }
 
@@ -164,6 +173,11 @@ internal sealed record StoreHead : GroupHead
     {
         base.WriteUpgradedFields(ref writer);
         NumberList.Write(ref writer, LeaseStepTag, LeaseStep);
+        if (Anchor is not null)
+        {
+            NumberList.Write(ref writer, [AnchorTag, .. Anchor.ToNumbers()]);
+        }
+
         if (IsEtcd)
         {
             NumberList.Write(ref writer, EtcdTag, CompactedRevision);
@@ -190,6 +204,10 @@ internal sealed record StoreHead : GroupHead
         if (field is [LeaseStepTag, long step])
         {
             LeaseStep = step;
+        }
+        else if (field is [AnchorTag, .. var times] && TimeAnchor.FromNumbers(times) is { } anchor)
+        {
+            Anchor = anchor;
         }
         else if (field is [EtcdTag, long compacted])
         {

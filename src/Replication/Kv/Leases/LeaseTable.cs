@@ -2,6 +2,7 @@ using Replication.Cluster.Levels;
 using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 
@@ -25,6 +26,7 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
     private const long MinEtcdLowBits = 1 << 30;
 
     private bool _isRewriting;
+    private bool _hasStartedKeyTtl;
 
     /// <summary>Gets or sets the store's partition. It takes ids that no other partition uses, in any epoch.</summary>
     public PartitionName Partition { get; set; }
@@ -97,6 +99,47 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
         timers?.Reload(index, head.Leases > 0);
     }
 
+    /// <summary>Advances the lease clock for the keys' own times to live. Returns false if no lease is one.</summary>
+    /// <param name="downtime">The milliseconds.</param>
+    /// <param name="sparesRenewed">See <see cref="TimeAnchor.SparesRenewed"/>.</param>
+    /// <param name="index">The entry.</param>
+    public bool TryCountDowntime(long downtime, bool sparesRenewed, LogIndex index)
+    {
+        if (!Scan().Any(lease => lease.Deadline is null && Counts(lease)))
+        {
+            return false;
+        }
+
+        head.LeaseClock += downtime;
+        timers?.KeepStarts();
+        RewriteAll(index, lease =>
+        {
+            if (lease.Deadline is null && !Counts(lease))
+            {
+                LeaseIndex.Delete(engine, lease);
+                Store(lease with { ExpiresAt = lease.ExpiresAt + downtime });
+            }
+        });
+        return true;
+
+        bool Counts(in LeaseRow lease) => lease.IsKeyTtl && (lease.IsUnrenewed || !sparesRenewed);
+    }
+
+    /// <summary>Ends an entry. The anchor must cover every key that it gave a time to live.</summary>
+    public void UpdateAnchor(in ApplyContext context)
+    {
+        if (head.Leases == 0 || !(head.IsPrimary || head.Geo.IsRestoring))
+        {
+            head.Anchor = null;
+        }
+        else if (_hasStartedKeyTtl && head.CountsDowntime)
+        {
+            head.Anchor = TimeAnchor.AfterWrite(head.Anchor, context);
+        }
+
+        _hasStartedKeyTtl = false;
+    }
+
     public void Grant(long id, long ttl, bool isKeyTtl, LogIndex index, bool isUnrenewed = false)
     {
         if (head.Leases == 0)
@@ -115,12 +158,12 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
     }
 
     /// <summary>Restarts a time to live. A deadline stays as it is.</summary>
-    public void Renew(LeaseRow lease, LogIndex index)
+    public void Renew(LeaseRow lease, LogIndex index, bool isUnrenewed = false)
     {
         if (lease.Deadline is null)
         {
             LeaseIndex.Delete(engine, lease);
-            Write(lease with { IsUnrenewed = false }, lease.Ttl, index);
+            Write(lease with { IsUnrenewed = isUnrenewed }, lease.Ttl, index);
         }
     }
 
@@ -219,7 +262,14 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
     private void Write(LeaseRow lease, long remaining, LogIndex index)
     {
         // The next tick may follow immediately, so it does not count.
-        lease = lease with { ExpiresAt = head.LeaseClock + head.LeaseStep + remaining, RenewedBy = index.Value };
+        Store(lease with { ExpiresAt = head.LeaseClock + head.LeaseStep + remaining, RenewedBy = index.Value });
+
+        // A rewrite restarts leases as of the anchor, which it keeps.
+        _hasStartedKeyTtl |= lease is { IsKeyTtl: true, Deadline: null } && !_isRewriting;
+    }
+
+    private void Store(in LeaseRow lease)
+    {
         engine.PutRow(SystemRows.KeyOf(SystemTable.Leases, lease.Id), lease.Fields);
         LeaseIndex.Put(engine, lease);
         Notify(lease);

@@ -11,8 +11,8 @@ namespace Replication.Kv.Leases;
 /// and an election restarts no timer. A restart does; the replicated lease clock then says how much time has certainly
 /// passed. Only the leases that end next are in memory. Pages of the <see cref="LeaseIndex"/> arrive in one queue with
 /// the state machine's changes, so each page is current when it is taken. The engine's owner calls
-/// <see cref="Notify"/> and <see cref="Reload"/>, and any thread <see cref="Remaining"/> and <see cref="AtMost"/>. The
-/// executor makes all other calls.
+/// <see cref="Notify"/>, <see cref="KeepStarts"/> and <see cref="Reload"/>, and any thread <see cref="Remaining"/> and
+/// <see cref="AtMost"/>. The executor makes all other calls.
 /// </remarks>
 internal sealed class LeaseTimers
 {
@@ -29,6 +29,7 @@ internal sealed class LeaseTimers
     private PriorityQueue<long, (Instant At, long Id)>? _due;
     private IndexState _index;
     private long _lastEntry;
+    private bool _hasSeenKeyTtl;
 
     private enum IndexState
     {
@@ -50,6 +51,12 @@ internal sealed class LeaseTimers
     /// <summary>Gets a number that rises while overdue keys are being found or deleted.</summary>
     public long DeadlineProgress { get; private set; }
 
+    /// <summary>Gets a number that rises while leases with a time to live are being found or ended.</summary>
+    public long TtlProgress { get; private set; }
+
+    /// <summary>Gets whether a key may have its own time to live.</summary>
+    public bool MayHaveKeyTtls => !HasAllTimers || (_hasSeenKeyTtl && _timed.Count > 0);
+
     /// <summary>Gets or sets how much faster than real time the clock may run.</summary>
     public double Drift { get; set; }
 
@@ -60,6 +67,9 @@ internal sealed class LeaseTimers
     public Instant Deadline => _due is not null && _due.TryPeek(out _, out var next) ? next.At : Instant.Never;
 
     public void Notify(in LeaseRow lease) => _notices.Enqueue((lease, null));
+
+    /// <summary>Makes the next <see cref="Reload"/> continue the timers of the leases that were not renewed.</summary>
+    public void KeepStarts() => Post(NoteStarts);
 
     /// <summary>Forgets all leases, and restarts those of the state after an entry.</summary>
     public void Reload(LogIndex entry, bool hasLeases) => Post(() =>
@@ -86,6 +96,11 @@ internal sealed class LeaseTimers
     /// <summary>Tells whether a deadline up to a Unix time exists, or may still be found on disk.</summary>
     public bool MayHaveDeadlineBy(long milliseconds) =>
         _index != IndexState.Complete || (Deadlines.Next ?? Deadlines.Through.Time) <= milliseconds;
+
+    /// <summary>Tells whether a time to live that ends by a reading of the lease clock exists, or may still be found on
+    /// disk.</summary>
+    public bool MayHaveTtlBy(long leaseClock) =>
+        _index != IndexState.Complete || (_timed.Next ?? _timed.Through.Time) <= leaseClock;
 
     /// <summary>Gets the time on this clock after which a duration has certainly passed.</summary>
     public TimeSpan AtLeast(long milliseconds) => TimeSpan.FromMilliseconds(Math.Max(0, milliseconds) * (1 + Drift));
@@ -123,7 +138,7 @@ internal sealed class LeaseTimers
             else if (lease.Ttl == 0)
             {
                 _running.TryRemove(lease.Id, out _);
-                _timed.Remove(lease.Id);
+                TtlProgress += _timed.Remove(lease.Id) ? 1 : 0;
                 DeadlineProgress += Deadlines.Remove(lease.Id) ? 1 : 0;
             }
             else
@@ -179,6 +194,7 @@ internal sealed class LeaseTimers
             Array.ForEach(page, Put);
             _index = page.Length < count ? IndexState.Complete : IndexState.Rebuilding;
             DeadlineProgress++;
+            TtlProgress++;
         });
     };
 
@@ -212,6 +228,7 @@ internal sealed class LeaseTimers
             return;
         }
 
+        _hasSeenKeyTtl = lease.IsKeyTtl || (_hasSeenKeyTtl && !(HasAllTimers && _timed.Count == 0));
         if (!_timed.TryPut(lease))
         {
             _running.TryRemove(lease.Id, out _);
@@ -242,6 +259,12 @@ internal sealed class LeaseTimers
 
     private void EvictTimer()
     {
+        NoteStarts();
+        _running.TryRemove(_timed.EvictLast(), out _);
+    }
+
+    private void NoteStarts()
+    {
         if (HasAllTimers)
         {
             foreach (Countdown timer in _running.Values.OrderBy(timer => (timer.RenewedBy, timer.Start)))
@@ -249,8 +272,6 @@ internal sealed class LeaseTimers
                 _renewals.Add(timer.RenewedBy, timer.Start);
             }
         }
-
-        _running.TryRemove(_timed.EvictLast(), out _);
     }
 
     private Countdown StartedAt(Instant start, in LeaseRow lease) =>

@@ -112,6 +112,7 @@ internal sealed class StoreLinkMachine(
         history.Restart(context with { Timestamp = new(position.Closed) });
         _head.CompactedRevision = -1;
         (_head.JumpEpoch, _head.Import) = (1, default);
+        _head.Anchor = _head.Has(Feature.Downtime) ? TimeAnchor.OfBackup(position.BackupTime) : null;
         CopyEtcdMode(position);
         IndexSet.Switch(_head);
         IndexSet.Adopt(_head, ShippedIndexes.Decode(position.Indexes)!);

@@ -111,6 +111,7 @@ internal sealed class RevisionMachine
     public void EndEntry(in ApplyContext context)
     {
         _decoded = default;
+        _leases.UpdateAnchor(context);
         if (Head.Indexes is not [])
         {
             Indexes.EndEntry(context, hasRevision: Head.Revision > _previousRevision);
@@ -230,15 +231,14 @@ internal sealed class RevisionMachine
                 Expire(context, pairs);
                 break;
             case (StoreCommandKind.AdvanceLeaseClock, [long from]):
-                Head.LeaseClock += from == Head.LeaseClock ? Head.LeaseStep : 0;
+                Tick(from, Head.LeaseStep, Head.LeaseStep);
                 break;
             case (StoreCommandKind.AdvanceLeaseClock, [long from, > 0 and long elapsed, long next])
                 when Head.Has(Feature.LeaseBalances) && next is > 0 and <= LeaseTable.TickMilliseconds:
-                if (from == Head.LeaseClock)
-                {
-                    (Head.LeaseClock, Head.LeaseStep) = (from + Math.Min(elapsed, Head.LeaseStep), next);
-                }
-
+                Tick(from, elapsed, next);
+                break;
+            case (StoreCommandKind.TimedTick, _) when Head.CountsDowntime && TimedTick.FromNumbers(numbers) is { } tick:
+                tick.Apply(context, Head, _leases);
                 break;
             case (StoreCommandKind.AdoptLeases, [long version, >= 0 and long from, long before, .. var rest])
                 when Head.Has(Feature.LeaseBalances) && from < before && LeaseBalance.FromNumbers(rest) is { } balances:
@@ -267,6 +267,15 @@ internal sealed class RevisionMachine
         }
 
         return (StoreError.None, 0);
+    }
+
+    // Without the voters' time, a later tick could count this step again as downtime.
+    private void Tick(long from, long elapsed, long next)
+    {
+        if (from == Head.LeaseClock)
+        {
+            (Head.LeaseClock, Head.LeaseStep, Head.Anchor) = (from + Math.Min(elapsed, Head.LeaseStep), next, null);
+        }
     }
 
     private (StoreError, long) GrantChosen(in ApplyContext context, long id, long ttl)
@@ -312,7 +321,9 @@ internal sealed class RevisionMachine
             if (Head.Has(Feature.LeaseBalances))
             {
                 LogIndex index = context.Id.Index;
-                _leases.RewriteAll(index, lease => _leases.Renew(lease, index));
+                Head.Anchor = Head.Anchor is { IsAgreed: true } anchor ? anchor with { SparesRenewed = true } : null;
+                bool keepsFlag = Head.Anchor is not null;
+                _leases.RewriteAll(index, lease => _leases.Renew(lease, index, keepsFlag && lease.IsUnrenewed));
             }
         }
 

@@ -66,6 +66,9 @@ internal enum StoreCommandKind : byte
     /// <summary>The revision. Unlike <see cref="Compact"/>, it keeps held history and fails if repeated.</summary>
     EtcdCompact = 18,
 
+    /// <summary>See <see cref="Leases.TimedTick"/>.</summary>
+    TimedTick = 19,
+
     /// <summary>Like <see cref="Begin"/>, and moves the store to format 4.</summary>
     Upgrade = 28,
 

@@ -45,6 +45,8 @@ internal readonly record struct StoreCommandTraits(bool IsWrite, bool MayTakeLon
             new(IsWrite: false, MayTakeLong: false, NeedsUpgrade: true) { LaterFormat = GroupFormat.Segmented },
         StoreCommandKind.UpgradeToGuarded =>
             new(IsWrite: false, MayTakeLong: false, NeedsUpgrade: true) { LaterFormat = GroupFormat.Guarded },
+        StoreCommandKind.TimedTick =>
+            new(IsWrite: false, MayTakeLong: true, NeedsUpgrade: true) { LaterFormat = GroupFormat.Guarded },
         StoreCommandKind.Import => new(IsWrite: true, MayTakeLong: true, NeedsUpgrade: true),
         StoreCommandKind.CreateIndex or StoreCommandKind.DropIndex =>
             new(IsWrite: true, MayTakeLong: true, NeedsUpgrade: true) { LaterFormat = GroupFormat.Segmented },

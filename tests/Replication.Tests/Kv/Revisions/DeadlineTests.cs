@@ -22,7 +22,7 @@ public sealed class DeadlineTests
             await store.RunAsync([.. Enumerable.Range(0, 500).Select(i => PutUntil($"{batch}/{i}", "", due))]);
         }
 
-        await store.RunAsync(PutUntil("later", "", due + Hour), Put("ttl", "", Hour));
+        await store.RunAsync(PutUntil("later", "", due + Hour), Put("ttl", "", 2 * Hour));
         Assert.Equal(1000, (await store.ListLeasesAsync()).Count);
         await cluster.StopAllAsync();
         clock.Shift(1.5 * Hour);

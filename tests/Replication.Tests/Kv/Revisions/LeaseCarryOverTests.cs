@@ -6,6 +6,7 @@ using Replication.Kv.Machine;
 using Replication.Kv.Shell;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Files;
 using Replication.Storage.Inspection;
 using Replication.Testing.Conformance.Stores;
 using Replication.Tests.Backup;
@@ -119,6 +120,46 @@ public sealed class LeaseCarryOverTests : BackupTestBase
         await store.SetAsync("first", "");
 
         Assert.Equal("60 60 60", await MinutesLeftAsync(store));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_restore_does_not_bring_back_a_key_whose_ttl_has_passed_since_the_backup(bool incremental)
+    {
+        KeyValueStore source = Source.KeyValueStore("kv");
+        await source.SetAsync("first", "");
+        await (incremental ? BackUpAsync() : Task.CompletedTask);
+        await WriteKeysAsync(source);
+        await source.RunAsync(Put("later", "", 4 * Hour));
+        await Wait.UntilAsync(() => source.Replica.Head!.Anchor!.IsAgreed);
+        await BackUpAsync(incremental);
+        InMemoryFileSystem disk = new();
+        await RestoreToAsync(disk);
+        SkippingClock clock = new();
+        clock.Shift(2 * Hour);
+
+        ReplicaHost restored = await StartAsync(disk, time: clock);
+
+        Assert.Equal("deadline= first= later= shared=", await restored.KeyValueStore("kv").DumpAsync());
+    }
+
+    [Fact]
+    public async Task After_a_quorum_recovery_the_outage_counts_only_for_keys_that_were_never_renewed()
+    {
+        SkippingClock clock = new();
+        await using TestCluster cluster = await StoreClusters.StartAsync(3, time: clock);
+        KeyValueStore store = await cluster.KvAsync();
+        await WriteKeysAsync(store);
+        await store.KeepAliveAsync((await store.ReadAsync("renewed")).LeaseId);
+        await Wait.UntilAsync(() => store.Replica.Head!.Anchor!.IsAgreed);
+        int node = store.Replica.Node.Value;
+        await cluster.StopAllAsync();
+        clock.Shift(2 * Hour);
+
+        QuorumRecovery.Execute(cluster.DiskOf(node), TestCluster.ClusterId, "test", [TestCluster.Store]);
+
+        Assert.Equal("deadline= renewed= shared=", await (await cluster.StartNodeAsync(node)).Kv().DumpAsync());
     }
 
     private static async Task WriteKeysAsync(KeyValueStore store) => await store.RunAsync(

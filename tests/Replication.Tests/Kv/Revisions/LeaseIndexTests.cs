@@ -201,7 +201,7 @@ public sealed class LeaseIndexTests : IDisposable
         DateTimeOffset due = clock.GetUtcNow() + Hour;
         await store.RunAsync([.. Enumerable.Range(0, 100).Select(i => PutUntil($"until/{i}", "", due))]);
         await store.RunAsync([.. Enumerable.Range(0, 100).Select(i => Put($"ttl/{i}", "", TimeSpan.FromSeconds(1)))]);
-        await store.RunAsync(Put("kept", "", Hour));
+        await store.RunAsync(Put("kept", "", 4 * Hour));
         await cluster.StopAllAsync();
         clock.Shift(2 * Hour);
         store = (await cluster.StartNodeAsync(1)).Kv();

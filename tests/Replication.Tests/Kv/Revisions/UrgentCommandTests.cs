@@ -17,7 +17,7 @@ public sealed class UrgentCommandTests
         var urgent = Enum.GetValues<StoreCommandKind>()
             .Where(kind => duties.IsUrgent(StoreCommand.Of(kind, 7).ToPayload()));
 
-        Assert.Equal("KeepAlive AdvanceLeaseClock Revoke Expire", string.Join(' ', urgent));
+        Assert.Equal("KeepAlive AdvanceLeaseClock Revoke Expire TimedTick", string.Join(' ', urgent));
     }
 
     [Theory, InlineData(false), InlineData(true)]

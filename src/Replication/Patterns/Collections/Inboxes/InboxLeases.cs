@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace Replication.Patterns.Collections;
 
 /// <summary>The leases by which the records of an inbox expire. Thread-safe.</summary>
-/// <remarks>Records share leases, because a week of events would exceed a store's <c>MaxLeases</c>. A time to live does
+/// <remarks>Records share leases, because a week of events would exceed a store's <c>MaxLeases</c>. A shared lease does
 /// not count downtime and restarts at a failover, so a record cannot expire before a replay reaches it.</remarks>
 internal sealed class InboxLeases(TimeSpan? retention)
 {
