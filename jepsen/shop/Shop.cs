@@ -1,6 +1,8 @@
 using System.Security.Claims;
 using Microsoft.AspNetCore.Authentication;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.DataProtection;
+using Microsoft.AspNetCore.DataProtection.XmlEncryption;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
@@ -26,7 +28,10 @@ internal class Shop<TOrder>(ShopSettings settings)
             .AddReplicationNode(builder.Configuration.GetSection("Replication")).AddReplicatedLog(Log);
         Array.ForEach(settings.Stores, store => node.AddKeyValueStore(store));
         builder.Services.AddSingletonJob<Ticker>(Store, "Ticker");
-        builder.Services.AddDataProtection().PersistKeysToReplication();
+
+        // Older releases build this file too, and have no allowUnencryptedKeys.
+        builder.Services.AddDataProtection().PersistKeysToReplication()
+            .AddKeyManagementOptions(keys => keys.XmlEncryptor = new NullXmlEncryptor());
         builder.Services.AddAuthentication().AddCookie();
         builder.Services.AddJsonCollection<TOrder>(Store, "orders/", outbox: Log);
         Register(builder, node);

@@ -1,12 +1,11 @@
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.AspNetCore.DataProtection.KeyManagement.Internal;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Lifetime;
 using Replication.Partitioning;
 using Replication.Stores;
 
@@ -17,13 +16,17 @@ public static class ReplicationDataProtectionExtensions
 {
     /// <summary>Keeps the keys in a store of their own, so that every instance accepts the others' cookies.</summary>
     /// <remarks>Unless <c>SetApplicationName</c> is called, the application's name isolates its payloads, instead of
-    /// its content root, which may differ between instances.</remarks>
+    /// its content root, which may differ between instances. Outside Development, the application does not start unless
+    /// the keys are protected: by <c>ProtectKeysWithCertificate</c> or a similar method, or by an embedded node that
+    /// has both encryption at rest and an access policy.</remarks>
     /// <param name="builder">The builder, in an application with a node or a client.</param>
     /// <param name="store">The store, with or without partitions. An embedded node creates it. For a client, it must
     /// exist.</param>
+    /// <param name="allowUnencryptedKeys">Whether to store the keys in clear if nothing protects them. Whoever reads
+    /// the store, a data directory or a backup can then forge cookies.</param>
     /// <returns>The builder.</returns>
     public static IDataProtectionBuilder PersistKeysToReplication(
-        this IDataProtectionBuilder builder, string store = "data-protection-keys")
+        this IDataProtectionBuilder builder, string store = "data-protection-keys", bool allowUnencryptedKeys = false)
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(store);
@@ -42,7 +45,13 @@ public static class ReplicationDataProtectionExtensions
         builder.Services.AddOptions<KeyManagementOptions>()
             .Configure<IServiceProvider>((options, provider) =>
                 options.XmlRepository = new KeyRingRepository(Open(provider, store)))
-            .PostConfigure<IServiceProvider>((options, provider) => WarnIfUnencrypted(options, provider, store));
+            .Validate<IServiceProvider>(
+                (options, provider) => allowUnencryptedKeys || !ExposesKeys(options, provider),
+                $"Nothing encrypts the Data Protection keys in store '{store}', so whoever reads it or a backup could "
+                + "forge cookies. Call ProtectKeysWithCertificate after PersistKeysToReplication, or give the embedded "
+                + "node both encryption at rest and an access policy. To store the keys in clear, pass "
+                + "allowUnencryptedKeys: true.")
+            .ValidateOnStart();
         builder.Services.AddOptions<DataProtectionOptions>().PostConfigure<IServiceProvider>((options, provider) =>
         {
             if (provider.GetService<IHostEnvironment>() is { } host
@@ -63,6 +72,14 @@ public static class ReplicationDataProtectionExtensions
             services.Remove(known);
             services.AddSingleton<XmlKeyManager>().AddSingleton<IKeyManager, ExpiringKeyManager>()
                 .AddHostedService<KeyRingRefresher>();
+            if (services.LastOrDefault(each => each.ServiceType == typeof(IDefaultKeyResolver) && !each.IsKeyedService)
+                is { ImplementationType: { } type } resolver)
+            {
+                services.Remove(resolver);
+                services.AddKeyedSingleton(typeof(IDefaultKeyResolver), typeof(ExpiringKeyManager), type);
+                services.AddSingleton<IDefaultKeyResolver>(provider => new ExpiringKeyManager.Resolver(
+                    provider.GetRequiredKeyedService<IDefaultKeyResolver>(typeof(ExpiringKeyManager))));
+            }
         }
     }
 
@@ -95,12 +112,10 @@ public static class ReplicationDataProtectionExtensions
             : null;
     }
 
-    private static void WarnIfUnencrypted(KeyManagementOptions options, IServiceProvider provider, string store)
-    {
-        ReplicationNodeOptions node = provider.GetRequiredService<IOptions<ReplicationNodeOptions>>().Value;
-        if (options.XmlEncryptor is null && node is { IsInMemory: false, Host.Keys: null })
-        {
-            provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.DataProtection").KeysUnencrypted(store);
-        }
-    }
+    // Encryption at rest alone does not keep clients from reading the keys, and a policy alone does not cover the disk.
+    private static bool ExposesKeys(KeyManagementOptions options, IServiceProvider provider) =>
+        options is { XmlEncryptor: null, XmlRepository: KeyRingRepository }
+        && provider.GetService<IHostEnvironment>()?.IsDevelopment() != true
+        && provider.GetRequiredService<IOptions<ReplicationNodeOptions>>().Value
+            is not ({ IsInMemory: true } or { Host.Keys: not null, Transport.Access.HasPolicy: true });
 }

@@ -166,12 +166,33 @@ public sealed class StandbyServiceTests : Applications
     }
 
     [Fact]
+    public async Task A_standby_refuses_revoked_cookies_before_the_primary_has_a_new_key_and_then_uses_that()
+    {
+        IHost[] sites = await Task.WhenAll(
+            StartSiteAsync(East, services => services.AddDataProtection()
+                .PersistKeysToReplication(allowUnencryptedKeys: true).DisableAutomaticKeyGeneration()),
+            StartSiteAsync(West, AddCookies));
+        await ReadyAsync(sites);
+        IKeyManager keys = sites[0].Services.GetRequiredService<IKeyManager>();
+        IKey first = keys.CreateNewKey(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(90));
+        await LinkAsync(Keys, discards: true);
+        await UntilAsync(() => KeyOf(Protector(sites[1]).Protect([1])) == first.KeyId);
+        byte[] cookie = Protector(sites[1]).Protect([1]);
+
+        keys.RevokeAllKeys(DateTimeOffset.UtcNow);
+
+        await UntilAsync(() => Record.Exception(() => Protector(sites[1]).Unprotect(cookie)) is CryptographicException);
+        IKey second = keys.CreateNewKey(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(90));
+        await UntilAsync(() => KeyOf(Protector(sites[1]).Protect([1])) == second.KeyId);
+    }
+
+    [Fact]
     public async Task A_standby_leaves_the_rotation_of_cookie_keys_to_the_primary()
     {
         // The primary must not rotate by itself here, and the standby may have made a key before the link.
         IHost[] sites = await Task.WhenAll(
-            StartSiteAsync(East, services =>
-                services.AddDataProtection().PersistKeysToReplication().DisableAutomaticKeyGeneration()),
+            StartSiteAsync(East, services => services.AddDataProtection()
+                .PersistKeysToReplication(allowUnencryptedKeys: true).DisableAutomaticKeyGeneration()),
             StartSiteAsync(West, AddCookies));
         await ReadyAsync(sites);
         DateTimeOffset now = DateTimeOffset.UtcNow;
@@ -202,7 +223,7 @@ public sealed class StandbyServiceTests : Applications
     }
 
     private static void AddCookies(IServiceCollection services) =>
-        services.AddDataProtection().PersistKeysToReplication();
+        services.AddDataProtection().PersistKeysToReplication(allowUnencryptedKeys: true);
 
     private static IDistributedCache Cache(IHost app) => app.Services.GetRequiredService<IDistributedCache>();
 

@@ -26,10 +26,10 @@ internal sealed class KeyRingRepository(HelperSource<PartitionedStore> source) :
     private readonly Lock _gate = new();
     private readonly HashSet<string?> _hidden = [];
     private long? _lastSeen;
-    private volatile Entry? _newestRead;
+    private volatile List<Entry> _lastRead = [];
 
     /// <summary>Gets whether the framework has read an element.</summary>
-    public bool IsLoaded => _newestRead is not null;
+    public bool IsLoaded => _lastRead.Count > 0;
 
     // A request must not wait for a bootstrap.
     private HelperSource<PartitionedStore> Source =>
@@ -58,18 +58,25 @@ internal sealed class KeyRingRepository(HelperSource<PartitionedStore> source) :
         lock (_gate)
         {
             List<Entry> entries = Read();
-            (_lastSeen, _newestRead) = (LastOf(entries), entries.LastOrDefault());
+            (_lastSeen, _lastRead) = (LastOf(entries), entries);
             return [.. entries.Select(entry => entry.Element).Where(element => !_hidden.Contains(IdOf(element)))];
         }
     }
 
-    /// <summary>Tells whether the store has lost the newest element that the framework has read.</summary>
-    public async Task<bool> WasReplacedAsync(CancellationToken cancellationToken) => _newestRead is { } known
-        && known.Text != await Source.CallAsync(
-            store => store.GetStringAsync(
-                KeyOf(store, known.Number), ReadConsistency.ConsistentPrefix, cancellationToken),
-            cancellationToken)
-            .ConfigureAwait(false);
+    /// <summary>Reads the newest element, which changes with every addition and replacement; null if there is none.
+    /// </summary>
+    public Task<string?> ReadNewestAsync(CancellationToken cancellationToken) =>
+        ReadNewestAsync(ReadConsistency.ConsistentPrefix, cancellationToken);
+
+    public Task<bool> IsPrimaryAsync(CancellationToken cancellationToken) => StandbyReads.ReadAsync(async level =>
+    {
+        await ReadNewestAsync(level, cancellationToken).ConfigureAwait(false);
+        return level == ReadConsistency.Linearizable;
+    });
+
+    /// <summary>Tells whether the last read has found a key's secret without encryption.</summary>
+    public bool IsInClear(Guid key) =>
+        _lastRead.Exists(entry => IdOf(entry.Element) == $"{key}" && entry.Element.Descendants("masterKey").Any());
 
     public void StoreElement(XElement element, string friendlyName)
     {
@@ -129,6 +136,16 @@ internal sealed class KeyRingRepository(HelperSource<PartitionedStore> source) :
     }
 
     private T Call<T>(Func<PartitionedStore, Task<T>> call) => Source.CallAsync(call, default).GetAwaiter().GetResult();
+
+    private Task<string?> ReadNewestAsync(ReadConsistency level, CancellationToken token) => Source.CallAsync(
+        async store =>
+        {
+            RangeQuery newest = new(KeyRange.Prefix(PrefixOf(store))) { Reverse = true, Limit = 1 };
+            KeyValuePage page =
+                await store.PartitionFor(PrefixOf(store)).ReadRangeAsync(newest, level, token).ConfigureAwait(false);
+            return page.Items is [var item] ? item.ValueAsString() : null;
+        },
+        token);
 
     private List<Entry> Read() => Call(ReadAsync);
 

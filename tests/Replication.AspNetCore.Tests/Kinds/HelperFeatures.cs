@@ -33,7 +33,8 @@ internal static class HelperFeatures
             at => at.Builder.AddKeyValueConfiguration($"app/{at.Id}/config/", "shop"),
             ReloadsAsync),
         new("[Data Protection](hosting.md#cookies-on-all-instances)",
-            at => at.Services.AddDataProtection().PersistKeysToReplication(at.Id == "node" ? "keys-node" : "keys"),
+            at => at.Services.AddDataProtection()
+                .PersistKeysToReplication(at.Id == "node" ? "keys-node" : "keys", allowUnencryptedKeys: true),
             ProtectsAsync),
         new("[Session middleware](read-levels.md#sessions)", AddSessions, KeepsSessionsAsync),
         new("[Consumers](event-streams.md#consuming)", at => at.Services.AddLogConsumer<Handler>("events", at.Id),

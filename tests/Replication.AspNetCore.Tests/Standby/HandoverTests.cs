@@ -18,7 +18,7 @@ public sealed class HandoverTests : Regions
         .AddLogConsumer<Mailer>(null, "Mailer")
         .AddJsonCollection<Order>("orders", "orders/", outbox: "events")
         .AddJsonCollection<string>("orders", "notes/", outbox: "events").AddKeyValueCache()
-        .AddDataProtection().PersistKeysToReplication();
+        .AddDataProtection().PersistKeysToReplication(allowUnencryptedKeys: true);
 
     [Theory]
     [InlineData(false)]

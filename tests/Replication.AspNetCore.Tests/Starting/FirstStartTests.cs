@@ -87,7 +87,7 @@ public sealed class FirstStartTests : Regions
         services.AddJsonCollection<Order>("orders", "orders/", outbox: "events").AddLogConsumer<Mailer>(null, "Mailer")
             .AddSeedJob<Seeder>("orders", "Seeder").AddSingletonJob<Reporter>("orders", "Reporter")
             .AddKeyValueCache("orders")
-            .AddReplicationSessions().AddDataProtection().PersistKeysToReplication();
+            .AddReplicationSessions().AddDataProtection().PersistKeysToReplication(allowUnencryptedKeys: true);
 
         // This registers the framework's Data Protection services again.
         services.AddAuthentication();
