@@ -51,8 +51,8 @@ public sealed class CollectionViewTests(SharedCluster.Nodes cluster)
         Assert.InRange(first!.Value, start + Hour, DateTimeOffset.UtcNow.AddSeconds(1) + Hour);
         await ExpectAsync(first, holds.UpdateAsync("a", number => number + 1));
         await ExpectAsync(first, holds.ReplaceAsync("a", 3, "*"));
-        await ExpectAsync(first, holds.UpsertAsync("a", 4));
         await ExpectAsync(late, holds.WithExpiry(late).UpdateAsync("a", number => number));
+        await ExpectAsync(late, holds.UpsertAsync("a", 4));
         await ExpectAsync(null, holds.WithoutExpiry().UpsertAsync("a", 5));
         await ExpectAsync(null, holds.UpsertAsync("a", 6));
 

@@ -13,7 +13,7 @@ internal sealed record CollectionView(CollectionKeys Keys, JsonCollectionOptions
 
     public StoreSession? Session { get; init; }
 
-    /// <summary>Gets the expiry that each write sets; null to keep that of an existing item.</summary>
+    /// <summary>Gets the expiry that each write sets; null to follow the options.</summary>
     public ItemExpiry? Expiry { get; init; }
 
     /// <summary>Gets the declared indexes; null if there are none.</summary>
@@ -49,9 +49,13 @@ internal sealed record CollectionView(CollectionKeys Keys, JsonCollectionOptions
     /// <param name="key">The item's key.</param>
     /// <param name="value">Its new JSON.</param>
     /// <param name="current">The version that it replaces; null for a new item.</param>
-    public ItemPut PutOf(byte[] key, byte[] value, KeyValueItem? current)
+    /// <param name="upsertedAt">When the upsert was called; null for other writes. Its retries pass the same time, so
+    /// that they accept the deadline of an upsert that has overtaken them, and conflict no further.</param>
+    public ItemPut PutOf(byte[] key, byte[] value, KeyValueItem? current, DateTimeOffset? upsertedAt = null)
     {
-        if (Expiry is null && current is { } kept)
+        // An item without a deadline is permanent or has another lease, which any deadline could shorten.
+        bool restarts = current?.ExpiresAt < upsertedAt + Options.ExpiresAfter;
+        if (Expiry is null && !restarts && current is { } kept)
         {
             // A deadline that the same transaction has set has no lease yet.
             TxnOperation keep = kept is { LeaseId: 0, ExpiresAt: { } pending }
@@ -60,7 +64,10 @@ internal sealed record CollectionView(CollectionKeys Keys, JsonCollectionOptions
             return new(keep, kept.ExpiresAt);
         }
 
-        DateTimeOffset? deadline = (Expiry ?? new(Options.ExpiresAfter, null)).DeadlineAt(Time.GetUtcNow());
+        // The clock may have been set back since the call.
+        DateTimeOffset now = Time.GetUtcNow();
+        DateTimeOffset? deadline =
+            (Expiry ?? new(Options.ExpiresAfter, null)).DeadlineAt(upsertedAt > now ? upsertedAt.Value : now);
         return new(deadline is { } at ? TxnOperation.PutUntil(key, value, at) : TxnOperation.Put(key, value), deadline);
     }
 

@@ -15,9 +15,11 @@ internal readonly record struct ItemOutcome(JsonWriteStatus Status, CommitOutcom
     public WriteDurability Durability { get; init; } = Commit.Durability;
 }
 
-/// <summary>Writes one item and its events in one transaction.</summary>
+/// <summary>Writes one item and its events in one transaction. For one call.</summary>
 internal sealed class ItemWriter(CollectionView view, IKeyValueStore store, byte[] key)
 {
+    private DateTimeOffset? _upsertedAt;
+
     public static async ValueTask<ItemWriter> OpenAsync(CollectionView view, byte[] key, CancellationToken token) =>
         new(view, view.Apply((await view.OpenDirectlyAsync(token).ConfigureAwait(false)).PartitionFor(key)), key);
 
@@ -61,6 +63,7 @@ internal sealed class ItemWriter(CollectionView view, IKeyValueStore store, byte
     /// <param name="token">Ends the wait.</param>
     public Task<ItemOutcome> UpsertAsync(ItemWrite write, Func<KeyValueItem, byte[]>? keep, CancellationToken token)
     {
+        _upsertedAt = view.Time.GetUtcNow();
         return keep is not null ? RepeatAsync(KeepMembersAsync, onMerged: null, token)
             : view.Expiry is null ? RepeatAsync(KeepExpiryAsync, PutAsync, token)
             : PutAsync();
@@ -70,7 +73,7 @@ internal sealed class ItemWriter(CollectionView view, IKeyValueStore store, byte
         Task<ItemOutcome> KeepMembersAsync(ItemRead read) =>
             SendIfUnchangedAsync(read, read.Item is { } item ? write with { Value = keep(item) } : write, token);
 
-        // Only the expiry depends on the read, so concurrent upserts of an item rarely conflict.
+        // Only the expiry depends on the read, so only a write that changes it conflicts.
         Task<ItemOutcome> KeepExpiryAsync(ItemRead read)
         {
             CollectionCommit commit = new();
@@ -137,7 +140,7 @@ internal sealed class ItemWriter(CollectionView view, IKeyValueStore store, byte
     private async Task<ItemOutcome> SendAsync(
         CollectionCommit commit, ItemWrite write, KeyValueItem? current, CancellationToken token)
     {
-        ItemPut? put = write.Value is null ? null : view.PutOf(key, write.Value, current);
+        ItemPut? put = write.Value is null ? null : view.PutOf(key, write.Value, current, _upsertedAt);
         commit.Write(view, put?.Operation ?? TxnOperation.Delete(key));
         commit.Publish(write.Events);
         CommitOutcome outcome = await commit.SendAsync(store, token).ConfigureAwait(false);

@@ -59,7 +59,8 @@ public sealed class JsonTransaction
     public void Replace<T>(JsonCollection<T> collection, string id, T value, params IEnumerable<OutboxEvent> events) =>
         Put(collection, id, value, mustExist: true, events);
 
-    /// <summary>Adds an item as <see cref="Add"/> does, or replaces it as <see cref="Replace"/> does.</summary>
+    /// <summary>Adds an item as <see cref="Add"/> does, or replaces it as <see cref="Replace"/> does, but restarts
+    /// <see cref="JsonCollectionOptions.ExpiresAfter"/> as <c>UpsertAsync</c> does.</summary>
     public void Upsert<T>(JsonCollection<T> collection, string id, T value, params IEnumerable<OutboxEvent> events) =>
         Put(collection, id, value, mustExist: null, events);
 

@@ -55,7 +55,8 @@ internal sealed class TransactionItem(string name, byte[] key)
             return state with { Item = null, Operation = TxnOperation.Delete(key) };
         }
 
-        ItemPut put = write.View.PutOf(key, value, state.Item);
+        DateTimeOffset? upsertedAt = write.MustExist is null ? write.View.Time.GetUtcNow() : null;
+        ItemPut put = write.View.PutOf(key, value, state.Item, upsertedAt);
         KeyValueItem item = new()
         {
             Key = key,
