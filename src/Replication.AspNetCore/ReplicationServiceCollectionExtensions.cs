@@ -87,19 +87,24 @@ public static class ReplicationServiceCollectionExtensions
     /// <summary>Adds a <see cref="KeyValueCache"/> as the application's <see cref="IDistributedCache"/>.</summary>
     /// <param name="services">The services.</param>
     /// <param name="storeName">An added store, with or without partitions; null if there is only one.</param>
-    /// <param name="prefix">The start of the cache's keys in the store.</param>
+    /// <param name="prefix">The start of the cache's keys in the store. It ends with '/' or ':'.</param>
+    /// <param name="options">The quota and the maximum lifetime; null for the defaults.</param>
     public static IServiceCollection AddKeyValueCache(
-        this IServiceCollection services, string? storeName = null, string prefix = KeyValueCache.DefaultPrefix)
+        this IServiceCollection services, string? storeName = null, string prefix = KeyValueCache.DefaultPrefix,
+        KeyValueCacheOptions? options = null)
     {
         const string User = "The distributed cache";
         ArgumentNullException.ThrowIfNull(services);
+        options = (options ?? new()).ValidatedCopy(prefix);
+        PrefixReservation.Add(services, storeName, prefix, type: null, options.AllowPrefixOverlap);
 
         // A store that is not registered fails only the cache, since the application may replace or never use it.
         StartCheckService.Add(services, provider => HelperSources.TryStore(services, provider, storeName) is { } store
             ? HelperChecks.Writer(provider, store, User, prefix)
             : StartCheck.None);
         return services.AddSingleton<IDistributedCache>(provider => new KeyValueCache(
-            prefix, HelperSources.Store(services, provider, storeName, User), provider.GetService<TimeProvider>()));
+            prefix, HelperSources.Store(services, provider, storeName, User), provider.GetService<TimeProvider>(),
+            options));
     }
 
     private static ReplicationNodeOptions OptionsOf(IServiceProvider provider) =>

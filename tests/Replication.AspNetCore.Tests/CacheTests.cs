@@ -46,7 +46,7 @@ public sealed class CacheTests(SharedCluster.Nodes cluster)
         cache.Set("sliding", [3], new() { SlidingExpiration = brief });
         cache.Set("absolute", [4], new() { AbsoluteExpirationRelativeToNow = brief });
 
-        await UntilAsync(async () => await store.CountAsync() == 2);
+        await UntilAsync(async () => await store.CountAsync() == 3); // One key is the quota's.
 
         Assert.Equal(0, cache.Get("")?.Length);
         Assert.Equal([2], cache.Get("long"));

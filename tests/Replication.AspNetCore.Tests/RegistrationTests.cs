@@ -41,10 +41,12 @@ public sealed class RegistrationTests : Applications
     [InlineData("orders/notes/")]
     public void Collections_of_different_types_cannot_share_keys(string prefix)
     {
-        IServiceCollection services = new ServiceCollection().AddJsonCollection<int>("shop", "orders/")
-            .AddJsonCollection<int>("shop", "orders/eu/").AddJsonCollection<bool>("other", prefix);
+        JsonCollectionOptions overlapping = new() { AllowPrefixOverlap = true };
+        IServiceCollection services = new ServiceCollection().AddJsonCollection<int>("shop", "orders/", overlapping)
+            .AddJsonCollection<int>("shop", "orders/eu/").AddJsonCollection<bool>("other", prefix, overlapping);
 
-        Assert.Throws<ArgumentException>(nameof(prefix), () => services.AddJsonCollection<string>("shop", prefix));
+        Assert.Throws<ArgumentException>(
+            nameof(prefix), () => services.AddJsonCollection<string>("shop", prefix, overlapping));
         using ServiceProvider provider = services.BuildServiceProvider();
         Assert.Contains("JsonCollection<Int32>", Record.Exception(provider.GetService<JsonCollection<int>>).Message);
     }

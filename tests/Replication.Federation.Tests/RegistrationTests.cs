@@ -143,7 +143,8 @@ public sealed class RegistrationTests : IAsyncLifetime
         FederatedReader reader = provider.GetRequiredService<FederatedReader>();
         Assert.Throws<ArgumentException>(() => reader.AsCollection<Product>("good/"));
         Assert.Null(await reader.AsCollection<Product>("goods/inner/").GetAsync("a"));
-        Assert.NotNull(await reader.AsCollection<Product>("go").GetAsync("ods/a"));
+        Assert.Throws<ArgumentException>("prefix", () => reader.AsCollection<Product>("go"));
+        Assert.NotNull(await reader.AsCollection<Product>("go", new() { AllowPrefixOverlap = true }).GetAsync("ods/a"));
     }
 
     [Fact]

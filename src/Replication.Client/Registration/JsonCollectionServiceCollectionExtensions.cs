@@ -18,7 +18,8 @@ public static class JsonCollectionServiceCollectionExtensions
     /// <typeparam name="T">The type of the values.</typeparam>
     /// <param name="services">The services.</param>
     /// <param name="store">An added store, with or without partitions.</param>
-    /// <param name="prefix">The start of the keys, such as <c>orders/</c>. No other data may start with it.</param>
+    /// <param name="prefix">The start of the keys, such as <c>orders/</c>. It ends with '/' or ':', and no other data
+    /// may start with it.</param>
     /// <param name="outbox">An added log for the events of writes, with or without partitions. One instance at a time
     /// relays them.</param>
     /// <param name="partitioned">Whether the store has partitions, and was not added with
@@ -50,7 +51,12 @@ public static class JsonCollectionServiceCollectionExtensions
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrEmpty(store);
         CollectionKeys.CheckPrefix(prefix);
-        Reserve(services, store, prefix, typeof(T));
+        if (!codec.Options.AllowPrefixOverlap)
+        {
+            CollectionKeys.RequireSeparator(prefix, nameof(JsonCollectionOptions));
+        }
+
+        PrefixReservation.Add(services, store, prefix, typeof(T), codec.Options.AllowPrefixOverlap);
         if (partitioned)
         {
             services.AddSingleton(new UndeclaredPartitions(store));
@@ -87,23 +93,6 @@ public static class JsonCollectionServiceCollectionExtensions
             provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Outbox") ?? NullLogger.Instance));
     }
 
-    // JSON of another type usually deserializes without an error, and a write would then mix the two.
-    private static void Reserve(IServiceCollection services, string store, string prefix, Type type)
-    {
-        foreach (Reservation other in services.Select(service => service.ImplementationInstance).OfType<Reservation>())
-        {
-            if (other.Store == store && other.Type != type && (prefix.StartsWith(other.Prefix, StringComparison.Ordinal)
-                || other.Prefix.StartsWith(prefix, StringComparison.Ordinal)))
-            {
-                throw new ArgumentException(
-                    $"Collections '{prefix}' of {type.Name} and '{other.Prefix}' of {other.Type.Name} would share keys "
-                    + $"in store '{store}'. Choose prefixes where neither starts with the other.", nameof(prefix));
-            }
-        }
-
-        services.AddSingleton(new Reservation(store, prefix, type));
-    }
-
     private static CollectionView ViewOf(
         IServiceProvider provider, CollectionKeys keys, JsonCollectionOptions options) =>
         new(keys, options) { Time = provider.GetService<TimeProvider>() ?? TimeProvider.System };
@@ -113,6 +102,4 @@ public static class JsonCollectionServiceCollectionExtensions
         {
             KnownPartitions = store.Registered?.Partitions.Count,
         };
-
-    private sealed record Reservation(string Store, string Prefix, Type Type);
 }

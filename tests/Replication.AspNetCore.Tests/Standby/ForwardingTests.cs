@@ -53,7 +53,7 @@ public sealed class ForwardingTests : Regions
         await Assert.ThrowsAsync<ArgumentException>(
             async () => await store.TryWriteAsync(new KeyValueBatch().RequireVersion("a"u8.ToArray(), new(1))));
         await UntilAsync(async () => (await log.GetInfoAsync(ReadConsistency.Eventual)).LastPosition == 2);
-        await UntilAsync(async () => await store.CountAsync("_cache/", ReadConsistency.Eventual) == 1);
+        await UntilAsync(async () => await store.CountAsync("_cache/cart", ReadConsistency.Eventual) == 1);
 
         await StopAsync(east);
         Task<string?> cached = Get<IDistributedCache>(west).GetStringAsync("cart");

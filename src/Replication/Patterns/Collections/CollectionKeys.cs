@@ -43,6 +43,20 @@ internal sealed class CollectionKeys(
             : bytes;
     }
 
+    /// <summary>Refuses a prefix such as <c>tenant1</c>, whose keys would include those of <c>tenant10</c>.</summary>
+    /// <param name="prefix">The prefix.</param>
+    /// <param name="options">The class with the option that allows it.</param>
+    public static void RequireSeparator(string prefix, string options)
+    {
+        if (prefix is not [.., '/' or ':'])
+        {
+            throw new ArgumentException(
+                $"The prefix '{prefix}' does not end with '/' or ':', so it includes the keys of other prefixes, such "
+                + $"as '{prefix}0/'. For new data, use '{prefix}/'. If data is already stored under '{prefix}', keep "
+                + $"the prefix and set {options}.AllowPrefixOverlap.", nameof(prefix));
+        }
+    }
+
     public async ValueTask<PartitionedStore> OpenAsync(CancellationToken token) =>
         _store ??= await open(token).ConfigureAwait(false);
 

@@ -21,7 +21,8 @@ public sealed class JsonCollection<T>
 {
     /// <summary>Creates a handle, without calling the store.</summary>
     /// <param name="store">The store. Its default read level and durability apply.</param>
-    /// <param name="prefix">The start of the keys, such as <c>orders/</c>. No other data may start with it.</param>
+    /// <param name="prefix">The start of the keys, such as <c>orders/</c>. It ends with '/' or ':', and no other data
+    /// may start with it.</param>
     [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
     public JsonCollection(IKeyValueStore store, string prefix)
         : this(store, prefix, Json<T>())
@@ -62,6 +63,10 @@ public sealed class JsonCollection<T>
     internal JsonCollection(CollectionKeys keys, ItemCodec<T> codec)
         : this(new CollectionView(keys, codec.Options), codec)
     {
+        if (!codec.Options.AllowPrefixOverlap)
+        {
+            CollectionKeys.RequireSeparator(keys.Prefix, nameof(JsonCollectionOptions));
+        }
     }
 
     internal JsonCollection(CollectionView view, ItemCodec<T> codec) =>
@@ -140,7 +145,9 @@ public sealed class JsonCollection<T>
         return ItemMapper<T>.ResultOf(id, value, await writer.AddAsync(write, cancellationToken).ConfigureAwait(false));
     }
 
-    /// <summary>Adds an item, or replaces any version of it. An existing item keeps its expiry.</summary>
+    /// <summary>Adds an item, or replaces any version of it. This restarts
+    /// <see cref="JsonCollectionOptions.ExpiresAfter"/>, but an item that expires later, or never, keeps that.
+    /// </summary>
     public Task<JsonWriteResult<T>> UpsertAsync(string id, T value, CancellationToken cancellationToken = default) =>
         UpsertAsync(id, value, [], cancellationToken);
 

@@ -14,8 +14,8 @@ public sealed class JsonCollectionOptions
     /// <summary>Gets where writes must be flushed before they are acknowledged.</summary>
     public WriteDurability Durability { get; init; }
 
-    /// <summary>Gets how long after it is added an item expires; null for never. Later writes keep that deadline.
-    /// </summary>
+    /// <summary>Gets how long after it is added or upserted an item expires; null for never. An upsert never shortens
+    /// an item's life. Updates and replacements keep the deadline.</summary>
     /// <exception cref="ArgumentOutOfRangeException">It is not positive.</exception>
     public TimeSpan? ExpiresAfter
     {
@@ -38,4 +38,9 @@ public sealed class JsonCollectionOptions
     /// <summary>Gets whether pages and watches go past items that cannot be read, and list them in
     /// <c>Unreadable</c>. By default they throw <see cref="JsonException"/>.</summary>
     public bool SkipUnreadableItems { get; init; }
+
+    /// <summary>Gets whether the prefix may include the keys of other prefixes: it need not end with '/' or ':', and
+    /// another that is registered may start with it. Those keys can then be read and overwritten through this one. Set
+    /// it only to reach data that is already stored so. The default is false.</summary>
+    public bool AllowPrefixOverlap { get; init; }
 }

@@ -1,0 +1,12 @@
+using Replication.Errors;
+
+namespace Replication;
+
+/// <summary>A <see cref="KeyValueCache"/> has refused an entry because of its quota. The key now has no entry.
+/// </summary>
+/// <param name="message">Which limit was reached, and what to do.</param>
+public sealed class CacheFullException(string message) : ReplicationException(message)
+{
+    /// <inheritdoc/>
+    public override bool IsSafeToRetry => true;
+}
