@@ -52,7 +52,10 @@ internal sealed class LogSubject : SimulationSubject
         RandomStream entropy = new(config.Seed, RandomPurpose.HistoryId, ((long)node.Boots << 32) + node.Number);
         LogDuties duties = new(machine, new(node.Number), () => 1, entropy.Below(long.MaxValue))
         {
-            Level = node.Cluster.Upgrade.LevelOf(node),
+            // The default wait of retention needs the newest format in both clusters, which would be rare by chance.
+            Level = config.Subject == SubjectKind.Streams && config.Seed % 4 != 3
+                ? new() { Promised = FormatLevels.Newest, Recorded = FormatLevels.Newest }
+                : node.Cluster.Upgrade.LevelOf(node),
         };
         LogLinkData data = new(client, machine);
         LinkedGroup links = new(
