@@ -24,7 +24,6 @@ builder.Services.AddJsonCollection<Cart>(store: "orders", prefix: "carts/", new 
 });
 
 builder.Services.AddSeedJob<EventRetention>(store: "orders", name: "event-retention");
-node.AddPrimaryHealthCheck();
 builder.Services.AddProblemDetails()
     .ConfigureHttpJsonOptions(json => json.SerializerOptions.TypeInfoResolverChain.Add(ShopJson.Default));
 

@@ -208,6 +208,7 @@ internal sealed class ClientContext
         WriteFailedException { Outcome: WriteOutcome.Indeterminate } => ExitCode.Indeterminate,
         KeyValueStoreException { Error: StoreError.Compacted } => ExitCode.Compacted,
         KeyValueStoreException { Error: StoreError.LeaseNotFound } => ExitCode.KeyNotFound,
+        KeyValueStoreException { Error: StoreError.LinkNotFound } => ExitCode.BadSetting,
         KeyValueStoreException { Error: StoreError.SessionLost or StoreError.TokenForeign } when IsResuming =>
             ExitCode.Lost,
         _ => ExitCode.NotDone,

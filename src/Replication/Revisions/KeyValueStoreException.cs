@@ -81,8 +81,7 @@ public enum StoreError
     /// <summary>The cluster is not the primary. Callers get a <see cref="NotPrimaryException"/> instead.</summary>
     NotPrimary = 15,
 
-    /// <summary>This standby does not have the keys: it copies another prefix, or is still seeding. Or a GeoAcked
-    /// write names a link that does not exist.</summary>
+    /// <summary>This standby does not have the keys: it copies another prefix, or is still seeding.</summary>
     NotReplicated = 16,
 
     /// <summary>An active-active link merges the keys, and does not allow this operation or read level.</summary>
@@ -112,4 +111,7 @@ public enum StoreError
 
     /// <summary>The store has reached its limit of 32 indexes.</summary>
     TooManyIndexes = 25,
+
+    /// <summary>A GeoAcked write names a link that does not exist. Nothing was written.</summary>
+    LinkNotFound = 26,
 }

@@ -30,7 +30,7 @@ public sealed class MissingGroupTests : Applications
         await ExpectAsync("parts", () => StoreOf("parts").CountAsync());
         var noLink = await Assert.ThrowsAsync<KeyValueStoreException>(
             () => StoreOf("orders").PutAsync("a", "1", durability: WriteDurability.GeoAcked()));
-        Assert.Equal(StoreError.NotReplicated, noLink.Error);
+        Assert.Equal(StoreError.LinkNotFound, noLink.Error);
 
         IKeyValueStore StoreOf(string name) =>
             remote ? client.KeyValueStore(name) : app.Services.GetRequiredKeyedService<IKeyValueStore>(name);

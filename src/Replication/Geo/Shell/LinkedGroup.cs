@@ -196,7 +196,7 @@ internal sealed class LinkedGroup
             || cluster.Excluded.Contains(PartitionName.StoreOf(_replica.Group.Name)))
         {
             throw new KeyValueStoreException(
-                StoreError.NotReplicated,
+                StoreError.LinkNotFound,
                 $"'{_replica.Group.Name}' has no link '{name}' to acknowledge the write. Create the link or the "
                 + "standby, or choose another durability.");
         }

@@ -113,7 +113,7 @@ internal sealed class MishapRun
                 _oracle.Acknowledge(site, key, startedAt, site.State.Epoch, isGeoAcked);
                 _confirmedAt = isGeoAcked ? startedAt : _confirmedAt;
             }
-            catch (KeyValueStoreException error) when (isGeoAcked && error.Error == StoreError.NotReplicated)
+            catch (KeyValueStoreException error) when (isGeoAcked && error.Error == StoreError.LinkNotFound)
             {
                 // The link has just been deleted.
             }
