@@ -8,6 +8,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Replication.Grpc;
+using Replication.Stores;
 
 namespace Replication.AspNetCore.Tests;
 
@@ -20,7 +21,8 @@ public sealed class DataProtectionTests : Applications, IDisposable
     [Fact]
     public async Task Instances_that_create_their_first_keys_at_once_agree_on_one()
     {
-        IHost node = await FoundAsync(BuildNode());
+        // The refresher could create the first key before the race.
+        IHost node = await FoundAsync(BuildNode(), refreshes: false);
         byte[] first = [];
         IHost loser = BuildClient(() => first = Protector(node).Protect([1]));
 
@@ -148,9 +150,14 @@ public sealed class DataProtectionTests : Applications, IDisposable
         }
     });
 
-    private async Task<IHost> FoundAsync(IHost node)
+    private async Task<IHost> FoundAsync(IHost node, bool refreshes = true)
     {
         await node.StartAsync();
+        if (!refreshes)
+        {
+            await node.Services.GetServices<IHostedService>().OfType<KeyRingRefresher>().Single().StopAsync(default);
+        }
+
         using ReplicationClient client = Client(1);
         await client.BootstrapAsync();
         await ReadyAsync(node);
