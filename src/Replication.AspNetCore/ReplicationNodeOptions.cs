@@ -48,9 +48,6 @@ public sealed class ReplicationNodeOptions
     /// <summary>Gets or sets whether a node in memory opens no port.</summary>
     internal bool IsClosed { get; set; }
 
-    /// <summary>Gets the warnings about configured values, which the node logs at its start.</summary>
-    internal List<string> Warnings { get; } = [];
-
     /// <summary>Gets the configured keys that only the tool uses.</summary>
     internal List<string> IgnoredKeys { get; } = [];
 

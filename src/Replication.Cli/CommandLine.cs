@@ -71,13 +71,7 @@ internal static class CommandLine
     {
         try
         {
-            T? value = result.Tokens is [.., var last] ? parse(last.Value) : default;
-            if (value is TimeSpan or DateTimeOffset && result.Tokens.Count > 0)
-            {
-                InputWarnings.Write(DurationWarning.For(name, result.Tokens[^1].Value));
-            }
-
-            return value;
+            return result.Tokens is [.., var last] ? parse(last.Value) : default;
         }
         catch (FormatException e)
         {

@@ -43,7 +43,6 @@ internal sealed class FlatSettings(IConfiguration section)
         IConfigurationSection priorities = _copy.Take("RegionPriorities");
 
         NodeConfigurationReader.Read(ConfigurationReader.WithValues(section, _copy.Values), options);
-        options.Warnings.AddRange(_copy.Warnings);
         members = [.. options.Members, .. members];
         if (priorities.Exists())
         {
@@ -165,11 +164,6 @@ internal sealed class FlatSettings(IConfiguration section)
         SettingKey key = keys.FirstOrDefault(known => known.Flat.Equals(plain, StringComparison.OrdinalIgnoreCase))
             ?? throw new FormatException($"'{name}' is not one of {string.Join(", ", keys.Select(k => k.Flat))}");
         _copy.Set($"Host:StoreOverrides:{store}:{key.Flat}", key.Normalize(value, isNested: false), entry);
-        if (key.WarningFor(entry.Path, value) is { } warning)
-        {
-            _copy.Warnings.Add(warning);
-        }
-
         return store;
     }
 }

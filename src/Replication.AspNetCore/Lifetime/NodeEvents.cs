@@ -44,9 +44,6 @@ internal static partial class NodeEvents
     [LoggerMessage(4008, LogLevel.Error, "A reload callback failed after the settings under '{Prefix}' changed.")]
     public static partial void SettingsRejected(this ILogger logger, string prefix, Exception error);
 
-    [LoggerMessage(4020, LogLevel.Warning, "Check the configuration: {Problem}")]
-    public static partial void DoubtfulSetting(this ILogger logger, string problem);
-
     [LoggerMessage(4021, LogLevel.Information, "'{Key}' applies only to the replication tool, and is ignored here.")]
     public static partial void ToolSettingIgnored(this ILogger logger, string key);
 

@@ -36,7 +36,6 @@ internal sealed class NodeLifetime(
 
     private async Task StartNodeAsync(CancellationToken cancellationToken)
     {
-        _options.Warnings.ForEach(_logger.DoubtfulSetting);
         _options.IgnoredKeys.ForEach(_logger.ToolSettingIgnored);
         try
         {

@@ -58,9 +58,8 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
             }
 
             options.Timeout = DefaultTimeout;
-            values.Set(map, "timeout", text => options.Timeout = InputWarnings.Duration("timeout", text));
-            values.Set(
-                map, "breakDuration", text => options.BreakDuration = InputWarnings.Duration("breakDuration", text));
+            values.Set(map, "timeout", text => options.Timeout = Quantities.Duration(text));
+            values.Set(map, "breakDuration", text => options.BreakDuration = Quantities.Duration(text));
             values.Set(map, "maxConcurrency", text => options.MaxConcurrency = Quantities.Count(text));
             values.Set(map, "maxQueue", text => options.MaxQueue = Quantities.Count(text));
         }
@@ -119,7 +118,7 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
 
         // The client gives up just before the source's timeout, because its error names the cause.
         TimeSpan timeout = DefaultTimeout;
-        values.Set(map, "timeout", text => timeout = InputWarnings.Duration("timeout", text));
+        values.Set(map, "timeout", text => timeout = Quantities.Duration(text));
         double milliseconds = Math.Clamp(timeout.TotalMilliseconds * 0.9, 10, 600_000);
         string group = values.Optional(map, "store") ?? "kv";
         ReplicationClientOptions first = ClientContext.OptionsOf(settings, TimeSpan.FromMilliseconds(milliseconds));

@@ -123,11 +123,8 @@ internal sealed class NestedSettings(Func<string, string> sourceOf)
             + (member["Region"] is { } region ? $",region={region.Trim()}" : "") + (isWitness ? ",witness" : "");
     }
 
-    private string Normalize(SettingKey known, IConfigurationSection key) => Parse(key, text =>
-    {
-        InputWarnings.Write(known.WarningFor(sourceOf(key.Path), text));
-        return known.Normalize(text, isNested: true);
-    });
+    private string Normalize(SettingKey known, IConfigurationSection key) =>
+        Parse(key, text => known.Normalize(text, isNested: true));
 
     private string Text(IConfigurationSection key) => Parse(key, text => string.IsNullOrWhiteSpace(text)
         ? throw new FormatException("a single, non-empty value is expected")

@@ -177,8 +177,6 @@ internal static class SettingSources
                 {
                     setting.Apply(settings, part);
                 }
-
-                InputWarnings.Write(setting.Form == "DURATION" ? DurationWarning.For(source, value) : null);
             }
             catch (Exception e) when (e is FormatException or InvalidOperationException)
             {

@@ -70,7 +70,6 @@ internal static class StoreSettings
         }
 
         row.Apply(settings.Host.StoreOverrides[store], value);
-        InputWarnings.Write(row.Form == "DURATION" ? DurationWarning.For($"{store}:{name}", value) : null);
     }
 
     private sealed record Row(string Name, string Form, string Description, Action<KeyValueStoreOptions, string> Apply);

@@ -145,7 +145,7 @@ internal sealed class TxnParser(string text)
         _input.IsAtStatementEnd || _input.Peek() is ['-', '-', ..] ? 1 : _input.Read("an amount", StoreText.Signed);
 
     private TimeSpan? ReadTtl() => _input.TakeOption("--ttl")
-        ? _input.Read("a time to live", text => InputWarnings.Duration("--ttl", text, StoreText.Ttl))
+        ? _input.Read("a time to live", StoreText.Ttl)
         : null;
 
     private TxnOperation ReadDelete()

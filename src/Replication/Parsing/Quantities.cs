@@ -15,9 +15,7 @@ internal static partial class Quantities
     {
         if (text.Contains(':', StringComparison.Ordinal))
         {
-            return TimeSpan.TryParseExact(text.Trim(), "c", CultureInfo.InvariantCulture, out TimeSpan value)
-                ? value
-                : throw new FormatException(DurationForm);
+            return ClockDuration(text);
         }
 
         double ticks = Terms(text, DurationForm).Sum(term => (double)term.Value * TicksOf(term));
@@ -45,6 +43,26 @@ internal static partial class Quantities
     public static double Ratio(string text) => Terms(text, RatioForm) is [{ Unit: "" or "%" } term]
         ? (double)(term.Unit == "%" ? term.Value / 100 : term.Value)
         : throw new FormatException(RatioForm);
+
+    // .NET reads 10:00 as 10 hours and 24:00:00 as 24 days, which few people mean.
+    private static TimeSpan ClockDuration(string text)
+    {
+        if (!TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan value))
+        {
+            throw new FormatException(DurationForm);
+        }
+
+        string[] parts = text.Split(':');
+        bool hasDays = parts.Length > 3 || parts[0].Contains('.', StringComparison.Ordinal);
+        if (hasDays || value == TimeSpan.Zero || (parts.Length == 3 && value.Days == 0))
+        {
+            return value;
+        }
+
+        throw new FormatException(parts.Length == 2
+            ? $"it is ambiguous; write {value.Hours}h{value.Minutes}min or {value.Hours}min{value.Minutes}s"
+            : $"it is ambiguous; write {value.Days}h or {value.Days}d");
+    }
 
     private static long TicksOf(Term term) => term.Unit.ToLowerInvariant() switch
     {

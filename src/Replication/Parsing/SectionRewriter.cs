@@ -10,8 +10,6 @@ internal sealed class SectionRewriter(IConfiguration section)
     /// <summary>Gets the rewritten values by their full paths.</summary>
     public Dictionary<string, string?> Values { get; } = new(section.AsEnumerable(), StringComparer.OrdinalIgnoreCase);
 
-    public List<string> Warnings { get; } = [];
-
     /// <summary>Parses a key's value, and reports a failure with the key's path.</summary>
     public static T Parse<T>(IConfigurationSection key, Func<string, T> parse)
     {
@@ -84,13 +82,6 @@ internal sealed class SectionRewriter(IConfiguration section)
 
     public string? Get(string nested) => Values.GetValueOrDefault(_prefix + nested);
 
-    private string Normalize(SettingKey key, IConfigurationSection entry, bool isNested)
-    {
-        if (key.WarningFor(entry.Path, entry.Value!) is { } warning)
-        {
-            Warnings.Add(warning);
-        }
-
-        return Parse(entry, text => key.Normalize(text, isNested));
-    }
+    private static string Normalize(SettingKey key, IConfigurationSection entry, bool isNested) =>
+        Parse(entry, text => key.Normalize(text, isNested));
 }

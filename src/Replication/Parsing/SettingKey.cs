@@ -34,22 +34,14 @@ internal sealed record SettingKey(string Flat, string Nested, Type Type)
 
     /// <summary>Rewrites a value in a form that the configuration binder and the tool read alike.</summary>
     /// <param name="text">The value.</param>
-    /// <param name="isNested">Whether it stands under the nested name, where the binder's formats come first.</param>
+    /// <param name="isNested">Whether it stands under the nested name, where the binder's numbers come first.</param>
     /// <exception cref="FormatException">The value is invalid.</exception>
     public string Normalize(string text, bool isNested) => Convert.ToString(
         (isNested ? ReadAsBinder(text.Trim()) : null) ?? Read(text), CultureInfo.InvariantCulture)!;
 
-    public string? WarningFor(string source, string text) =>
-        Type == typeof(TimeSpan) ? DurationWarning.For(source, text) : null;
-
     private object? ReadAsBinder(string text)
     {
         CultureInfo culture = CultureInfo.InvariantCulture;
-        if (Type == typeof(TimeSpan))
-        {
-            return TimeSpan.TryParse(text, culture, out TimeSpan duration) ? duration : null;
-        }
-
         if (Type != typeof(int) && Type != typeof(long) && Type != typeof(ulong))
         {
             return null;

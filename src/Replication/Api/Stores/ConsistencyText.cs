@@ -39,7 +39,7 @@ internal static class ConsistencyText
         int unitAt = Math.Max(0, bound.AsSpan().IndexOfAnyInRange('A', 'Z'));
         double unit = bound[unitAt..] switch { "MS" => 1, "S" => 1e3, "M" => 6e4, "H" => 36e5, "D" => 864e5, _ => 0 };
         double milliseconds =
-            bound.AsSpan().Count(':') == 2 && TimeSpan.TryParse(bound, CultureInfo.InvariantCulture, out TimeSpan span)
+            bound.AsSpan().Count(':') == 2 && TimeSpan.TryParseExact(bound, "c", null, out TimeSpan span)
                 ? span.TotalMilliseconds
                 : double.TryParse(bound.AsSpan(0, unitAt), CultureInfo.InvariantCulture, out double count)
                     ? count * unit

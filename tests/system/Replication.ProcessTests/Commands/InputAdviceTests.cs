@@ -17,7 +17,8 @@ public sealed class InputAdviceTests
     [Theory]
     [InlineData("stauts", "did you mean status?")]
     [InlineData("get a --endpoint=b", "did you mean --endpoints?")]
-    [InlineData("put a - --ttl 10:00", "means 10 h 0 min", "use --file -")]
+    [InlineData("put a b --ttl 10:00", "write 10h0min or 10min0s")]
+    [InlineData("put a -", "use --file -")]
     public async Task A_likely_mistake_gets_advice(string arguments, params string[] advice)
     {
         string error = await ErrorOfAsync(arguments);

@@ -99,8 +99,8 @@ public sealed class SharedSectionTests : IDisposable
         Random random = new(1);
         for (int i = 0; i < 40; i++)
         {
-            string text = string.Join(
-                ':', Enumerable.Range(0, 1 + (i % 4)).Select(at => random.Next(1, at == 0 && i % 4 != 1 ? 49 : 24)));
+            string days = ((string[])["", $"{random.Next(49)}.", $"{random.Next(49)}:"])[i % 3];
+            string text = $"{days}{random.Next(1, 24)}:{random.Next(60)}:{random.Next(60)}";
             string keys = Shop + $"'Host': {{ 'SessionTimeout': '{text}' }}";
             TimeSpan expected = Section(keys).GetValue<TimeSpan>("Host:SessionTimeout");
 
@@ -109,19 +109,11 @@ public sealed class SharedSectionTests : IDisposable
     }
 
     [Theory]
-    [InlineData("24:00:00", "24 days, not hours")]
-    [InlineData("10:00", "10 h 0 min")]
-    [InlineData("30", "30 days")]
-    [InlineData("23:00:00", "clear")]
-    [InlineData("1.00:00:00", "clear")]
-    [InlineData("0", "clear")]
-    [InlineData("5s", "clear")]
-    public void A_misleading_duration_is_explained(string text, string warning) =>
-        Assert.Contains(warning, DurationWarning.For("Key", text) ?? "clear");
-
-    [Theory]
     [InlineData("'WriteTimeout': '1s', 'Host': { 'WriteTimeout': '2s' }", "are the same setting")]
     [InlineData("'WriteTimeout': 5", "has no unit")]
+    [InlineData("'Host': { 'SessionTimeout': 30 }", "has no unit")]
+    [InlineData("'Host': { 'SessionTimeout': '24:00:00' }", "write 24h or 24d")]
+    [InlineData("'SessionTimeout': '10:00'", "write 10h0min or 10min0s")]
     [InlineData("'Host': { 'LogBytesMax': '64M' }", "Replication:Host:LogBytesMax")]
     [InlineData("'Transport': { 'Access': { 'PolicyFlie': 'a' } }", "PolicyFlie")]
     [InlineData("'Host': { 'Standby': { 'Primray': 'a' } }", "Primray")]
