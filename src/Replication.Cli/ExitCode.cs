@@ -45,7 +45,8 @@ internal enum ExitCode
     /// <summary>A condition of a transaction did not hold, or a lock was not acquired in time.</summary>
     ConditionFailed = 13,
 
-    /// <summary>A lock, a leadership, a tentative write or the position of <c>--after</c> was lost.</summary>
+    /// <summary>A lock, a leadership, a tentative write or the position of <c>--after</c> was lost, or a salvage may
+    /// have lost data.</summary>
     Lost = 14,
 
     /// <summary>The revision or timestamp is no longer retained.</summary>

@@ -67,7 +67,7 @@ internal static class SalvageCommand
             + $"Start it with the node's other settings: {Tool.Name} run --node-id {report.Identity.NodeId} "
             + $"--cluster-id {report.Identity.ClusterId} --data-directory {target}"
             + (settings.Host.EncryptionKey is { } key ? $" --encryption-key {key}" : ""));
-        return ExitCode.Stopped;
+        return lossy == 0 ? ExitCode.Stopped : ExitCode.Lost;
     }
 
     private static void Print(SalvageReport report, bool isJson)

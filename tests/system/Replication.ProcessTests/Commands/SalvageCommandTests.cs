@@ -20,7 +20,7 @@ public sealed class SalvageCommandTests : ToolTestBase
 
         ProgramResult result = await RunAsync([.. salvage, PathOf("saved")]);
 
-        Assert.True(result.ExitCode == 0, $"{result}");
+        Assert.True(result.ExitCode == 14, $"{result}");
         Assert.Contains("writes", Lines(result.Output).Select(line => (string?)JsonNode.Parse(line)!["loss"]));
         string[] run = result.Error.Split("settings: replication ")[1].Trim().Split(' ', 7);
         Assert.Contains("\"ready\"", await NextLineAsync(Start(run)), StringComparison.Ordinal);
