@@ -13,12 +13,13 @@ using Replication.Grpc.Remote;
 namespace Replication.Grpc;
 
 /// <summary>Exports each group from the first node that can. Keep-alive pings detect a node that goes silent.</summary>
-internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet endpoints) : IBackupSource
+internal sealed class RemoteBackupSource(ReplicationClient client, RemoteMembership membership, EndpointSet endpoints)
+    : IBackupSource
 {
     public TimeSpan RetryTime => client.CallTimeout;
 
     public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken) =>
-        client.GetGroupsAsync(cancellationToken);
+        membership.GetGroupsAsync(includesDormant: true, cancellationToken);
 
     public async Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken cancellationToken) =>
         StoreListing.GroupsOf(await client.ListStoresAsync(cancellationToken).ConfigureAwait(false));

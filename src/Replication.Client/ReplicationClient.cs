@@ -126,7 +126,7 @@ public sealed class ReplicationClient : IDisposable
     /// <returns>The names, in ordinal order.</returns>
     /// <exception cref="QuorumUnavailableException">No node answered in time.</exception>
     public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken = default) =>
-        _membership.GetGroupsAsync(cancellationToken);
+        _membership.GetGroupsAsync(includesDormant: false, cancellationToken);
 
     internal Task<GroupMembership[]> ListMembersAsync() => _membership.ListAsync(default);
 
@@ -169,7 +169,7 @@ public sealed class ReplicationClient : IDisposable
 
     internal RouteTable Routes => _endpoints.Routes;
 
-    internal RemoteBackupSource BackupSource => new(this, _endpoints);
+    internal RemoteBackupSource BackupSource => new(this, _membership, _endpoints);
 
     internal RemoteRestore Restores(int? replicas = null, bool allowsOtherAccess = false) =>
         new(_catalog, _caller) { Replicas = replicas, AllowsOtherAccess = allowsOtherAccess };

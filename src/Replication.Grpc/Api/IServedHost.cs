@@ -22,6 +22,9 @@ internal interface IServedHost
 
     IReadOnlyList<string> Groups { get; }
 
+    /// <inheritdoc cref="Backup.Shell.HostBackupSource.DormantNames"/>
+    IEnumerable<string> DormantGroups => [];
+
     Exception? Fault { get; }
 
     TimeSpan Uptime { get; }

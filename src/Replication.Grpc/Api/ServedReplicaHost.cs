@@ -42,6 +42,8 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
 
     public IReadOnlyList<string> Groups => host.Groups;
 
+    public IEnumerable<string> DormantGroups => host.BackupSource.DormantNames;
+
     public Exception? Fault => host.Fault;
 
     public TimeSpan Uptime => host.Uptime;

@@ -340,7 +340,7 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     internal ScheduledNode NodeFor(BackupScheduleOptions schedule) => _parts.NodeFor(schedule);
 
-    internal IBackupSource BackupSource => _parts.BackupSource;
+    internal HostBackupSource BackupSource => _parts.BackupSource;
 
     internal GroupChanges Changes => _parts.Changes;
 

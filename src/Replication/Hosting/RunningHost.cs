@@ -1,5 +1,4 @@
 using Replication.Backup;
-using Replication.Backup.Creating;
 using Replication.Backup.Shell;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Placement.Shell;
@@ -46,7 +45,7 @@ internal sealed class RunningHost : IAsyncDisposable
     public GroupRouter Router { get; }
 
     /// <summary>Gets what exports this node's own groups.</summary>
-    public IBackupSource BackupSource { get; }
+    public HostBackupSource BackupSource { get; }
 
     /// <summary>Gets what exports the groups of the whole cluster.</summary>
     public ClusterBackupSource AllGroups => new(BackupSource, Router, Control.Placement, Definition.Options);

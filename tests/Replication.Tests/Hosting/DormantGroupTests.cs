@@ -39,7 +39,8 @@ public sealed class DormantGroupTests : IDisposable
         {
             await host.KeyValueStore(Store).PutAsync("k", "v");
             Assert.Matches("'x' is dormant", Assert.Throws<GroupNotFoundException>(() => host.Status("x")).Message);
-            Assert.Matches("lacks: x", Assert.Single((await host.BackupAsync(backups)).Warnings));
+            BackupException partial = await Assert.ThrowsAsync<BackupException>(() => host.BackupAsync(backups));
+            Assert.Matches("Backup 2 is partial: it lacks x. .* is dormant", partial.Message);
         }
 
         Assert.False(DataDirectoryInspection.Repair(_node.Files).IsDamaged);

@@ -9,11 +9,12 @@ namespace Replication.Grpc.Remote;
 /// <summary>Asks a cluster who belongs to its groups, and changes that. Callable from any thread.</summary>
 internal sealed class RemoteMembership(RemoteCaller caller)
 {
-    public async Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken)
+    public async Task<IReadOnlyList<string>> GetGroupsAsync(bool includesDormant, CancellationToken cancellationToken)
     {
         GetMembersResponse response =
             await CallAsync(GetMembers, new GetMembersRequest(), "all groups", cancellationToken).ConfigureAwait(false);
-        return [.. response.Groups.Select(members => members.Group)];
+        IEnumerable<string> dormant = includesDormant ? response.DormantGroups : [];
+        return [.. response.Groups.Select(members => members.Group), .. dormant];
     }
 
     /// <summary>Lists the members of all groups, as one node knows them.</summary>

@@ -105,7 +105,12 @@ internal sealed class MembershipApi(
                 .UnionBy(placement.Groups.Select(placement.MembersOf), members => members.Group);
         }
 
-        return new() { NodeId = self.Value, Groups = { listed.Where(members => Sees(context, members.Group)) } };
+        return new()
+        {
+            NodeId = self.Value,
+            Groups = { listed.Where(members => Sees(context, members.Group)) },
+            DormantGroups = { host.DormantGroups.Where(name => request.Group.Length == 0 && Sees(context, name)) },
+        };
     }
 
     private async Task<ChangeMembersResponse> ChangeAsync(ChangeMembersRequest request, ServerCallContext context)

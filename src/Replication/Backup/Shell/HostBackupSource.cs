@@ -57,12 +57,19 @@ internal sealed class HostBackupSource(
             .Prepend(directory.Identity.DirectoryId).Except([Guid.Empty]),
     ];
 
+    /// <summary>Gets the groups that a default backup must have, although this node cannot export them.</summary>
+    /// <remarks>Without the record a backup cannot be partial, so they would prevent every backup.</remarks>
+    public IEnumerable<string> DormantNames => placement.View.Placement.HasRecord
+        ? dormant.All.Where(group => group.Record is { IsPlaced: false }).Select(group => group.Name)
+        : [];
+
     public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken) =>
         Task.FromResult<IReadOnlyList<string>>(
         [
             .. groups.All.Where(group => !group.Record.IsPlaced).Select(group => group.Name),
             .. placement.View.Stores.SelectMany(store => store.Groups).Where(group => group.IsPlaced)
                 .Select(group => group.Name),
+            .. DormantNames,
         ]);
 
     public async Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken cancellationToken)
