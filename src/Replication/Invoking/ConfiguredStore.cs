@@ -87,9 +87,11 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
         bool existed = await base.RevokeLeaseAsync(leaseId, cancellationToken).ConfigureAwait(false);
         try
         {
-            if (Session() is { } session)
+            StoreSession? session = Session();
+            if (session is not null || Durability != WriteDurability.Quorum)
             {
-                session.Observe(await FindPositionAsync(cancellationToken).ConfigureAwait(false), isWrite: true);
+                StorePosition position = await FindPositionAsync(cancellationToken).ConfigureAwait(false);
+                session?.Observe(position, isWrite: true);
             }
 
             return existed;
@@ -118,15 +120,17 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
         }
     }
 
-    // A revoke reports no position. An empty transaction finds one without naming a key that a policy might deny.
+    // A revoke reports no position and takes no durability. An empty transaction after it has both, and names no key
+    // that a policy might deny.
     private async Task<StorePosition> FindPositionAsync(CancellationToken cancellationToken)
     {
         try
         {
-            return (await base.TryCommitAsync(new() { AllowsEmpty = true }, default, cancellationToken)
+            CommitOptions options = new() { Durability = Durability };
+            return (await base.TryCommitAsync(new() { AllowsEmpty = true }, options, cancellationToken)
                 .ConfigureAwait(false)).EnsureCommitted().Position;
         }
-        catch (ArgumentException)
+        catch (ArgumentException) when (Durability == WriteDurability.Quorum)
         {
             // Release 0.2 refuses it.
             return await ReadPositionAsync(cancellationToken).ConfigureAwait(false);

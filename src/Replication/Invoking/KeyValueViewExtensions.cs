@@ -10,8 +10,8 @@ public static class KeyValueViewExtensions
     public static IKeyValueStore WithConsistency(this IKeyValueStore store, ReadConsistency consistency) =>
         new ConfiguredStore(store) { Consistency = consistency };
 
-    /// <summary>Gets a view whose writes and transactions use a durability level in place of Quorum. Lease operations,
-    /// compaction and tentative writes are not affected.</summary>
+    /// <summary>Gets a view whose writes, transactions and lease revocations use a durability level in place of
+    /// Quorum. Other lease operations, compaction and tentative writes are not affected.</summary>
     public static IKeyValueStore WithDurability(this IKeyValueStore store, WriteDurability durability) =>
         new ConfiguredStore(store) { Durability = durability };
 

@@ -40,7 +40,10 @@ public sealed class DurableAnswerTests : TwoSiteTest
         ];
         Task duplicate = Assert.ThrowsAsync<KeyValueStoreException>(
             () => store.WithDurability(Geo).PutStringAsync("u/c", """{"mail":"ann"}"""));
-        Task[] all = [.. answers, duplicate, seed.RunAsync(default)];
+        LeaseInfo lease = await store.GrantLeaseAsync(TimeSpan.FromMinutes(5));
+        await store.PutAsync("token", "secret", leaseId: lease.Id);
+        Task revoke = store.WithDurability(Geo).RevokeLeaseAsync(lease.Id).AsTask();
+        Task[] all = [.. answers, duplicate, revoke, seed.RunAsync(default)];
         await Task.Delay(500);
         Assert.All(all, answer => Assert.False(answer.IsCompleted));
         await Task.WhenAll(West.Links.ResumeAsync("dr"), West.Client.Links("log").ResumeAsync("dr"));
