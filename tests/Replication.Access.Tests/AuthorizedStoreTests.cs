@@ -184,7 +184,7 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
         await watch.MoveNextAsync();
 
         Assert.Equal("masked/1 {}", await NextAsync("secret", "masked/1"));
-        Access.Update(PolicyOf("prefixes: secret, allow: read"));
+        Access.Update(PolicyOf("prefixes: 'secret', allow: read"));
         Assert.Equal("""secret {"pin":1}""", await NextAsync("masked/1", "secret"));
 
         Task<AccessDeniedException> ended = DeniedAsync(watch.MoveNextAsync);

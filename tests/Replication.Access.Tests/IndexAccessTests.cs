@@ -30,7 +30,7 @@ public sealed class IndexAccessTests : IAsyncLifetime
         AuthorizedStore service = With("prefixes: u/, allow: [read, write]");
         AuthorizedStore admin = With("prefixes: u/, allow: admin");
         await DeniedAsync(() => service.CreateIndexAsync(City));
-        await DeniedAsync(() => With("prefixes: u/1, allow: admin").CreateIndexAsync(City));
+        await DeniedAsync(() => With("prefixes: 'u/1', allow: admin").CreateIndexAsync(City));
         Assert.Empty((await Real.ListIndexesAsync()).Indexes);
 
         await admin.CreateIndexAsync(City);
@@ -72,7 +72,8 @@ public sealed class IndexAccessTests : IAsyncLifetime
         await Real.CreateIndexAsync(Mail);
         IndexQuery problems = new(Mail) { ProblemsOnly = true };
 
-        foreach (AuthorizedStore store in new[] { With("prefixes: u/1, allow: read"), With("allow: read, mask: pin") })
+        foreach (AuthorizedStore store in
+            new[] { With("prefixes: 'u/1', allow: read"), With("allow: read, mask: pin") })
         {
             await DeniedAsync(() => store.ReadIndexAsync(problems));
             Assert.Equal([new(Mail, IndexState.Invalid)], (await store.ListIndexesAsync()).Indexes);
@@ -89,8 +90,8 @@ public sealed class IndexAccessTests : IAsyncLifetime
     [Fact]
     public async Task Pages_equal_those_of_a_store_with_only_the_visible_items()
     {
-        AuthorizedStore store =
-            With("prefixes: u/a, allow: read", "prefixes: u/m, allow: read, mask: pin", "prefixes: u/a7, deny: read");
+        AuthorizedStore store = With(
+            "prefixes: 'u/a', allow: read", "prefixes: 'u/m', allow: read, mask: pin", "prefixes: u/a7, deny: read");
         KeyValueStore twin = Host.KeyValueStore("twin");
         await Task.WhenAll(Real.CreateIndexAsync(City).AsTask(), twin.CreateIndexAsync(City).AsTask());
         Random random = new(99);

@@ -67,7 +67,8 @@ public sealed class ParserTests
     [Fact]
     public void Aliases_work_and_their_expansion_is_bounded()
     {
-        StoreRights rights = PolicyOf("prefixes: &p [a], allow: read", "prefixes: *p, allow: write").RightsOf(Ana, "s");
+        StoreRights rights =
+            PolicyOf("prefixes: &p ['a'], allow: read", "prefixes: *p, allow: write").RightsOf(Ana, "s");
         Assert.True(rights.Allows(AccessRights.Read | AccessRights.Write, "a"u8));
 
         string doubling = string.Concat(Enumerable.Range(1, 40).Select(i => $"- &a{i} [*a{i - 1}, *a{i - 1}]\n"));

@@ -21,6 +21,7 @@ public sealed class TypingMistakeTests
     [InlineData("pay/", "a/\n        - b/", 10, "several lines")]
     [InlineData("pay/", "a\n        b", 10, "several lines")]
     [InlineData("pay/", "|\n        a/", 10, "several lines")]
+    [InlineData("allow:", "prefixes: [a/, tenant1], allow:", 6, "also grants longer names")]
     [InlineData("pay/", "a/, b/", 10, "several items")]
     [InlineData("pay/", "a/,b/", 10, "several items")]
     [InlineData("- pay/", "[a/ b/]", 10, "several items")]

@@ -24,7 +24,7 @@ public sealed class DashboardTests : Applications, IAsyncLifetime
           ann: [{subject: ann}, {certificate: "spiffe://shop/ann"}]
           root: [{subject: root}]
         rules:
-          - {principals: [ann], stores: [orders], prefixes: [a], allow: [read]}
+          - {principals: [ann], stores: [orders], prefixes: ['a'], allow: [read]}
           - {principals: [root], stores: ["*"], allow: [admin]}
         """;
 

@@ -94,6 +94,11 @@ internal static class PolicyParser
                 : throw name.Error($"Unknown principal '{name.Text}'. Define it under 'principals'.")),
             Rights(value["allow"]), Rights(value["deny"]), Each(value["mask"], Field) ?? [],
             value["audit"]?.Boolean ?? false);
+        if (rule.Allow != 0)
+        {
+            Each(value["prefixes"], YamlText.GrantedPrefix);
+        }
+
         return rule is { Allow: 0, Deny: 0, Mask: [], Audit: false }
             ? throw value.Error("The rule has no effect. Give allow, deny, mask or audit.")
             : rule;

@@ -34,6 +34,13 @@ internal static partial class YamlText
         return text;
     }
 
+    /// <summary>Refuses the prefix of a grant if it ends within a name, unless it is in quotes.</summary>
+    public static string GrantedPrefix(YamlValue value) =>
+        value is { IsPlain: true, Text: [.., char last] } && char.IsLetterOrDigit(last)
+            ? throw value.Error($"The prefix '{DisplayText.Of(value.Text)}' also grants longer names, such as "
+                + $"'{DisplayText.Of(value.Text)}0'. End it with '/'. If the text is right, put it in quotes.")
+            : value.Text;
+
     /// <summary>Reads the path of a JSON field.</summary>
     public static string Field(YamlValue value)
     {

@@ -15,7 +15,7 @@ public sealed class FramedPutTests : GuardedNodeTest
     public async Task Each_put_has_its_own_checks_audit_and_revision()
     {
         Assert.True(await ReloadAsync(
-            Policy + "  - {principals: [app], stores: [kv], prefixes: [app/x], allow: [write], audit: true}"));
+            Policy + "  - {principals: [app], stores: [kv], prefixes: ['app/x'], allow: [write], audit: true}"));
         PipelinedCall invalid = Put("app/b");
         invalid.Put.Request = new() { SessionId = 1, Sequence = -1 };
 

@@ -14,7 +14,7 @@ public sealed class RevocationTests : GuardedNodeTest
     public async Task Revoking_a_lease_audits_the_audited_keys_that_it_deletes_on_both_ports()
     {
         Assert.True(await ReloadAsync(
-            Policy + "  - {principals: [app, root], stores: [kv], prefixes: [app/x], allow: [write], audit: true}"));
+            Policy + "  - {principals: [app, root], stores: [kv], prefixes: ['app/x'], allow: [write], audit: true}"));
         await using EtcdServer server = await StartEtcdAsync();
         GrpcChannel channel = RawChannel(server.Address);
         Lease.LeaseClient leases = new(channel);

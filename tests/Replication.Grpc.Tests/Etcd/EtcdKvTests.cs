@@ -20,10 +20,10 @@ public sealed class EtcdKvTests
           bob: [{subject: bob}]
         rules:
           - {principals: [alice], stores: ["*"], allow: [read, write, admin]}
-          - {principals: [bob], stores: ["*"], prefixes: [b], allow: [read, write]}
-          - {principals: [bob], stores: ["*"], prefixes: [m], allow: [read], mask: [secret]}
-          - {principals: [bob], stores: ["*"], prefixes: [w], allow: [write]}
-          - {principals: [bob], stores: ["*"], prefixes: [p], allow: [read, write], mask: [secret]}
+          - {principals: [bob], stores: ["*"], prefixes: ['b'], allow: [read, write]}
+          - {principals: [bob], stores: ["*"], prefixes: ['m'], allow: [read], mask: [secret]}
+          - {principals: [bob], stores: ["*"], prefixes: ['w'], allow: [write]}
+          - {principals: [bob], stores: ["*"], prefixes: ['p'], allow: [read, write], mask: [secret]}
         """;
 
     [Fact]

@@ -161,6 +161,6 @@ public sealed class EtcdLoginTests
     private static string Allowing(string prefix) => $$"""
         version: 1
         principals: {alice: [{subject: alice, issuer: etcd}]}
-        rules: [{principals: [alice], stores: [kv], prefixes: [{{prefix}}], allow: [read, write]}]
+        rules: [{principals: [alice], stores: [kv], prefixes: ['{{prefix}}'], allow: [read, write]}]
         """;
 }
