@@ -1,8 +1,11 @@
+using System.Buffers;
+using Replication.Backup;
 using Replication.Grpc.Doctor;
 using Replication.Hosting;
 using Replication.Log;
 using Replication.Primitives;
 using Replication.Raft.Quorums;
+using Replication.StateMachines;
 
 namespace Replication.Grpc.Tests.Doctor;
 
@@ -52,6 +55,33 @@ public sealed class ApplicationFindingTests : DoctorTest
         Assert.Empty(await FindAsync(FindingKind.HeldRetention));
     }
 
+    [Fact]
+    public async Task A_snapshot_that_throws_fails_a_backup_at_once_and_is_a_finding()
+    {
+        Define = node => node.StateMachines["broken"] = new BrokenMachine();
+        await StartAsync();
+        (await Cluster[1].StateMachine<BrokenMachine>("broken").ProposeAsync(new byte[1])).EnsureCommitted();
+
+        DirectoryInfo folder = Directory.CreateTempSubdirectory();
+        BackupException error = await Assert.ThrowsAsync<BackupException>(
+            () => Cluster[1].BackupAsync(new DirectoryBackupStorage(folder.FullName)));
+        folder.Delete(recursive: true);
+
+        Assert.Contains("FormatException: no format", error.Message);
+        Assert.Contains("FormatException: no format", Assert.Single(await FindAsync(FindingKind.FailingSnapshot)));
+    }
+
     private async Task<string[]> FindAsync(FindingKind kind) =>
         [.. (await Client.ExamineAsync()).Findings.Where(each => each.Kind == kind).Select(each => each.Evidence)];
+
+    private sealed class BrokenMachine : IStateMachine
+    {
+        public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result)
+        {
+        }
+
+        public IStateMachineSnapshot CaptureSnapshot() => throw new FormatException("no format");
+
+        public void RestoreSnapshot(Stream source) => throw new NotSupportedException();
+    }
 }

@@ -270,6 +270,7 @@ internal sealed class HostBackupSource(
         CancellationToken token)
     {
         var client = (HostedGroupClient)group.Client;
+        Exception? earlier = client.Snapshots?.Failure;
         client.RequestCheckpoint();
         for (Instant end = client.Now + CheckpointTimeout; client.Now < end;)
         {
@@ -287,6 +288,14 @@ internal sealed class HostBackupSource(
                         .ConfigureAwait(false);
                     return StateOf(group, checkpoint.CheckpointId, checkpoint.AppliedTimestamp);
                 }
+            }
+
+            if (client.Snapshots?.Failure is { } failure && failure != earlier)
+            {
+                throw new BackupException(
+                    BackupError.Unavailable,
+                    $"State machine '{group.Name}' threw while it wrote a snapshot: {failure.Message} Fix its "
+                    + "CaptureSnapshot or WriteTo.");
             }
         }
 
