@@ -1,4 +1,3 @@
-using Replication;
 using Replication.Grpc;
 using Replication.Hosting;
 

@@ -112,7 +112,8 @@ public sealed class FaultySnapshotTests
         Assert.Null(leader.Fault);
     }
 
-    private static Exception? FailureOf(ReplicaHost host) => host.FindGroup(Name)!.Client.Snapshots!.Failure;
+    private static SnapshotWriterException? FailureOf(ReplicaHost host) =>
+        host.FindGroup(Name)!.Client.Snapshots!.Failure;
 
     private static async Task ProposeAsync(ReplicaHost host, int count)
     {

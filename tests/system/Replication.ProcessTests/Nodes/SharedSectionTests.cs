@@ -8,7 +8,6 @@ using Replication.Cli;
 using Replication.Cli.Settings;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Parsing;
 using Replication.Storage.Identity;
 
 namespace Replication.ProcessTests.Nodes;
