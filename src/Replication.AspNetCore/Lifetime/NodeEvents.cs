@@ -46,10 +46,4 @@ internal static partial class NodeEvents
 
     [LoggerMessage(4021, LogLevel.Information, "'{Key}' applies only to the replication tool, and is ignored here.")]
     public static partial void ToolSettingIgnored(this ILogger logger, string key);
-
-    [LoggerMessage(4035, LogLevel.Warning,
-        "Nothing in this application encrypts the Data Protection keys in store '{Store}'. Anyone who reads an "
-        + "unencrypted data directory or backup can forge cookies. Call ProtectKeysWithCertificate, or turn on "
-        + "encryption at rest on the nodes.")]
-    public static partial void KeysUnencrypted(this ILogger logger, string store);
 }
