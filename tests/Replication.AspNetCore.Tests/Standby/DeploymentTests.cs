@@ -17,7 +17,6 @@ public sealed class DeploymentTests : Regions
     public async Task An_empty_region_waits_for_the_other_and_only_the_primary_seeds(string first, string second)
     {
         Program = node => node.Services.AddSeedJob<Seeder>(null, "Seeder")
-            
             .AddDataProtection().PersistKeysToReplication(allowUnencryptedKeys: true);
         WebApplication early = await StartRegionAsync(first);
         await PassesAsync(() => Assert.ThrowsAsync<NotPrimaryException>(() => Store(early).PutAsync("a", "1")));
