@@ -28,7 +28,9 @@ internal static class LeaseBinding
     /// <summary>Checks the keys that a transaction attaches, on a replica that has caught up.</summary>
     public static void DemandAttach(AccessCheck check, IKeyValueStore store, KeyValueTransaction transaction)
     {
-        foreach (TxnOperation put in transaction.Operations.Where(put => check.Binds && put.LeaseId != 0))
+        // The store refuses a put that has both a lease and a time to live, with a better error.
+        foreach (TxnOperation put in
+            transaction.Operations.Where(put => check.Binds && put is { LeaseId: not 0, Ttl: null }))
         {
             if (!Read(check, store, state => IsAttached(state, put) || DemandNewKey(check, state, put.LeaseId)))
             {

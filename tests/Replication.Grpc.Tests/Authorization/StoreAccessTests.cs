@@ -104,7 +104,7 @@ public sealed class StoreAccessTests : GuardedNodeTest
         Assert.Equal(Card, Text(Assert.Single((await busy.NextAsync()).Changes).Item.Value));
 
         Assert.True(await ReloadAsync(Policy.Replace(
-            "[app/], allow: [read, write]", "[app/1], allow: [read], mask: [card]", StringComparison.Ordinal)));
+            "[app/], allow: [read, write]", "['app/1'], allow: [read], mask: [card]", StringComparison.Ordinal)));
 
         await DeniedAsync(idle.NextAsync);
         await Local.PutAsync("app/1", Card);

@@ -9,7 +9,8 @@ public sealed class TraitTests
     public void Stored_command_kinds_keep_their_meaning()
     {
         Assert.Equal([2, 3, 4, 6, 7, 9, 10, 15, 16, 17, 18, 35, 40, 41], Kinds(traits => traits.IsWrite));
-        Assert.Equal([0, 1, 2, 3, 4, 5, 6, 7, 8, 15, 16, 17, 18, 28, 29, 30], Kinds(traits => !traits.MayTakeLong));
+        Assert.Equal(
+            [0, 1, 2, 3, 4, 5, 6, 7, 8, 15, 16, 17, 18, 28, 29, 30, 31], Kinds(traits => !traits.MayTakeLong));
         Assert.Equal(Enumerable.Range(0, 14), Kinds(traits => !traits.NeedsUpgrade));
 
         static IEnumerable<int> Kinds(Func<StoreCommandTraits, bool> has) =>
