@@ -75,6 +75,11 @@ public sealed class KeyValueStoreSuite : ConformanceSuite
         Expect.Equal(WriteOutcome.ConditionFailed, (await store.TryCompareAndSetAsync(Key, null, Value)).Outcome);
         Expect.Equal(WriteOutcome.Committed, (await store.TryCompareAndSetAsync(Key, empty, Value)).Outcome);
 
+        // The value of a read that found nothing does not match an empty one.
+        ReadOnlyMemory<byte> notFound = (await store.GetAsync(Other)).Value;
+        await store.PutAsync(Key, empty);
+        Expect.Equal(WriteOutcome.ConditionFailed, (await store.CompareAndSetAsync(Key, notFound, Value)).Outcome);
+
         // This null becomes default memory. The key is first absent, and then has an empty value.
         for (int round = 0; round < 2; round++)
         {

@@ -10,7 +10,7 @@ public readonly record struct KeyValueReadResult
     public bool Found { get; init; }
 
     /// <summary>Gets the value; empty if the key is not there.</summary>
-    public ReadOnlyMemory<byte> Value { get => Found ? OptionalValue.Present(field) : field; init; }
+    public ReadOnlyMemory<byte> Value { get => Found ? OptionalValue.Present(field) : default; init; }
 
     /// <summary>Gets the index of the entry that wrote the value; zero if the key is not there.</summary>
     public LogIndex Version { get; init; }
@@ -140,7 +140,7 @@ public readonly record struct KeyValueOperationResult
     public bool Found { get; init; }
 
     /// <summary>Gets the value that a get saw; otherwise empty.</summary>
-    public ReadOnlyMemory<byte> Value { get => Found ? OptionalValue.Present(field) : field; init; }
+    public ReadOnlyMemory<byte> Value { get => Found ? OptionalValue.Present(field) : default; init; }
 
     /// <summary>Gets the version that a get saw; zero otherwise.</summary>
     public LogIndex Version { get; init; }
