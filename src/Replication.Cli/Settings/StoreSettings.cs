@@ -52,15 +52,10 @@ internal static class StoreSettings
     private static void Copy(KeyValueStoreOptions from, KeyValueStoreOptions to) => Array.ForEach(
         typeof(KeyValueStoreOptions).GetProperties(), property => property.SetValue(to, property.GetValue(from)));
 
-    // Runs after all other settings, so the stores and the defaults are final.
+    // Runs after all other settings, so the defaults are final. The doctor reports a store that does not exist.
     private static void Override(NodeSettings settings, string text)
     {
         (string store, string name, string value) = SettingText.StoreOverride(text);
-        if (!settings.Stores.Contains(store))
-        {
-            throw new FormatException($"'{store}' is not one of --stores ({string.Join(", ", settings.Stores)})");
-        }
-
         string plain = name.Replace("-", "", StringComparison.Ordinal);
         Row row = Array.Find(Rows, r => r.Name.Equals(plain, StringComparison.OrdinalIgnoreCase))
             ?? throw new FormatException($"'{name}' is not one of {string.Join(", ", Rows.Select(r => r.Name))}");
