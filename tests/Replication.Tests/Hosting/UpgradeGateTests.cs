@@ -51,7 +51,7 @@ public sealed class UpgradeGateTests
             isHeld = holds;
             await cluster.StopNodeAsync(cluster.Hosts.Single(host => host.NodeId.Value == 3));
             await cluster.StartNodeAsync(3);
-            await UntilAsync(() => cluster.Hosts.All(host => FormatsOf(host) == (6, 6)));
+            await UntilAsync(() => cluster.Hosts.All(host => FormatsOf(host) == (7, 7)));
         }
 
         await log.AppendStringAsync("b");

@@ -89,7 +89,7 @@ public sealed class LargeEffectUpgradeTests(ITestOutputHelper output) : UpgradeT
             "backup", "restore", Backups, "--node-id", "1", "--cluster-id", $"{Guid.NewGuid()}",
             "--data-directory", Path.Combine(Folder, "restored"), "--member", "1=127.0.0.1:1",
         ]);
-        Assert.True(restore.ExitCode != 0 && restore.Error.Contains("a state of format 6"), $"{restore}");
+        Assert.True(restore.ExitCode != 0 && restore.Error.Contains("a state of format 7"), $"{restore}");
     }
 
     // Each node answers a range from its own replica.
