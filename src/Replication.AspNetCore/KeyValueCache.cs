@@ -142,7 +142,8 @@ public sealed class KeyValueCache : IDistributedCache
         throw new CacheFullException(
             $"The cache '{_prefix}' has no room for an entry of {put.Key.Length + put.Value.Length} bytes in store "
             + $"'{partition.Name}', where its quota is {quota.Limit.Entries} entries and {quota.Limit.Bytes} bytes. "
-            + "Let entries expire sooner, or raise MaxEntries or MaxBytes in KeyValueCacheOptions.");
+            + "The key now has no value. Let entries expire sooner, or raise MaxEntries or MaxBytes in "
+            + "KeyValueCacheOptions.");
     }
 
     private async Task InvalidateAsync(PartitionedStore store, string key, byte[] record, CancellationToken token)

@@ -177,11 +177,20 @@ internal sealed class ClientContext
     }
 
     /// <summary>Adds a hint to the error of a failed connection if missing TLS may be the cause.</summary>
-    public string WithTlsHint(string error) =>
-        EndpointsOf(Settings).All(address => address.Scheme == Uri.UriSchemeHttp)
-        && !error.Contains(EtcdRoutes.WrongPort, StringComparison.Ordinal)
-            ? $"{error} If the nodes use TLS, add --authority."
+    public string WithTlsHint(string error)
+    {
+        if (EndpointsOf(Settings).All(address => address.Scheme == Uri.UriSchemeHttp))
+        {
+            return error.Contains(EtcdRoutes.WrongPort, StringComparison.Ordinal)
+                ? error
+                : $"{error.TrimEnd('.')}. If the nodes use TLS, add --authority.";
+        }
+
+        // With TLS 1.3, a node that misses the certificate only closes the connection.
+        return Settings.Certificates.CertificatePath is null
+            ? $"{error.TrimEnd('.')}. If the nodes require a client certificate, add --certificate."
             : error;
+    }
 
     public void Print(string text, JsonObject json) => Console.WriteLine(IsJson ? json.ToJsonString() : text);
 

@@ -31,7 +31,12 @@ internal static class ConsumerRules
             ? $"They are trimmed anyway once the log has {Amounts.Bytes(policy.WaitUpToBytes)}."
             : "They are trimmed anyway at twice the size limit, seven days past the age limit, or when a replica has "
                 + "less than a fifth of its disk free.";
-        foreach (string consumer in after.RetentionConsumers.Intersect(before?.RetentionConsumers ?? []))
+
+        // A trimmed consumer cannot catch up, and has a finding of its own.
+        IEnumerable<string> trimmed =
+            after.Log.Consumers.Where(each => Trimmed(name, after.Log, each) is not null).Select(each => each.Name);
+        foreach (string consumer in
+            after.RetentionConsumers.Intersect(before?.RetentionConsumers ?? []).Except(trimmed))
         {
             yield return new(
                 FindingKind.HeldRetention, Severity.Warning, $"{held} consumer '{consumer}'. {end}",
