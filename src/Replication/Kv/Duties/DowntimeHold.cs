@@ -14,7 +14,7 @@ internal sealed class DowntimeHold(KvStateMachine machine)
     // A full disk may reject the deletes.
     private static readonly TimeSpan MaxStall = TimeSpan.FromSeconds(5);
 
-    private (long? LeaseClock, Instant At) _lastTick;
+    private (long? LeaseClock, TimeAnchor? Anchor, Instant At) _lastTick;
     private (Term Term, long DueAt, long Count, Instant Until)? _wait;
     private (long DueAt, LogIndex By)? _cleared;
     private bool _isHolding;
@@ -43,8 +43,7 @@ internal sealed class DowntimeHold(KvStateMachine machine)
     public bool IsActive(ReplicaGroup group, TurnContext turn)
     {
         StoreHead? head = machine.PublishedHead;
-        long? leaseClock = head?.Anchor is null ? null : head.LeaseClock;
-        _lastTick = leaseClock == _lastTick.LeaseClock ? _lastTick : (leaseClock, turn.Now);
+        ObserveTick(head, turn.Now);
 
         // A primary that lacks its arbiter's lease cannot delete, and must not delay the reads that regain it.
         if (head?.Anchor is not { } anchor || !machine.Guard!.IsActive(head.Geo, turn.Now)
@@ -69,6 +68,26 @@ internal sealed class DowntimeHold(KvStateMachine machine)
         }
 
         return turn.Now < wait.Until;
+    }
+
+    private void ObserveTick(StoreHead? head, Instant now)
+    {
+        long? leaseClock = head?.Anchor is null ? null : head.LeaseClock;
+        if (leaseClock == _lastTick.LeaseClock)
+        {
+            return;
+        }
+
+        // A tick that was stamped before a pause and applied after it has not counted the pause. Log time advances at
+        // least half as fast as the leader's monotonic clock, so three times its advance bounds when it was stamped.
+        Instant at = now;
+        if (head?.Anchor is { } anchor && _lastTick.Anchor is { } before && anchor.Term == before.Term)
+        {
+            long advance = Math.Min(anchor.TickedAt - before.TickedAt, (long)(now - _lastTick.At).TotalMilliseconds);
+            at = Instant.Min(now, _lastTick.At + TimeSpan.FromMilliseconds(3 * advance));
+        }
+
+        _lastTick = (leaseClock, head?.Anchor, at);
     }
 
     // A leader can keep its term through an outage, as when all nodes were paused.
