@@ -159,7 +159,10 @@ internal sealed class ReadRequests(SimulatedCluster cluster, StoreKeys keys, Ref
 
     private bool Allows(ReadConsistency levels, StoreError error) => levels.Chain().Any(level => error switch
     {
-        StoreError.FutureTimestamp => level.Timestamp != default,
+        // The newest snapshot may need an entry, which a leader refuses while its clock is far behind the log.
+        StoreError.FutureTimestamp => level.Timestamp != default
+            || (level.Level == ReadLevel.Snapshot && level.MaxStaleness > TimeSpan.Zero
+                && cluster.Nodes.Any(node => node.Clock.HasJumped)),
         StoreError.Compacted => reference.HasCompacted(level),
         _ => false,
     });
