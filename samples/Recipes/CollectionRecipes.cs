@@ -18,6 +18,25 @@ public static class CollectionRecipes
         return page;
     }
 
+    public static async Task<string> WithdrawAsync(JsonCollection<int> balances)
+    {
+        // snippet: value
+        JsonTransactionResult<int> result = await balances.TransactAsync(async tx =>
+        {
+            int left = ((await tx.GetAsync(balances, "ada"))?.Value ?? 0) - 30;
+            if (left < 0)
+            {
+                return tx.Abort("The balance is too low.");
+            }
+
+            tx.Replace(balances, "ada", left);
+            return tx.Commit(left);
+        });
+        string answer = result.Succeeded ? $"{result.Value} left" : $"{result.Reason}";
+        // end
+        return answer;
+    }
+
     public static void AddTotals(IServiceCollection services)
     {
         // snippet: inbox

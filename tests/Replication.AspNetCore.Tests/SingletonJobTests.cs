@@ -20,6 +20,7 @@ public sealed class SingletonJobTests : Applications
         [
             () => Task.FromResult(run.End.TrySetException(new InvalidOperationException("bug"))),
             () => Task.FromResult(run.End.TrySetCanceled()),
+            () => Task.FromResult(run.End.TrySetException(new LockLostException(run.Held.Key))),
             () => Store(node).DeleteAsync(run.Held.Key),
             () => workers.Single(worker => Store(worker) == run.Store).StopAsync(),
         ];

@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Replication;
 using Replication.Coordination;
-using Replication.Kv;
 
 namespace Recipes.Programs;
 
@@ -13,12 +12,13 @@ public static class JobProgram
         // snippet: program
         HostApplicationBuilder builder = Host.CreateApplicationBuilder(args);
         builder.Services.AddReplicationNode(builder.Configuration.GetSection("Replication")).AddKeyValueStore("shop");
+        builder.Services.AddJsonCollection<int>("shop", "orders/").AddJsonCollection<string>("shop", "reports/");
         builder.Services.AddSingletonJob<Reporter>("shop", name: "reporter");
         using IHost app = builder.Build();
         await app.StartAsync();
 
-        IKeyValueStore store = app.Services.GetRequiredService<IKeyValueStore>();
-        string report = (await store.WatchKeyAsync("report").FirstAsync()).Item.ValueAsString();
+        JsonCollection<string> reports = app.Services.GetRequiredService<JsonCollection<string>>();
+        string report = (await reports.WatchItemAsync("latest").SelectMany(batch => batch.Changes).FirstAsync()).Value!;
         Console.WriteLine(report); // 0 orders
         await app.StopAsync();
         // end
@@ -27,16 +27,15 @@ public static class JobProgram
 }
 
 // snippet: job
-public sealed class Reporter(IKeyValueStore store) : ISingletonJob
+public sealed class Reporter(JsonCollection<int> orders, JsonCollection<string> reports) : ISingletonJob
 {
     public async Task RunAsync(LockHandle held, CancellationToken cancellationToken)
     {
         using PeriodicTimer timer = new(TimeSpan.FromSeconds(1));
         while (await timer.WaitForNextTickAsync(cancellationToken))
         {
-            long orders = await store.CountAsync("orders/", cancellationToken: cancellationToken);
-            var save = new KeyValueTransaction().If(held.Guard).Then(TxnOperation.Put("report", $"{orders} orders"));
-            await store.CommitAsync(save, default, cancellationToken);
+            long count = await orders.CountAsync(cancellationToken);
+            await reports.WithGuard(held.Guard).UpsertAsync("latest", $"{count} orders", cancellationToken);
         }
     }
 }

@@ -1,6 +1,5 @@
 using Replication;
 using Replication.Grpc;
-using Replication.Kv;
 
 namespace Recipes.Programs;
 
@@ -16,11 +15,10 @@ public static class LockProgram
         await using var held = await store.AcquireLockAsync("daily-report");
         await Task.Delay(100, held.Lost); // Build the report here.
 
-        TransactionResult result = await store.CommitAsync(
-            new KeyValueTransaction().If(held.Guard).Then(TxnOperation.Put("report", "42 orders")));
-        bool saved = result.Succeeded; // false if the lock was lost
-        Console.WriteLine(saved); // True
+        JsonCollection<string> reports = new JsonCollection<string>(store, "reports/").WithGuard(held.Guard);
+        JsonWriteResult<string> result = await reports.UpsertAsync("daily", "42 orders"); // Throws if the lock is lost.
+        Console.WriteLine(result.Succeeded); // True
         // end
-        return saved;
+        return result.Succeeded;
     }
 }

@@ -136,6 +136,10 @@ internal sealed class SingletonJobService(
         {
             logger.JobLostLock(name, store.Name);
         }
+        catch (LockLostException error) when (error.Key == held.Key)
+        {
+            logger.JobLostLock(name, store.Name);
+        }
 
         return false;
     }

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
+using Replication.Coordination;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Partitioning;
@@ -17,7 +18,10 @@ internal static class CollectionFeatures
     [
         new("[Collections](collections.md): upsert, delete, reads", at => Add(at, "merge"), UpsertsAsync),
         new("Collections: add, replace, update", at => Add(at, "change"), ChangesAsync),
+        new("Collections: counts, listings by id prefix", at => Add(at, "count"), CountsAsync),
         new("Collections: watches", at => Add(at, "watch"), WatchesAsync),
+        new("Collections: watches of one item", at => Add(at, "item"), WatchesItemAsync),
+        new("Collections: [guards](locks.md#fencing)", at => Add(at, "guard"), GuardsAsync),
         new("Collections: transactions", at => Add(at, "transact"), TransactsAsync),
         new("Collections: expiry", at => Add(at, "expire", expiry: Waiting.Hour), ExpiresAsync),
         new("[Indexes](indexes.md)", at => Add(at, "index").HasIndex<Item>("by-name", item => item.Name), FindsAsync),
@@ -81,6 +85,61 @@ internal static class CollectionFeatures
         }
 
         return Works;
+    }
+
+    private static async Task<string> CountsAsync(Service here, Service other)
+    {
+        JsonCollection<Item> items = Of(here, "count");
+        string[] ids = [.. Ids.Select(id => "in/" + id)];
+        await Task.WhenAll(ids.Concat(["in", "in0"]).Select(id => Of(other, "count").UpsertAsync(id, new(id))));
+        await Of(other, "count").DeleteAsync(ids[0], "*");
+        await PassesAsync(async () =>
+        {
+            JsonPage<Item> first = await items.GetPageByPrefixAsync("in/", 5);
+            JsonPage<Item> rest = await items.GetPageByPrefixAsync("in/", 100, first.ContinuationToken);
+            Assert.Equal(ids[1..], first.Items.Concat(rest.Items).Select(item => item.Id));
+            Assert.Equal(ids.Length - 1, await items.CountAsync("in/"));
+            Assert.Equal(ids.Length + 1, await items.CountAsync());
+        });
+        return Works;
+    }
+
+    private static async Task<string> WatchesItemAsync(Service here, Service other)
+    {
+        using CancellationTokenSource stop = new(Patience);
+        Task<JsonChangeBatch<Item>> start = Of(here, "item").WatchItemAsync("a").FirstAsync(stop.Token).AsTask();
+        if (here.Site.Kind == StoreKind.Federated)
+        {
+            return await RefusedCallAsync(() => start, "gateway");
+        }
+
+        string token = (await start).ContinuationToken;
+        await Of(other, "item").UpsertAsync("ab", new("other"));
+        await Of(other, "item").UpsertAsync("a", new("own"));
+        JsonChange<Item> change =
+            await Of(here, "item").WatchItemAsync("a", token).SelectMany(batch => batch.Changes).FirstAsync(stop.Token);
+        Assert.Equal(("a", "own"), (change.Key, change.Value!.Name));
+        return Works;
+    }
+
+    private static async Task<string> GuardsAsync(Service here, Service other)
+    {
+        string name = "{g}" + here.Id;
+        if (here.Site.Kind == StoreKind.Federated)
+        {
+            return await RefusedCallAsync(() => here.Shop.TryAcquireLockAsync(name), "gateway");
+        }
+
+        Service writer = WriterOf(here, other);
+        await using LockHandle held = await writer.Shop.AcquireLockAsync(name);
+        JsonCollection<Item> items = Of(writer, "guard").WithGuard(held.Guard);
+        await items.UpsertAsync("{g}a", new("held"));
+        Assert.True(await held.ReleaseAsync());
+        await Assert.ThrowsAsync<LockLostException>(() => items.UpsertAsync("{g}a", new("lost")));
+        await Assert.ThrowsAsync<LockLostException>(() => items.DeleteAsync("{g}a", "*"));
+        await Assert.ThrowsAsync<LockLostException>(() => items.DeleteAsync("{g}absent", "*"));
+        await UntilAsync(async () => (await items.GetAsync("{g}a"))?.Value.Name == "held");
+        return here.Site.Kind == StoreKind.ActiveActive ? InEachCluster : writer == here ? Works : OnPrimary;
     }
 
     private static async Task<string> TransactsAsync(Service here, Service other)

@@ -15,7 +15,7 @@ namespace Replication.AspNetCore.Tests.Kinds;
 /// <summary>The rows for everything but collections.</summary>
 internal static class HelperFeatures
 {
-    private const string InEachCluster = "In each cluster";
+    public const string InEachCluster = "In each cluster";
 
     /// <summary>Gets ids that fall into every partition.</summary>
     public static string[] Ids { get; } = [.. "abcdefghijkl".Select(letter => $"{letter}")];

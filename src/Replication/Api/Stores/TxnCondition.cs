@@ -21,6 +21,9 @@ public sealed class TxnCondition
     /// <summary>Gets the operand of a value comparison.</summary>
     public ReadOnlyMemory<byte> Bytes { get; }
 
+    /// <summary>Gets the store or partition of the lock whose guard this is; null for other conditions.</summary>
+    internal string? LockStore { get; init; }
+
     /// <summary>Requires that a key exists.</summary>
     public static TxnCondition Exists(StoreBytes key) => CreateRevision(key, TxnComparison.Greater, 0);
 

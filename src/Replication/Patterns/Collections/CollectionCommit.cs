@@ -1,3 +1,4 @@
+using Replication.Coordination;
 using Replication.Kv;
 
 namespace Replication.Patterns.Collections;
@@ -27,6 +28,7 @@ internal sealed class CollectionCommit
     private readonly List<TxnCondition> _sameValues = [];
     private readonly List<TxnOperation> _operations = [];
     private readonly List<(string Log, byte[] Row)> _events = [];
+    private LockGuards _locks = LockGuards.None;
     private StorePosition _basis;
 
     /// <summary>Tells whether a commit failed because the state that it had read is no longer in the history.</summary>
@@ -34,6 +36,9 @@ internal sealed class CollectionCommit
         error.Error is StoreError.SessionLost or StoreError.TokenForeign or StoreError.FutureRevision;
 
     public void Require(params ReadOnlySpan<TxnCondition> conditions) => _conditions.AddRange(conditions);
+
+    /// <summary>Requires more locks than those of the collections that it writes.</summary>
+    public void RequireHeld(LockGuards locks) => _locks = _locks.And(locks);
 
     /// <summary>Requires that a key is still as it was read, or still absent.</summary>
     /// <remarks>A failover since the read may have reused the revision, so the write names the history of the read. A
@@ -56,6 +61,7 @@ internal sealed class CollectionCommit
     public void Write(CollectionView collection, TxnOperation operation)
     {
         _operations.Add(operation);
+        RequireHeld(collection.Locks);
         if (operation.Kind != TxnOperationKind.Delete && collection.Indexes?.Guard is { } guard
             && !_guards.Contains(guard))
         {
@@ -74,14 +80,17 @@ internal sealed class CollectionCommit
     public void Publish(IEnumerable<(string Log, byte[] Row)> events) => _events.AddRange(events);
 
     /// <exception cref="WriteFailedException">It was rejected, or its outcome is unknown.</exception>
+    /// <exception cref="LockLostException">A lock is no longer held.</exception>
     public async Task<CommitOutcome> SendAsync(IKeyValueStore partition, CancellationToken token)
     {
+        _locks.RequireIn(partition);
         try
         {
             TransactionResult result = await UniqueGuard
                 .SendAsync(_guards, partition, _basis, basis => CommitAsync(partition, basis, token), token)
                 .ConfigureAwait(false);
-            return new(result.EnsureCommitted());
+            _locks.ThrowIfLost(result.EnsureCommitted());
+            return new(result);
         }
         catch (KeyValueStoreException error) when (error.Error == StoreError.UniqueViolation)
         {
@@ -126,7 +135,8 @@ internal sealed class CollectionCommit
 
         return await SendWith([.. _conditions]).ConfigureAwait(false);
 
-        ValueTask<TransactionResult> SendWith(TxnCondition[] conditions) =>
-            partition.TryCommitAsync(new KeyValueTransaction().If(conditions).Then(operations), options, token);
+        ValueTask<TransactionResult> SendWith(TxnCondition[] conditions) => partition.TryCommitAsync(
+            new KeyValueTransaction().If([.. _locks.Conditions, .. conditions]).Then(operations).Else(_locks.Reads),
+            options, token);
     }
 }

@@ -79,4 +79,8 @@ internal sealed class CollectionKeys(
     /// <summary>Gets the keys of the items after an id; all of them for the empty id.</summary>
     public KeyRange After(ReadOnlySpan<byte> id) =>
         KeyRange.Prefix(_prefix).After((byte[])[.. _prefix, .. id], reverse: false);
+
+    /// <summary>Gets the keys of the items whose ids start with some bytes.</summary>
+    public KeyRange StartingWith(ReadOnlySpan<byte> idPrefix) =>
+        idPrefix.IsEmpty ? After([]) : KeyRange.Prefix((byte[])[.. _prefix, .. idPrefix]);
 }

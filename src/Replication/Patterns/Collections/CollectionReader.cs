@@ -4,7 +4,7 @@ using Replication.Partitioning;
 
 namespace Replication.Patterns.Collections;
 
-/// <summary>Reads, lists and watches a collection's keys, at the level of a view.</summary>
+/// <summary>Reads, lists, counts and watches a collection's keys, at the level of a view.</summary>
 internal sealed class CollectionReader(CollectionView view)
 {
     public const int MaxPageSize = 10_000;
@@ -47,19 +47,24 @@ internal sealed class CollectionReader(CollectionView view)
     }
 
     public Task<(IReadOnlyList<KeyValueItem> Items, ReadFacts Facts, string? Token)> ReadPageAsync(
-        int pageSize, string? token, CancellationToken cancellationToken) =>
-        ExplainAsync(MergePageAsync(pageSize, token, cancellationToken));
+        string idPrefix, int pageSize, string? token, CancellationToken cancellationToken) =>
+        ExplainAsync(MergePageAsync(idPrefix, pageSize, token, cancellationToken));
+
+    public async Task<long> CountAsync(string idPrefix, CancellationToken token)
+    {
+        KeyRange range = view.Keys.StartingWith(ValueFormats.Encode(idPrefix));
+        PartitionedStore store = await OpenAsync(token).ConfigureAwait(false);
+        _ = store.PartitionsOf(range, view.Consistency);
+        return await ExplainAsync(store.CountAsync(range, default, token)).ConfigureAwait(false);
+    }
 
     public IAsyncEnumerable<(IReadOnlyList<KeyValueChange> Changes, string Token)> WatchAsync(
-        string? token, CancellationToken cancellationToken)
-    {
-        ContinuationTokens tokens = new(view.Keys, "watch");
-        PartitionedPosition? after = null;
-        return string.IsNullOrEmpty(token) || PartitionedPosition.TryParse(tokens.Decode(token), out after)
-            ? FollowAsync(after, cancellationToken)
-                .Select(batch => (batch.Changes, tokens.Encode(batch.Position.ToString())))
-            : throw tokens.Invalid(token);
-    }
+        string? token, CancellationToken cancellationToken) =>
+        WatchRangeAsync(view.Keys.After([]), "", token, cancellationToken);
+
+    public IAsyncEnumerable<(IReadOnlyList<KeyValueChange> Changes, string Token)> WatchItemAsync(
+        string id, string? token, CancellationToken cancellationToken) =>
+        WatchRangeAsync(KeyRange.Key(view.Keys.KeyOf(id)), id, token, cancellationToken);
 
     // The first read meets the level and chooses the state. The others read that state.
     private static async ValueTask<ItemRead[]> ReadStateAsync(
@@ -83,6 +88,12 @@ internal sealed class CollectionReader(CollectionView view)
         }
     }
 
+    private async Task<PartitionedStore> OpenAsync(CancellationToken token)
+    {
+        PartitionedStore store = await view.OpenDirectlyAsync(token).ConfigureAwait(false);
+        return new(store.Name, [.. store.Partitions.Select(view.Apply)]);
+    }
+
     private async Task<TResult> ExplainAsync<TResult>(Task<TResult> read)
     {
         try
@@ -96,12 +107,20 @@ internal sealed class CollectionReader(CollectionView view)
     }
 
     private async Task<(IReadOnlyList<KeyValueItem>, ReadFacts, string?)> MergePageAsync(
-        int pageSize, string? token, CancellationToken cancellationToken)
+        string idPrefix, int pageSize, string? token, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(pageSize);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(pageSize, MaxPageSize);
-        ContinuationTokens tokens = new(view.Keys, "page");
-        KeyRange range = view.Keys.After(string.IsNullOrEmpty(token) ? [] : tokens.DecodeBytes(token));
+        byte[] start = ValueFormats.Encode(idPrefix);
+
+        // A token has only the rest of an id, so not even a forged one can leave the prefix.
+        ContinuationTokens tokens = new(view.Keys, start is [] ? "page" : "listing") { Query = idPrefix };
+        KeyRange range = view.Keys.StartingWith(start);
+        if (!string.IsNullOrEmpty(token))
+        {
+            range = range with { From = view.Keys.After([.. start, .. tokens.DecodeBytes(token)]).From };
+        }
+
         PartitionedStore store = await view.OpenDirectlyAsync(cancellationToken).ConfigureAwait(false);
         int[] partitions = store.PartitionsOf(range, view.Consistency);
 
@@ -123,15 +142,26 @@ internal sealed class CollectionReader(CollectionView view)
 
         return (
             items, ReadFacts.Combine([.. cursors.SelectMany(cursor => cursor.Reads)]),
-            merge.IsFinished ? null : tokens.Encode(view.Keys.IdBytesOf(items[^1].Key)));
+            merge.IsFinished ? null : tokens.Encode(view.Keys.IdBytesOf(items[^1].Key)[start.Length..]));
+    }
+
+    // A token has only a position. The query binds it to the range.
+    private IAsyncEnumerable<(IReadOnlyList<KeyValueChange> Changes, string Token)> WatchRangeAsync(
+        KeyRange range, string query, string? token, CancellationToken cancellationToken)
+    {
+        ContinuationTokens tokens = new(view.Keys, "watch") { Query = query };
+        PartitionedPosition? after = null;
+        return string.IsNullOrEmpty(token) || PartitionedPosition.TryParse(tokens.Decode(token), out after)
+            ? FollowAsync(range, after, cancellationToken)
+                .Select(batch => (batch.Changes, tokens.Encode(batch.Position.ToString())))
+            : throw tokens.Invalid(token);
     }
 
     private async IAsyncEnumerable<PartitionedChangeBatch> FollowAsync(
-        PartitionedPosition? after, [EnumeratorCancellation] CancellationToken cancellationToken)
+        KeyRange range, PartitionedPosition? after, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        PartitionedStore store = await view.OpenDirectlyAsync(cancellationToken).ConfigureAwait(false);
-        store = new(store.Name, [.. store.Partitions.Select(view.Apply)]);
-        PartitionWatch watch = new(store, new(view.Keys.After([]))) { WaitsOutOutages = true };
+        PartitionedStore store = await OpenAsync(cancellationToken).ConfigureAwait(false);
+        PartitionWatch watch = new(store, new(range)) { WaitsOutOutages = true };
         await foreach (PartitionedChangeBatch batch in watch.RunAsync(after, cancellationToken).ConfigureAwait(false))
         {
             yield return batch;

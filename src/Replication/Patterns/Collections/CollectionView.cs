@@ -1,3 +1,4 @@
+using Replication.Coordination;
 using Replication.Invoking;
 using Replication.Kv;
 using Replication.Partitioning;
@@ -12,6 +13,9 @@ internal sealed record CollectionView(CollectionKeys Keys, JsonCollectionOptions
     public WriteDurability Durability { get; init; } = Options.Durability;
 
     public StoreSession? Session { get; init; }
+
+    /// <summary>Gets the locks that its writes and transactions need.</summary>
+    public LockGuards Locks { get; init; } = LockGuards.None;
 
     /// <summary>Gets the expiry that each write sets; null to follow the options.</summary>
     public ItemExpiry? Expiry { get; init; }

@@ -125,6 +125,7 @@ internal sealed class ItemWriter(CollectionView view, IKeyValueStore store, byte
 
     private async Task<ItemOutcome> RefuseAsync(JsonWriteStatus status, ItemRead read, CancellationToken token)
     {
+        await view.Locks.CheckAsync(store, token).ConfigureAwait(false);
         WriteDurability reached = await DurabilityBarrier
             .WaitAsync(store, DurabilityBarrier.LevelOf(store), key, read.Position, token).ConfigureAwait(false);
         return new(status) { Durability = reached };

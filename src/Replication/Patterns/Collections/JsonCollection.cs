@@ -115,6 +115,14 @@ public sealed class JsonCollection<T>
     /// <summary>Gets a view whose writes make an item permanent.</summary>
     public JsonCollection<T> WithoutExpiry() => With(View with { Expiry = new(null, null) });
 
+    /// <summary>Gets a view whose writes and transactions need a lock, in addition to any that this view needs.
+    /// </summary>
+    /// <param name="guard">The <see cref="Coordination.LockHandle.Guard"/> of a lock in the items' store and partition.
+    /// A write to another one throws <see cref="ArgumentException"/>.</param>
+    /// <remarks>Once the lock is lost, they write nothing and throw <see cref="LockLostException"/>, also in place of a
+    /// status such as NotFound. Reads are not guarded.</remarks>
+    public JsonCollection<T> WithGuard(TxnCondition guard) => With(View with { Locks = View.Locks.And(guard) });
+
     /// <summary>Reads an item. Returns null if there is none.</summary>
     /// <exception cref="JsonException">The stored value does not match the type.</exception>
     public async Task<JsonItem<T>?> GetAsync(string id, CancellationToken cancellationToken = default)
@@ -242,13 +250,30 @@ public sealed class JsonCollection<T>
     /// <param name="pageSize">The most items, from 1 to 10,000. A page also ends at about 3 MiB.</param>
     /// <param name="continuationToken">That of the previous page; null or empty for the first.</param>
     /// <param name="cancellationToken">Cancels the read.</param>
-    public async Task<JsonPage<T>> GetPageAsync(
-        int pageSize = 100, string? continuationToken = null, CancellationToken cancellationToken = default)
+    public Task<JsonPage<T>> GetPageAsync(
+        int pageSize = 100, string? continuationToken = null, CancellationToken cancellationToken = default) =>
+        GetPageByPrefixAsync("", pageSize, continuationToken, cancellationToken);
+
+    /// <summary>Reads a page of the items whose ids start with a text, as <see cref="GetPageAsync"/> does.</summary>
+    /// <param name="idPrefix">The start of the ids, such as <c>ada/</c>. It is case-sensitive.</param>
+    /// <param name="pageSize">The most items, from 1 to 10,000. A page also ends at about 3 MiB.</param>
+    /// <param name="continuationToken">That of the previous page of this prefix; null or empty for the first.</param>
+    /// <param name="cancellationToken">Cancels the read.</param>
+    public async Task<JsonPage<T>> GetPageByPrefixAsync(
+        string idPrefix, int pageSize = 100, string? continuationToken = null,
+        CancellationToken cancellationToken = default)
     {
         (IReadOnlyList<KeyValueItem> items, ReadFacts facts, string? next) = await new CollectionReader(View)
-            .ReadPageAsync(pageSize, continuationToken, cancellationToken).ConfigureAwait(false);
+            .ReadPageAsync(idPrefix, pageSize, continuationToken, cancellationToken).ConfigureAwait(false);
         return Mapper.PageOf(items, facts, next);
     }
+
+    /// <summary>Counts the items, including unreadable ones. The store visits each key, but sends no values.</summary>
+    public Task<long> CountAsync(CancellationToken cancellationToken = default) => CountAsync("", cancellationToken);
+
+    /// <summary>Counts the items whose ids start with a text, including unreadable ones.</summary>
+    public Task<long> CountAsync(string idPrefix, CancellationToken cancellationToken = default) =>
+        new CollectionReader(View).CountAsync(idPrefix, cancellationToken);
 
     /// <summary>Streams changes without gaps or duplicates, in order within each partition, until canceled.</summary>
     /// <remarks>The first batch is empty and confirms the start. After it, the watch waits out any outage.</remarks>
@@ -258,6 +283,17 @@ public sealed class JsonCollection<T>
     public IAsyncEnumerable<JsonChangeBatch<T>> WatchAsync(
         string? continuationToken = null, CancellationToken cancellationToken = default) =>
         new CollectionReader(View).WatchAsync(continuationToken, cancellationToken)
+            .Select(batch => Mapper.BatchOf(batch.Changes, batch.Token));
+
+    /// <summary>Streams the changes of one item, which need not exist, as <see cref="WatchAsync"/> does.</summary>
+    /// <remarks>The first batch is empty and confirms the start. Read the item after it to miss no version.</remarks>
+    /// <param name="id">The item's id.</param>
+    /// <param name="continuationToken">That of the last batch handled for this id; null or empty to start now.</param>
+    /// <param name="cancellationToken">Ends the watch.</param>
+    /// <exception cref="KeyValueStoreException">The history after the token was compacted or lost.</exception>
+    public IAsyncEnumerable<JsonChangeBatch<T>> WatchItemAsync(
+        string id, string? continuationToken = null, CancellationToken cancellationToken = default) =>
+        new CollectionReader(View).WatchItemAsync(id, continuationToken, cancellationToken)
             .Select(batch => Mapper.BatchOf(batch.Changes, batch.Token));
 
     /// <summary>Moves the store's events for <see cref="Outbox"/> to that log, until canceled. <c>AddJsonCollection</c>

@@ -13,7 +13,10 @@ public sealed class LockHandle : IAsyncDisposable
     internal LockHandle(LockQueue queue, LockQueue.State state, LeaseHandle lease)
     {
         (_lease, Key, FencingToken) = (lease, state.Entries[0].KeyAsString(), state.Leader!.FencingToken);
-        Guard = TxnCondition.CreateRevision(Key, TxnComparison.Equal, FencingToken.Revision);
+        Guard = new(TxnTarget.CreateRevision, Key, TxnComparison.Equal, FencingToken.Revision, default)
+        {
+            LockStore = queue.Store.Name,
+        };
         _monitoring = MonitorAsync(queue, state, lease.Lost);
     }
 
@@ -26,7 +29,8 @@ public sealed class LockHandle : IAsyncDisposable
     /// <summary>Gets a token that is greater than that of every earlier holder.</summary>
     public FencingToken FencingToken { get; }
 
-    /// <summary>Gets a transaction condition that holds only while this handle has the lock.</summary>
+    /// <summary>Gets a transaction condition that holds only while this handle has the lock. Collections and
+    /// inboxes take it in <c>WithGuard</c>.</summary>
     public TxnCondition Guard { get; }
 
     /// <summary>Gets a token that is canceled when the lock is released, broken, or may be about to expire.</summary>

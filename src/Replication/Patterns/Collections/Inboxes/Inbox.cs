@@ -1,3 +1,4 @@
+using Replication.Coordination;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Log.Machine;
@@ -15,6 +16,7 @@ public sealed class Inbox
     private readonly string _storeName;
     private readonly Func<CancellationToken, ValueTask<PartitionedStore>> _open;
     private readonly InboxLeases _leases;
+    private readonly LockGuards _locks = LockGuards.None;
 
     /// <summary>Creates a handle, without calling the store.</summary>
     /// <param name="store">The store of the effects.</param>
@@ -39,11 +41,19 @@ public sealed class Inbox
         TimeSpan? retention) =>
         (_storeName, _open, Consumer, _leases) = (storeName, open, LogControl.CheckName(consumer), new(retention));
 
+    private Inbox(Inbox inbox, LockGuards locks) =>
+        (_storeName, _open, Consumer, _leases, _locks) =
+            (inbox._storeName, inbox._open, inbox.Consumer, inbox._leases, locks);
+
     /// <summary>Gets the name of the consumer.</summary>
     public string Consumer { get; }
 
     /// <summary>Gets whether a consumer keeps its position here.</summary>
     internal bool HasConsumer { get; private set; }
+
+    /// <summary>Gets a view whose transactions need a lock, as in <see cref="JsonCollection{T}.WithGuard"/>. Once it is
+    /// lost, they record no event and throw <see cref="LockLostException"/>, also for a handled one.</summary>
+    public Inbox WithGuard(TxnCondition guard) => new(this, _locks.And(guard));
 
     /// <summary>Creates the consumer whose handler uses this inbox. <c>AddInbox</c> does this for you.</summary>
     public LogConsumer CreateConsumer(IReplicatedLog log, LogConsumerOptions? options = null) =>
@@ -82,6 +92,20 @@ public sealed class Inbox
         ArgumentException.ThrowIfNullOrEmpty(tag);
         return RunAsync(record, tag, function, cancellationToken);
     }
+
+    /// <summary>Runs a transaction with a value for an event, unless one has committed for it. The value is not stored,
+    /// so the result <see cref="JsonWriteStatus.AlreadyHandled"/> has none.</summary>
+    public Task<JsonTransactionResult<TResult>> TransactAsync<TResult>(
+        LogRecord record, Func<JsonTransaction, Task<JsonTransactionDecision<TResult>>> function,
+        CancellationToken cancellationToken = default) =>
+        new ValueTransaction<TResult>(function).RunAsync(run => TransactAsync(record, run, cancellationToken));
+
+    /// <summary>Runs a transaction with a value for an event in the partition of a tag, unless one has committed for it
+    /// there.</summary>
+    public Task<JsonTransactionResult<TResult>> TransactAsync<TResult>(
+        LogRecord record, string tag, Func<JsonTransaction, Task<JsonTransactionDecision<TResult>>> function,
+        CancellationToken cancellationToken = default) =>
+        new ValueTransaction<TResult>(function).RunAsync(run => TransactAsync(record, tag, run, cancellationToken));
 
     internal LogConsumerOptions Attach(LogConsumerOptions options)
     {
@@ -122,7 +146,9 @@ public sealed class Inbox
 
         async Task<JsonTransactionResult> TransactAsync()
         {
-            JsonTransactionResult result = await store.TransactAsync(HandleAsync, token).ConfigureAwait(false);
+            TransactionLoop loop =
+                new(store, each => each, HandleAsync, TransactionLoop.DefaultTimeout) { Locks = _locks };
+            JsonTransactionResult result = await loop.RunAsync(token).ConfigureAwait(false);
             WriteDurability reached = result.Status == JsonWriteStatus.AlreadyHandled
                 ? await InboxMark.ConfirmAsync(partition, mark!, token).ConfigureAwait(false)
                 : WriteDurability.Quorum;

@@ -79,6 +79,12 @@ public sealed class JsonTransaction
     /// <summary>Gets the value that the function returns to commit its writes.</summary>
     public JsonTransactionDecision Commit() => new(this, JsonWriteStatus.Succeeded, null);
 
+    /// <summary>Gets what the function returns to commit its writes and give the transaction a value.</summary>
+    /// <typeparam name="TResult">The type of the value.</typeparam>
+    /// <param name="value">Becomes <see cref="JsonTransactionResult{TResult}.Value"/> if this run commits.</param>
+    public JsonTransactionDecision<TResult> Commit<TResult>(TResult value) =>
+        new(Commit()) { HasValue = true, Value = value };
+
     /// <summary>Gets the value that the function returns to write nothing.</summary>
     /// <param name="reason">Becomes the result's <see cref="JsonTransactionResult.Reason"/>.</param>
     public JsonTransactionDecision Abort(string? reason = null) => new(this, JsonWriteStatus.Aborted, reason);

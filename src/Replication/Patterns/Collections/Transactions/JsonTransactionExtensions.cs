@@ -10,13 +10,14 @@ public static class JsonTransactionExtensions
     /// has changed. Otherwise it runs the function again, for up to 30 s, so the function must have no side effects.
     /// </summary>
     /// <param name="store">The store of the collections.</param>
-    /// <param name="function">Returns <see cref="JsonTransaction.Commit"/> or <see cref="JsonTransaction.Abort"/>. If
+    /// <param name="function">Returns <see cref="JsonTransaction.Commit()"/> or <see cref="JsonTransaction.Abort"/>. If
     /// it throws, nothing is written.</param>
     /// <param name="cancellationToken">Cancels the reads, and ends the wait for the commit without undoing it.</param>
     /// <exception cref="WriteFailedException">The commit was rejected, its outcome is unknown, or the conflicts lasted
     /// too long. The function is never run again after an unknown outcome.</exception>
     /// <exception cref="ArgumentException">The items are in different stores or partitions, need different durability
     /// levels, or exceed the limits of a transaction. Nothing was written.</exception>
+    /// <exception cref="LockLostException">The lock of a guarded collection is lost. Nothing was written.</exception>
     public static Task<JsonTransactionResult> TransactAsync(
         this IKeyValueStore store, Func<JsonTransaction, Task<JsonTransactionDecision>> function,
         CancellationToken cancellationToken = default) =>
@@ -53,7 +54,7 @@ public static class JsonTransactionExtensions
 
     /// <summary>Runs a transaction across a collection and the others of its store.</summary>
     /// <typeparam name="T">The type of the collection's values.</typeparam>
-    /// <param name="collection">Gives the transaction its store, durability and session.</param>
+    /// <param name="collection">Gives the transaction its store, durability, session and guard.</param>
     /// <param name="function">Runs again after a conflict, for up to 30 s, so it must have no side effects.</param>
     /// <param name="cancellationToken">Cancels the reads, and ends the wait for the commit without undoing it.</param>
     /// <inheritdoc cref="TransactAsync(IKeyValueStore, Func{JsonTransaction, Task{JsonTransactionDecision}},
@@ -71,7 +72,7 @@ public static class JsonTransactionExtensions
     {
         ArgumentNullException.ThrowIfNull(collection);
         PartitionedStore store = await collection.Keys.OpenAsync(cancellationToken).ConfigureAwait(false);
-        return await new TransactionLoop(store, collection.View.Apply, function, timeout).RunAsync(cancellationToken)
-            .ConfigureAwait(false);
+        TransactionLoop loop = new(store, collection.View.Apply, function, timeout) { Locks = collection.View.Locks };
+        return await loop.RunAsync(cancellationToken).ConfigureAwait(false);
     }
 }

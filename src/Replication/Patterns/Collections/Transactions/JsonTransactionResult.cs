@@ -1,8 +1,10 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Text.Json.Serialization;
 using Replication.Kv;
 
 namespace Replication;
 
-/// <summary>What a transaction's function returns: <see cref="JsonTransaction.Commit"/> or
+/// <summary>What a transaction's function returns: <see cref="JsonTransaction.Commit()"/> or
 /// <see cref="JsonTransaction.Abort"/>.</summary>
 public sealed class JsonTransactionDecision
 {
@@ -19,8 +21,25 @@ public sealed class JsonTransactionDecision
     internal Func<WriteDurability, TxnOperation>? Attachment { get; set; }
 }
 
+/// <summary>What the function of a transaction with a value returns:
+/// <see cref="JsonTransaction.Commit{TResult}(TResult)"/> or <see cref="JsonTransaction.Abort"/>.</summary>
+/// <typeparam name="TResult">The type of the value.</typeparam>
+public sealed class JsonTransactionDecision<TResult>
+{
+    internal JsonTransactionDecision(JsonTransactionDecision decision) => Decision = decision;
+
+    internal JsonTransactionDecision Decision { get; }
+
+    internal bool HasValue { get; init; }
+
+    internal TResult Value { get; init; } = default!;
+
+    /// <summary>Lets a function with a value return <see cref="JsonTransaction.Abort"/>.</summary>
+    public static implicit operator JsonTransactionDecision<TResult>(JsonTransactionDecision decision) => new(decision);
+}
+
 /// <summary>The outcome of a transaction on collections.</summary>
-public sealed class JsonTransactionResult
+public class JsonTransactionResult
 {
     /// <summary>Gets whether the transaction took effect, or why not.</summary>
     public required JsonWriteStatus Status { get; init; }
@@ -55,4 +74,30 @@ public sealed class JsonTransactionResult
 
     /// <summary>Returns the status.</summary>
     public override string ToString() => Status.ToString();
+}
+
+/// <summary>The outcome of a transaction whose function returns a value.</summary>
+/// <typeparam name="TResult">The type of the value.</typeparam>
+public sealed class JsonTransactionResult<TResult> : JsonTransactionResult
+{
+    /// <summary>Creates a result, as for a test double.</summary>
+    public JsonTransactionResult()
+    {
+    }
+
+    [SetsRequiredMembers]
+    internal JsonTransactionResult(JsonTransactionResult result) =>
+        (Status, Reason, Key, IndexName, Durability, SessionToken, ETags) = (
+            result.Status, result.Reason, result.Key, result.IndexName, result.Durability, result.SessionToken,
+            result.ETags);
+
+    /// <summary>Gets the value of the run that committed.</summary>
+    /// <exception cref="InvalidOperationException">The transaction did not succeed.</exception>
+    [JsonIgnore]
+    public TResult Value
+    {
+        get => Succeeded ? field : throw new InvalidOperationException(
+            $"The transaction ended as {Status}, so it has no value. Check Succeeded first.");
+        init;
+    } = default!;
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Replication.Coordination;
 using Replication.Kv;
 using Replication.Partitioning;
 using Replication.Primitives;
@@ -18,6 +19,10 @@ internal sealed class TransactionLoop(
     private long _lostHistory;
 
     public static TimeSpan DefaultTimeout { get; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>Gets the locks of the handle that started it. Every result needs them and those of its collections.
+    /// </summary>
+    public LockGuards Locks { get; init; } = LockGuards.None;
 
     /// <summary>Refuses a read or write that a transaction's function makes past its transaction.</summary>
     public static void RequireOutside(string storeName)
@@ -110,8 +115,10 @@ internal sealed class TransactionLoop(
         ItemRead[] stored = await PartitionCalls.EachAsync<TransactionItem, ItemRead>(
             items, (item, _) => new(snapshot.ReadAsync(item.Name, item.Key)), token).ConfigureAwait(false);
         ItemRead[] reads = await snapshot.CompleteAsync().ConfigureAwait(false);
+        LockGuards locks = Locks.And(members.Locks);
         if (reads is not [{ Position: var position }, ..])
         {
+            await locks.CheckAsync(snapshot.Partition ?? locks.PartitionIn(store), token).ConfigureAwait(false);
             return new() { Status = decision.Status, Reason = decision.Reason };
         }
 
@@ -122,6 +129,7 @@ internal sealed class TransactionLoop(
         {
             if (failed >= 0 || (items is [] && decision.Attachment is null))
             {
+                await locks.CheckAsync(snapshot.Partition!, token).ConfigureAwait(false);
                 WriteDurability reached =
                     await members.ConfirmAsync(snapshot.Partition!, reads[0], token).ConfigureAwait(false);
                 members.Sessions.ToList().ForEach(session => session.Observe(position));
@@ -136,6 +144,7 @@ internal sealed class TransactionLoop(
             }
 
             CollectionCommit commit = new();
+            commit.RequireHeld(locks);
             Array.ForEach(reads, commit.RequireUnchanged);
             foreach ((TransactionItem item, ItemState state) in items.Zip(states))
             {

@@ -1,3 +1,4 @@
+using Replication.Coordination;
 using Replication.Invoking;
 using Replication.Kv;
 using Replication.Kv.History;
@@ -13,6 +14,9 @@ internal sealed class TransactionMembers
 
     public IEnumerable<StoreSession> Sessions =>
         _handles.Values.SelectMany(ViewsOf).Select(view => view.Session()).OfType<StoreSession>().Distinct();
+
+    /// <summary>Gets the locks of all collections, also of those that were only read.</summary>
+    public LockGuards Locks => _keys.Keys.Aggregate(LockGuards.None, (all, view) => all.And(view.Locks));
 
     public void Add(CollectionView collection, byte[] key) => _keys.TryAdd(collection, key);
 
