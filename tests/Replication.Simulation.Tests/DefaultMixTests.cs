@@ -206,6 +206,7 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         Probe.MessageDropped => faults.Contains(FaultKind.Bandwidth),
         Probe.EntrySpilled => config.Spills,
         Probe.PayloadFileAdopted => config.HasPayloadFiles,
+        Probe.TickAppliedAfterOutage => config.HasOutages,
         >= Probe.ResentWriteExecuted and <= Probe.StampRefused => config.HasStampingClients,
         Probe.LeaderMachineStuck => config.HasSlowMachine,
         Probe.MachineCommandCommitted => config.Subject == SubjectKind.Machine,

@@ -1,4 +1,5 @@
 using System.Buffers;
+using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Log.Links;
 using Replication.Log.Machine;
@@ -88,7 +89,7 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
             node.Cluster.Probes.Reached(Probe.TrimContinuedByLeader);
         }
 
-        NoteStoreCommand(command);
+        NoteStoreCommand(context, command);
         NoteLogCommand(command);
         _result.ResetWrittenCount();
         (long? spills, LogId? published) = (_engine?.Limiter.Spills, _engine?.Published.Current.Id);
@@ -175,7 +176,7 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
         }
     }
 
-    private void NoteStoreCommand(ReadOnlyMemory<byte> payload)
+    private void NoteStoreCommand(in ApplyContext context, ReadOnlyMemory<byte> payload)
     {
         if (replica.Subject.Duties is null || !CommandEnvelope.TryRead(payload, out _, out ReadOnlyMemory<byte> body)
             || !StoreCommand.TryRead(body, out StoreCommand command))
@@ -197,6 +198,11 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
         else if (command.Kind == StoreCommandKind.MergedPuts)
         {
             replica.Process.Node.Cluster.Probes.Reached(Probe.RevisionedPutsMerged);
+        }
+        else if (command.Kind == StoreCommandKind.TimedTick && replica.Process.Node is { Clock.HasJumped: false } node
+            && node.Clock.Utc(node.Cluster.Now) - context.Timestamp.UnixMilliseconds > TimedTick.MinDowntimeInTerm)
+        {
+            node.Cluster.Probes.Reached(Probe.TickAppliedAfterOutage);
         }
     }
 }

@@ -494,4 +494,7 @@ internal enum Probe
 
     /// <summary>A log's segment refers to a payload file that it adopted.</summary>
     PayloadFileAdopted,
+
+    /// <summary>A tick of the lease clock was applied after an outage that began after it was stamped.</summary>
+    TickAppliedAfterOutage,
 }
