@@ -1,5 +1,6 @@
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Linking;
+using Replication.Log;
 using Replication.Storage.Files;
 using static Replication.Grpc.Doctor.FindingKind;
 
@@ -77,6 +78,25 @@ public sealed class LinkFindingTests : TwoSiteTest
 
         await East.Client.ExpectAsync([NoFaultTolerance]);
         await West.Client.ExpectAsync([NoFaultTolerance]);
+    }
+
+    [Fact]
+    public async Task A_standby_that_holds_retention_back_is_named_by_its_link()
+    {
+        IReplicatedLog log = East.Client.ReplicatedLog("log");
+        await log.SetRetentionAsync(new() { MaxBytes = 30 });
+        await West.Client.ReplicatedLog("log").GetInfoAsync();
+        await West.FollowAsync(East, "log");
+        await West.Client.Links("log").PauseAsync("dr");
+
+        await log.AppendBatchAsync([.. Enumerable.Repeat(new LogMessage(new byte[10]), 4)]);
+
+        Finding held = (await East.Client.ExamineAsync()).Only(HeldRetention);
+        Assert.Contains("for the standby of link 'dr'", held.Evidence, StringComparison.Ordinal);
+        Assert.Equal(["log"], held.Groups);
+        await West.Client.Links("log").ResumeAsync("dr");
+        await Wait.UntilAsync(async () => (await log.GetInfoAsync()).Count == 3);
+        Assert.DoesNotContain((await East.Client.ExamineAsync()).Findings, finding => finding.Kind == HeldRetention);
     }
 
     private static Task ExcludeLogAsync(Site site) => site.Client.Standby.UpdateAsync(new() { Exclude = ["log"] });

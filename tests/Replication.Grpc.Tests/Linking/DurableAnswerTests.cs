@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Geo;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Partitioning;
@@ -52,6 +53,63 @@ public sealed class DurableAnswerTests : TwoSiteTest
         Assert.All(await Task.WhenAll(answers), level => Assert.Equal(Geo, level));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_answer_of_a_partitioned_handle_waits_for_the_standby_too(bool remote)
+    {
+        PartitionedLinks[] links = await Task.WhenAll(
+            PartitionedLinkTests.LinkAsync(East, West),
+            PartitionedLinkTests.LinkAsync(East, West, GroupKind.ReplicatedLog, "events"));
+        PartitionedStore store = remote
+            ? await East.Client.OpenPartitionedStoreAsync("items")
+            : await East.Nodes[1].OpenPartitionedStoreAsync("items");
+        PartitionedLog log = remote
+            ? await East.Client.OpenPartitionedLogAsync("events")
+            : await East.Nodes[1].OpenPartitionedLogAsync("events");
+        await Task.WhenAll(links.Select(each => each.PauseAsync("dr")));
+        await using ServiceProvider services = new ServiceCollection().BuildServiceProvider();
+        await SeedAsync(store);
+        await store.PutStringAsync("n/a", "1");
+        await log.AppendAsync("k", Key);
+        JsonCollection<int> effects = new JsonCollection<int>(store, "e/").WithDurability(Geo);
+        Inbox inbox = new(store, "billing");
+        Task<JsonTransactionResult> first = HandleAsync();
+        await Wait.UntilAsync(async () => await effects.GetAsync("a") is not null);
+        PartitionedStore durable = store.WithDurability(Geo);
+        JsonCollection<int>[] numbers =
+            [new JsonCollection<int>(store, "n/").WithDurability(Geo), new(durable.WithSession(), "n/")];
+
+        Task<WriteDurability>[] answers =
+        [
+            .. numbers.SelectMany(ItemAnswers),
+            .. numbers.SelectMany(each => TransactionAnswers(store, each)),
+            .. TransactionAnswers(durable, new(store, "n/")),
+            RawAsync(() => durable.CompareAndSetAsync("n/a"u8.ToArray(), null, Key), WriteOutcome.ConditionFailed),
+            RawAsync(() => durable.DeleteAsync("absent"u8.ToArray()), WriteOutcome.Committed),
+            LevelOfAsync(HandleAsync(), JsonWriteStatus.AlreadyHandled),
+            RefusedAsync(log.WithDurability(Geo).AppendBatchAsync("k", [new(Key)], new() { ExpectedPosition = 1 })),
+        ];
+        Task[] all = [.. answers, SeedAsync(durable)];
+        await Task.Delay(500);
+        Assert.All(all, answer => Assert.False(answer.IsCompleted));
+        await Task.WhenAll(links.Select(each => each.ResumeAsync("dr")));
+
+        await Task.WhenAll([first, .. all]);
+        Assert.All(await Task.WhenAll(answers), level => Assert.Equal(Geo, level));
+
+        Task<JsonTransactionResult> HandleAsync() => inbox.TransactAsync(Event, "e/a", tx => AddAsync(tx, effects));
+
+        async Task SeedAsync(PartitionedStore handle)
+        {
+            using SingletonJobService seed = new(
+                services, new HelperSource<PartitionedStore>("items", handle), "s", (_, _) => Task.CompletedTask,
+                NullLogger.Instance)
+            { RunsOnce = true };
+            await seed.RunAsync(default);
+        }
+    }
+
     [Fact]
     public async Task An_answer_names_its_fallback_or_fails_without_the_copies()
     {
@@ -100,35 +158,49 @@ public sealed class DurableAnswerTests : TwoSiteTest
         IKeyValueStore durable = store.WithDurability(level);
         return
         [
-            LevelOfAsync(numbers.AddAsync("a", 1), JsonWriteStatus.AlreadyExists),
-            LevelOfAsync(numbers.ReplaceAsync("a", 2, new('0', 32)), JsonWriteStatus.ETagMismatch),
-            LevelOfAsync(numbers.UpdateAsync("absent", number => number), JsonWriteStatus.NotFound),
-            LevelOfAsync(numbers.DeleteAsync("absent", "*"), JsonWriteStatus.NotFound),
+            .. ItemAnswers(numbers),
+            .. TransactionAnswers(PartitionedStore.Of(store), numbers),
             LevelOfAsync(users.AddAsync("b", new("ann")), JsonWriteStatus.UniqueViolation),
+            RawAsync(() => durable.CompareAndSetAsync("n/a"u8.ToArray(), null, Key), WriteOutcome.ConditionFailed),
+            RawAsync(() => durable.DeleteAsync("absent"u8.ToArray()), WriteOutcome.Committed),
+            RefusedAsync(log.WithDurability(level).AppendBatchAsync([new(Key)], new() { ExpectedPosition = 1 })),
+        ];
+    }
+
+    private static Task<WriteDurability>[] ItemAnswers(JsonCollection<int> numbers) =>
+    [
+        LevelOfAsync(numbers.AddAsync("a", 1), JsonWriteStatus.AlreadyExists),
+        LevelOfAsync(numbers.ReplaceAsync("a", 2, new('0', 32)), JsonWriteStatus.ETagMismatch),
+        LevelOfAsync(numbers.UpdateAsync("absent", number => number), JsonWriteStatus.NotFound),
+        LevelOfAsync(numbers.DeleteAsync("absent", "*"), JsonWriteStatus.NotFound),
+    ];
+
+    private static Task<WriteDurability>[] TransactionAnswers(PartitionedStore store, JsonCollection<int> numbers)
+    {
+        return
+        [
             LevelOfAsync(store.TransactAsync(tx => AddAsync(tx, numbers)), JsonWriteStatus.AlreadyExists),
             LevelOfAsync(ReadAsync(tx => tx.Commit()), JsonWriteStatus.Succeeded),
             LevelOfAsync(ReadAsync(tx => tx.Abort("paid")), JsonWriteStatus.Aborted),
-            RawAsync(() => durable.CompareAndSetAsync("n/a"u8.ToArray(), null, Key), WriteOutcome.ConditionFailed),
-            RawAsync(() => durable.DeleteAsync("absent"u8.ToArray()), WriteOutcome.Committed),
-            AppendAgainAsync(),
         ];
 
         Task<JsonTransactionResult> ReadAsync(Func<JsonTransaction, JsonTransactionDecision> decide) =>
             store.TransactAsync(async tx => await tx.GetAsync(numbers, "a") is null ? null! : decide(tx));
+    }
 
-        static async Task<WriteDurability> RawAsync(Func<ValueTask<KeyValueWriteResult>> write, WriteOutcome expected)
-        {
-            KeyValueWriteResult result = await write();
-            Assert.Equal(expected, result.Outcome);
-            return result.Durability;
-        }
+    private static async Task<WriteDurability> RawAsync(
+        Func<ValueTask<KeyValueWriteResult>> write, WriteOutcome expected)
+    {
+        KeyValueWriteResult result = await write();
+        Assert.Equal(expected, result.Outcome);
+        return result.Durability;
+    }
 
-        async Task<WriteDurability> AppendAgainAsync()
-        {
-            var result = await log.WithDurability(level).AppendBatchAsync([new(Key)], new() { ExpectedPosition = 1 });
-            Assert.Equal(WriteOutcome.ConditionFailed, result.Outcome);
-            return result.Durability;
-        }
+    private static async Task<WriteDurability> RefusedAsync(ValueTask<LogAppendResult> append)
+    {
+        LogAppendResult result = await append;
+        Assert.Equal(WriteOutcome.ConditionFailed, result.Outcome);
+        return result.Durability;
     }
 
     private static async Task<JsonTransactionDecision> AddAsync(JsonTransaction tx, JsonCollection<int> numbers)

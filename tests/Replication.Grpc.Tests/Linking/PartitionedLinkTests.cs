@@ -227,10 +227,11 @@ public sealed class PartitionedLinkTests : TwoSiteTest
         RetryAsync(() => site.Client.CreateStoreAsync(name, kind, new() { Replicas = 1, Partitions = count }, default));
 
     // The link knows only the first node of each cluster.
-    private static async Task<PartitionedLinks> LinkAsync(Site from, Site to, GroupKind kind = GroupKind.KeyValueStore)
+    internal static async Task<PartitionedLinks> LinkAsync(
+        Site from, Site to, GroupKind kind = GroupKind.KeyValueStore, string name = "items")
     {
-        await Task.WhenAll(CreateAsync(from, "items", 3, kind), CreateAsync(to, "items", 3, kind));
-        PartitionedLinks links = await to.Client.OpenPartitionedLinksAsync("items");
+        await Task.WhenAll(CreateAsync(from, name, 3, kind), CreateAsync(to, name, 3, kind));
+        PartitionedLinks links = await to.Client.OpenPartitionedLinksAsync(name);
         LinkDefinition link = new("dr", new([from.Address.Endpoints[0]])) { Target = new([to.Address.Endpoints[0]]) };
         await RetryAsync(() => links.CreateAsync(link));
         await Wait.UntilAsync(

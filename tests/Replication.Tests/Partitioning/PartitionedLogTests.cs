@@ -4,6 +4,7 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Partitioning;
+using Replication.Tests.Log;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Partitioning;
@@ -156,6 +157,25 @@ public sealed class PartitionedLogTests : PartitionTestBase
         await run;
 
         Assert.Equal((1, 2L), _handled.First());
+    }
+
+    [Fact]
+    public async Task Retention_waits_for_a_consumer_by_default_also_in_a_partition_that_it_found_empty()
+    {
+        PartitionedLog log = await CreateLogAsync("l", 2);
+        await log.Partitions[0].AppendBatchAsync(LogStreams.Batch(2));
+        await RunAsync(log, "a", stopAtEnd: true, Patience);
+        await log.Partitions[0].AppendBatchAsync(LogStreams.Batch(8));
+        await log.Partitions[1].AppendBatchAsync(LogStreams.Batch(10));
+
+        await log.SetRetentionAsync(new() { MaxBytes = 50 });
+
+        await UntilAsync(async () => (await log.GetInfoAsync())[0].FirstPosition > 1);
+        Assert.Equal(
+            [(3L, 1), (1L, 1)], (await log.GetInfoAsync()).Select(info => (info.FirstPosition, info.Consumers.Count)));
+        await RunAsync(log, "b", stopAtEnd: true, Patience);
+        Assert.Equal(20, _handled.Distinct().Count());
+        await UntilAsync(async () => (await log.GetInfoAsync()).All(info => info.FirstPosition == 6));
     }
 
     private Task RunAsync(PartitionedLog log, string instance, bool stopAtEnd, CancellationToken stop)
