@@ -9,6 +9,7 @@ namespace Replication.AspNetCore.Tests;
 
 public sealed class AccessTests : Applications
 {
+    private const string Principals = "{root: [{subject: root}], ann: [{subject: ann}]}";
     private const string Complete = ":PolicyFile=policy.yaml :TokenKeysFile=keys :TokenIssuer=i :TokenAudience=a";
 
     [Fact]
@@ -29,6 +30,37 @@ public sealed class AccessTests : Applications
             (services, section) => services.AddReplicationClient(section).AddKeyValueStore("orders")));
         Assert.Equal("1", await remote.GetStringAsync("a"));
         await Assert.ThrowsAsync<AccessDeniedException>(() => remote.PutStringAsync("a", "2"));
+    }
+
+    [Fact]
+    public async Task A_migration_works_with_the_documented_rights_and_its_mark_shows_nothing_of_masked_members()
+    {
+        IHost node = await StartNodeAsync(Complete, """
+            {principals: [root], stores: [orders], prefixes: [s/, _locks/, _seeded/], allow: [read, write]},
+            {principals: [ann], stores: [orders], prefixes: [s/], allow: [read], mask: [balance]},
+            {principals: [root], stores: ["*"], allow: [admin]}
+            """);
+        using ReplicationClient app = ClientOf("root"), ann = ClientOf("ann");
+        await app.BootstrapAsync();
+        await ReadyAsync(node);
+        await SaversOf(app).AddAsync("1", new("Mary Ann", "Smith", 1));
+        await SaversOf(app).AddAsync("2", new("Mary Ann", "Smith", 2));
+        using CancellationTokenSource stop = new();
+        Task pass = SaversOf(app).RunUpgradesAsync(null, stop.Token);
+        await Wait.UntilAsync(async () => (await SaversOf(app).GetUpgradeProgressAsync()).IsComplete);
+        await stop.CancelAsync();
+        await pass;
+
+        IKeyValueStore masked = ann.KeyValueStore("orders");
+        Assert.Equal(await masked.GetStringAsync("s/1"), await masked.GetStringAsync("s/2"));
+        Assert.Equal(new("Mary Ann", "Smith", 0), (await SaversOf(ann).GetAsync("1"))!.Value);
+
+        ReplicationClient ClientOf(string name) =>
+            new(new() { Endpoints = { Address(1) }, Token = TokenOf(name), CallTimeout = Patience });
+
+        static JsonCollection<Recipes.Saver> SaversOf(ReplicationClient client) =>
+            new JsonCollection<Recipes.Saver>(client.KeyValueStore("orders"), "s/")
+                .WithUpgrade("split", Recipes.Names.Split, Recipes.Names.Join);
     }
 
     [Fact]
@@ -116,7 +148,7 @@ public sealed class AccessTests : Applications
     {
         await File.WriteAllTextAsync(
             Path.Combine(Root.Path, "policy.yaml"),
-            $$"""{version: 1, principals: {root: [{subject: root}]}, rules: [{{rules}}]}""");
+            $$"""{version: 1, principals: {{Principals}}, rules: [{{rules}}]}""");
         await File.WriteAllTextAsync(
             Path.Combine(Root.Path, "keys"), $$"""{ "keys": [{ "kty": "oct", "k": "{{new string('A', 43)}}" }] }""");
         IHost node = Build($"ClusterName=shop NodeId=1 Members:1={Address(1)} Transport:StopGrace=00:00:00.1"

@@ -1,5 +1,7 @@
 using System.Buffers;
 using System.Text.Json;
+using Replication.Indexing;
+using Replication.Patterns.Collections;
 
 namespace Replication.Access.Filtering;
 
@@ -8,6 +10,9 @@ namespace Replication.Access.Filtering;
 internal sealed class JsonMask(string[] paths)
 {
     private const int MaxDepth = 64;
+
+    // The hashes in a collection's upgrade mark would let a caller test guesses of the masked values.
+    private readonly string[] _removed = [.. paths, UpgradeMark.Member];
 
     public string[] Paths => paths;
 
@@ -29,14 +34,20 @@ internal sealed class JsonMask(string[] paths)
         try
         {
             reader.Read();
-            Copy(ref reader, paths, output);
-            return reader.Read() ? default : output.WrittenMemory;
+            Copy(ref reader, _removed, output);
+            return reader.Read() ? default : WithUpgradeNames(output.WrittenMemory, value);
         }
         catch (Exception e) when (e is JsonException or InvalidOperationException)
         {
             return default;
         }
     }
+
+    // Without the names, a reader would run its upgrades again, on an item that lacks members.
+    private static ReadOnlyMemory<byte> WithUpgradeNames(ReadOnlyMemory<byte> masked, ReadOnlySpan<byte> value) =>
+        UpgradeNotes.Read(value, out _) is { Names: [_, ..] names }
+            ? (UpgradeNotes.None with { Names = names }).Mark(masked.Span)
+            : masked;
 
     // Copies tokens verbatim, so that numbers and escapes keep their spelling and the output never grows.
     private static void Copy(ref Utf8JsonReader reader, string[] masked, ArrayBufferWriter<byte> output)

@@ -67,11 +67,12 @@ public static class JsonCollectionServiceCollectionExtensions
             HelperSources.Store(services, provider, store, user);
 
         AddedCollection<T> added = new(prefix, codec, StoreOf);
-        services.AddSingleton(added).AddNamed(prefix, provider =>
+        AddedUpgrades upgrades = new();
+        services.AddSingleton(added).AddSingleton(upgrades).AddNamed(prefix, provider =>
             new JsonCollection<T>(ViewOf(provider, KeysOf(StoreOf(provider), prefix), codec.Options), codec)
             {
                 EventLog = outbox is null ? null : HelperSources.Log(services, provider, outbox, user).Registered,
-            }.WithIndexes([.. added.Indexes]));
+            }.WithUpgrades(upgrades.All).WithIndexes([.. added.Indexes]));
         StartCheckService.Add(services, provider => HelperChecks.Unpartitioned(provider, store, prefix));
         if (codec.Options.ExpiresAfter is not null)
         {
@@ -90,7 +91,7 @@ public static class JsonCollectionServiceCollectionExtensions
 
         return services.AddSingleton<IHostedService>(provider => new JsonCollectionService<T>(
             provider, provider.GetRequiredKeyedService<JsonCollection<T>>(prefix), StoreOf(provider).Turns,
-            provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Outbox") ?? NullLogger.Instance));
+            provider.GetService<ILoggerFactory>() ?? NullLoggerFactory.Instance));
     }
 
     private static CollectionView ViewOf(

@@ -28,9 +28,9 @@ internal sealed class MemberMerge
         if (merge._maybeChanged.Select(merge.FindUnplaced).FirstOrDefault(path => path is not null) is { } lost)
         {
             throw new InvalidOperationException(
-                $"The update of key '{key}' would lose the unknown member {lost}: it cannot tell whether the array's "
+                $"The write of key '{key}' would lose the unknown member {lost}: it cannot tell whether the array's "
                 + "element was changed or replaced. Change the element in place, give the elements an Id, or remove "
-                + "and add it in two updates.");
+                + "and add it in two updates. To drop such members, write through WithoutUnknownMembers().");
         }
 
         return merge._edits.ToArray();

@@ -134,7 +134,7 @@ internal sealed class UnknownMembers
         {
             throw new NotSupportedException(
                 $"The unknown member {path}.{member.Name} cannot be kept, because its $id or $ref would point to "
-                + $"another object. Add it to {shape.Type.Name}, or replace the whole value.");
+                + $"another object. Add it to {shape.Type.Name}, or write through WithoutUnknownMembers().");
         }
 
         KeptValue? result = kept.IsEmpty ? null : kept;

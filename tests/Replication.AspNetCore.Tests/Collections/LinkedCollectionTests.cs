@@ -40,6 +40,11 @@ public sealed class LinkedCollectionTests : Applications
             Assert.Contains("collection 'n/'", error.Message, StringComparison.Ordinal);
         }
 
+        await client.KeyValueStore("orders").PutStringAsync("n/b", """{"n":1,"added":2}""");
+        await new JsonCollection<Counted>(client.KeyValueStore("orders"), "n/").UpsertAsync("b", new(3));
+        await UntilAsync(async () => """{"n":3,"added":2}"""
+            == await Store(sites[0]).GetStringAsync("n/b", ReadConsistency.ConsistentPrefix));
+
         Assert.True((await east.DeleteAsync("a", "*")).Succeeded);
         Assert.Equal(JsonWriteStatus.NotFound, (await east.DeleteAsync("a", "*")).Status);
         await UntilAsync(async () => await west.GetAsync("a") is null);
@@ -124,4 +129,6 @@ public sealed class LinkedCollectionTests : Applications
         await ReadyAsync(node);
         return node;
     }
+
+    private sealed record Counted(int N);
 }

@@ -28,6 +28,7 @@ internal static class CollectionFeatures
         new("Unique indexes", at => AddUnique(at, "unique"), (here, other) => KeepsUniqueAsync(here, other, "unique")),
         new("Unique indexes, with a `{tag}` in the prefix", at => AddUnique(at, "{tagged}"),
             (here, other) => KeepsUniqueAsync(here, other, "{tagged}")),
+        new("[Migrations](migrations.md)", AddUpgrade, UpgradesAsync) { IsHosted = true },
         new("[The outbox](collections.md#the-outbox), by its store", at => Add(at, "plain", outbox: "plain"),
             (here, other) => RelaysAsync(here, other, "plain")) { IsHosted = true },
         new("The outbox, by its log", at => Add(at, "events", outbox: "events"),
@@ -189,6 +190,29 @@ internal static class CollectionFeatures
                 Assert.Equal(JsonWriteStatus.UniqueViolation, (await Of(at, name).AddAsync("b", new("ada"))).Status);
             },
             async () => (await Of(here, name).Index("name").GetAsync(["ada"]))?.Id == "a");
+    }
+
+    private static void AddUpgrade(Service at) => Add(at, "upgrade").Upgrade(
+        "rename", json => json["name"] = (string?)json["title"], json => json["title"] = (string?)json["name"]);
+
+    private static async Task<string> UpgradesAsync(Service here, Service other)
+    {
+        string prefix = PrefixOf(here, "upgrade");
+        await Task.WhenAll(Ids.Select(id => other.Shop.PutStringAsync(prefix + id, $$"""{"title":"{{id}}"}""")));
+        await PassesAsync(async () =>
+            Assert.Equal(Ids, (await Of(here, "upgrade").GetPageAsync()).Items.Select(item => item.Value.Name)));
+        if (here.Site.Kind == StoreKind.ActiveActive)
+        {
+            await RefusedCallAsync(() => Of(here, "upgrade").UpgradeItemsAsync(), "active-active link merges");
+            return "No pass";
+        }
+
+        foreach (string id in Ids)
+        {
+            await PassesAsync(async () => Assert.Contains("_upgrades", await other.Shop.GetStringAsync(prefix + id)));
+        }
+
+        return WriterOf(here, other) == here ? Works : Reads;
     }
 
     private static async Task<string> RelaysAsync(Service here, Service other, string log)

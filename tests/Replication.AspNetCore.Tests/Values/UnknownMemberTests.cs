@@ -46,6 +46,48 @@ public sealed partial class UnknownMemberTests : StoredJson
         static string Expected(bool keeps) => keeps ? "{'NAME':'a','N':0,'x':1}" : "{'NAME':'a','N':0}";
     }
 
+    [Theory]
+    [InlineData("replace")]
+    [InlineData("upsert")]
+    [InlineData("tx.Replace")]
+    [InlineData("tx.Upsert")]
+    public async Task A_replacement_keeps_them_unless_the_item_is_unreadable_or_the_view_drops_them(string how)
+    {
+        const string Stored = "{'name':'b','inner':{'y':2},'x':1}";
+        const string Bare = "{'name':'a','n':0,'inner':{'name':'i','n':1}}";
+
+        Assert.Equal(
+            "{'name':'a','n':0,'inner':{'y':2,'name':'i','n':1},'x':1}", await WriteAsync(Stored, Items<Line>()));
+        Assert.Equal(Bare, await WriteAsync(Stored, Items<Line>().WithoutUnknownMembers()));
+        Assert.Equal(Bare, await WriteAsync("{'n':'many','x':1}", Items<Line>()));
+        Assert.Equal(Bare, await WriteAsync("not JSON", Items<Line>()));
+
+        async Task<string?> WriteAsync(string json, JsonCollection<Line> items)
+        {
+            Line line = new Line("a", 0) with { Inner = new("i", 1) };
+            await PutAsync(json);
+            await (how switch
+            {
+                "replace" => items.ReplaceAsync("1", line, "*"),
+                "upsert" => items.UpsertAsync("1", line),
+                _ => (Task)items.TransactAsync(tx =>
+                {
+                    if (how == "tx.Replace")
+                    {
+                        tx.Replace(items, "1", line);
+                    }
+                    else
+                    {
+                        tx.Upsert(items, "1", line);
+                    }
+
+                    return Task.FromResult(tx.Commit());
+                }),
+            });
+            return await StoredAsync();
+        }
+    }
+
     [Fact]
     public async Task What_is_removed_or_ignored_does_not_come_back()
     {

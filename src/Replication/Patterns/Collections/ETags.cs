@@ -37,7 +37,10 @@ internal static class ETags
         }
 
         string[] quoted = Array.ConvertAll(parts, Normalize);
-        return item => Array.IndexOf(quoted, Of(item)) >= 0;
+
+        // A pass that stores an upgrade changes nothing that a reader sees.
+        return item => Array.IndexOf(quoted, Of(item)) >= 0
+            || Array.IndexOf(quoted, $"\"{UpgradeNotes.Read(item.Value.Span, out _)?.FormerETag}\"") >= 0;
     }
 
     // The message leaves out the text, which comes from an untrusted client.

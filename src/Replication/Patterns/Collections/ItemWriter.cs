@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Replication.Access;
 using Replication.Kv;
 
 namespace Replication.Patterns.Collections;
@@ -58,20 +59,25 @@ internal sealed class ItemWriter(CollectionView view, IKeyValueStore store, byte
     }
 
     /// <summary>Adds or replaces the item.</summary>
-    /// <param name="write">The new value.</param>
-    /// <param name="keep">Gives the value that replaces a version, if it depends on that version.</param>
-    /// <param name="token">Ends the wait.</param>
-    public Task<ItemOutcome> UpsertAsync(ItemWrite write, Func<KeyValueItem, byte[]>? keep, CancellationToken token)
+    public Task<ItemOutcome> UpsertAsync(Replacement value, (string Log, byte[] Row)[] events, CancellationToken token)
     {
         _upsertedAt = view.Time.GetUtcNow();
-        return keep is not null ? RepeatAsync(KeepMembersAsync, onMerged: null, token)
+        return value.KeepsMembers ? RepeatAsync(KeepMembersAsync, KeepMergedMembersAsync, token)
             : view.Expiry is null ? RepeatAsync(KeepExpiryAsync, PutAsync, token)
             : PutAsync();
 
-        Task<ItemOutcome> PutAsync() => SendAsync(new(), write, null, token);
+        ItemWrite WriteOver(KeyValueItem? current) => new(value.JsonFor(current), events);
 
-        Task<ItemOutcome> KeepMembersAsync(ItemRead read) =>
-            SendIfUnchangedAsync(read, read.Item is { } item ? write with { Value = keep(item) } : write, token);
+        Task<ItemOutcome> PutAsync() => SendAsync(new(), WriteOver(null), null, token);
+
+        Task<ItemOutcome> KeepMembersAsync(ItemRead read) => SendIfUnchangedAsync(read, WriteOver(read.Item), token);
+
+        // A merged key takes no condition, so the last of concurrent writes wins as a whole.
+        async Task<ItemOutcome> KeepMergedMembersAsync()
+        {
+            ItemRead read = await ReadMergedAsync(token).ConfigureAwait(false);
+            return await SendAsync(new(), WriteOver(read.Item), null, token).ConfigureAwait(false);
+        }
 
         // Only the expiry depends on the read, so only a write that changes it conflicts.
         Task<ItemOutcome> KeepExpiryAsync(ItemRead read)
@@ -83,8 +89,28 @@ internal sealed class ItemWriter(CollectionView view, IKeyValueStore store, byte
                 commit.Require(read.Item is null ? TxnCondition.Absent(key) : TxnCondition.Exists(key));
             }
 
-            return SendAsync(commit, write, read.Item, token);
+            return SendAsync(commit, WriteOver(null), read.Item, token);
         }
+    }
+
+    // A merged key has no linearizable read. The position of another key's read covers this cluster's earlier writes.
+    private async Task<ItemRead> ReadMergedAsync(CancellationToken token)
+    {
+        ReadConsistency level;
+        try
+        {
+            RangeQuery other = new(KeyRange.Key(new byte[1])) { KeysOnly = true };
+            level = ReadConsistency.Session(
+                (await store.ReadRangeAsync(other, ReadConsistency.Linearizable, token).ConfigureAwait(false))
+                .SessionToken);
+        }
+        catch (Exception error)
+            when (error is AccessDeniedException or KeyValueStoreException { Error: StoreError.NotMergeable })
+        {
+            level = ReadConsistency.ConsistentPrefix;
+        }
+
+        return await ItemRead.ReadAsync(store, key, level, token).ConfigureAwait(false);
     }
 
     private async Task<ItemOutcome> RepeatAsync(

@@ -123,6 +123,10 @@ public sealed class JsonCollection<T>
     /// status such as NotFound. Reads are not guarded.</remarks>
     public JsonCollection<T> WithGuard(TxnCondition guard) => With(View with { Locks = View.Locks.And(guard) });
 
+    /// <summary>Gets a view whose writes overwrite the whole item, including the members that the type does not know.
+    /// </summary>
+    public JsonCollection<T> WithoutUnknownMembers() => With(Codec.WithoutUnknownMembers());
+
     /// <summary>Reads an item. Returns null if there is none.</summary>
     /// <exception cref="JsonException">The stored value does not match the type.</exception>
     public async Task<JsonItem<T>?> GetAsync(string id, CancellationToken cancellationToken = default)
@@ -148,14 +152,15 @@ public sealed class JsonCollection<T>
     public async Task<JsonWriteResult<T>> AddAsync(
         string id, T value, IEnumerable<OutboxEvent> events, CancellationToken cancellationToken = default)
     {
-        ItemWrite write = new(Codec.Write(value), RowsOf(id, events));
+        ItemWrite write = new(Codec.Write(value, Keys.Prefix + id), RowsOf(id, events));
         ItemWriter writer = await WriterOfAsync(id, cancellationToken).ConfigureAwait(false);
         return ItemMapper<T>.ResultOf(id, value, await writer.AddAsync(write, cancellationToken).ConfigureAwait(false));
     }
 
-    /// <summary>Adds an item, or replaces any version of it. This restarts
-    /// <see cref="JsonCollectionOptions.ExpiresAfter"/>, but an item that expires later, or never, keeps that.
-    /// </summary>
+    /// <summary>Adds an item, or replaces any version of it. It keeps the members that the type does not know, unless
+    /// that version is unreadable. This restarts <see cref="JsonCollectionOptions.ExpiresAfter"/>, but an item that
+    /// expires later, or never, keeps that.</summary>
+    /// <exception cref="InvalidOperationException">As for <c>UpdateAsync</c>.</exception>
     public Task<JsonWriteResult<T>> UpsertAsync(string id, T value, CancellationToken cancellationToken = default) =>
         UpsertAsync(id, value, [], cancellationToken);
 
@@ -163,17 +168,15 @@ public sealed class JsonCollection<T>
     public async Task<JsonWriteResult<T>> UpsertAsync(
         string id, T value, IEnumerable<OutboxEvent> events, CancellationToken cancellationToken = default)
     {
-        byte[] json = Codec.Write(value);
-        ItemWrite write = new(json, RowsOf(id, events));
-        Func<KeyValueItem, byte[]>? keep = Codec.Options.KeepUnknownMembersOnReplace
-            ? current => Codec.Replace(current, value, json, wasRead: false)
-            : null;
+        Replacement replacement = Codec.Replace(value, Keys.Prefix + id, wasRead: false);
+        var rows = RowsOf(id, events);
         ItemWriter writer = await WriterOfAsync(id, cancellationToken).ConfigureAwait(false);
         return ItemMapper<T>.ResultOf(
-            id, value, await writer.UpsertAsync(write, keep, cancellationToken).ConfigureAwait(false));
+            id, value, await writer.UpsertAsync(replacement, rows, cancellationToken).ConfigureAwait(false));
     }
 
-    /// <summary>Replaces an item if it has an ETag. It keeps its expiry.</summary>
+    /// <summary>Replaces an item if it has an ETag. It keeps its expiry, and the members that the type does not know.
+    /// </summary>
     /// <param name="id">The item's id.</param>
     /// <param name="value">The new value.</param>
     /// <param name="etag">As in <c>If-Match</c>: an ETag, several with commas, or <c>*</c> for any version.</param>
@@ -187,15 +190,14 @@ public sealed class JsonCollection<T>
         string id, T value, string etag, IEnumerable<OutboxEvent> events,
         CancellationToken cancellationToken = default)
     {
-        byte[] json = Codec.Write(value);
         Predicate<KeyValueItem> matches = ETags.Parse(etag);
+        Replacement replacement = Codec.Replace(value, Keys.Prefix + id, wasRead: etag.Trim() != "*");
         var rows = RowsOf(id, events);
         ItemWriter writer = await WriterOfAsync(id, cancellationToken).ConfigureAwait(false);
         return ItemMapper<T>.ResultOf(
             id, value, await writer.ChangeAsync(Decide, cancellationToken).ConfigureAwait(false));
 
-        ItemWrite? Decide(KeyValueItem current) =>
-            matches(current) ? new(Codec.Replace(current, value, json, wasRead: etag.Trim() != "*"), rows) : null;
+        ItemWrite? Decide(KeyValueItem current) => matches(current) ? new(replacement.JsonFor(current), rows) : null;
     }
 
     /// <summary>Deletes an item if it has an ETag; <c>*</c> matches any version.</summary>
@@ -318,6 +320,8 @@ public sealed class JsonCollection<T>
     }
 
     internal JsonCollection<T> With(CollectionView view) => new(view, Codec) { EventLog = EventLog };
+
+    internal JsonCollection<T> With(ItemCodec<T> codec) => new(View, codec) { EventLog = EventLog };
 
     private ValueTask<ItemWriter> WriterOfAsync(string id, CancellationToken token) =>
         ItemWriter.OpenAsync(View, Keys.KeyOf(id), token);

@@ -32,8 +32,21 @@ public sealed class JsonCollectionOptions
     public bool KeepUnknownMembersOnUpdate { get; init; } = true;
 
     /// <summary>Gets whether <c>ReplaceAsync</c> and <c>UpsertAsync</c> keep the stored members that the type does not
-    /// know. The default is false.</summary>
-    public bool KeepUnknownMembersOnReplace { get; init; }
+    /// know. The default is true.</summary>
+    public bool KeepUnknownMembersOnReplace { get; init; } = true;
+
+    /// <summary>Gets the most items that a pass rewrites in a second to store their upgrades, in all partitions
+    /// together. It reads up to 20 times as many. The default is 500.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">It is not positive.</exception>
+    public int UpgradesPerSecond
+    {
+        get;
+        init
+        {
+            ArgumentOutOfRangeException.ThrowIfNegativeOrZero(value, nameof(UpgradesPerSecond));
+            field = value;
+        }
+    } = 500;
 
     /// <summary>Gets whether pages and watches go past items that cannot be read, and list them in
     /// <c>Unreadable</c>. By default they throw <see cref="JsonException"/>.</summary>

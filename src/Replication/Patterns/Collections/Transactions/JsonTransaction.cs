@@ -1,6 +1,4 @@
-using Replication.Kv;
 using Replication.Patterns.Collections;
-using Replication.Values;
 
 namespace Replication;
 
@@ -13,7 +11,7 @@ public sealed class JsonTransaction
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<string, TransactionItem> _items = [];
-    private readonly Dictionary<string, UnknownMembers?> _unknown = [];
+    private readonly Dictionary<string, KeptMembers> _kept = [];
     private readonly List<(string Log, byte[] Row)> _events = [];
     private volatile bool _isClosed;
 
@@ -45,7 +43,7 @@ public sealed class JsonTransaction
             }
 
             JsonItem<T> result = collection.Mapper.ItemOf(current, read.Facts);
-            _unknown[item.Name] = collection.Codec.FindUnknown(current, result.Value);
+            _kept[item.Name] = collection.Codec.FindKept(current, result.Value);
             return result;
         }
     }
@@ -54,8 +52,8 @@ public sealed class JsonTransaction
     public void Add<T>(JsonCollection<T> collection, string id, T value, params IEnumerable<OutboxEvent> events) =>
         Put(collection, id, value, mustExist: false, events);
 
-    /// <summary>Replaces an existing item, with events. It keeps its expiry. If this transaction has read it, it also
-    /// keeps the members that the type does not know, as in <c>UpdateAsync</c>.</summary>
+    /// <summary>Replaces an existing item, with events. It keeps its expiry, and the members that the type does not
+    /// know.</summary>
     public void Replace<T>(JsonCollection<T> collection, string id, T value, params IEnumerable<OutboxEvent> events) =>
         Put(collection, id, value, mustExist: true, events);
 
@@ -72,7 +70,7 @@ public sealed class JsonTransaction
             TransactionItem item = Enlist(collection, id);
             _events.AddRange(collection.RowsOf(id, events));
             item.Add(new(collection.View, MustExist: true, null));
-            _unknown.Remove(item.Name);
+            _kept.Remove(item.Name);
         }
     }
 
@@ -107,21 +105,11 @@ public sealed class JsonTransaction
         {
             TransactionItem item = Enlist(collection, id);
             ItemCodec<T> codec = collection.Codec;
-            bool wasRead = _unknown.TryGetValue(item.Name, out UnknownMembers? unknown);
-            byte[] json = codec.Write(value, unknown, item.Name);
+            var valueOf = _kept.TryGetValue(item.Name, out KeptMembers? kept)
+                ? codec.Follow(value, kept, item.Name)
+                : codec.Replace(value, item.Name, wasRead: false).JsonFor;
             _events.AddRange(collection.RowsOf(id, events));
-            item.Add(new(collection.View, mustExist, current => current is { } stored ? Replace(stored) : json));
-
-            byte[] Replace(KeyValueItem stored)
-            {
-                if (!wasRead)
-                {
-                    return codec.Replace(stored, value, json, wasRead);
-                }
-
-                codec.CheckReadsBack(stored);
-                return json;
-            }
+            item.Add(new(collection.View, mustExist, valueOf));
         }
     }
 
