@@ -19,7 +19,8 @@ internal static class ReportImportText
             SkipReason.Leased => $"{key} belongs to a lease",
             SkipReason.TooLarge when isLog => "the batch is too large for one append",
             SkipReason.TooLarge => "with a condition for each key, it exceeds the limits of a transaction",
-            SkipReason.RefusedByIndex => $"index '{revision.IndexName}' refuses a duplicate or oversized value",
+            SkipReason.RefusedByIndex =>
+                $"index '{revision.IndexName}' refuses a value that is a duplicate, too large or not a JSON object",
             SkipReason.NoEffect => "its keys have expired or are already absent",
             SkipReason.Internal => "it has only locks, elections or deletes of the outbox relay",
             _ when isLog => "it has outbox events, which come back with the store's report",

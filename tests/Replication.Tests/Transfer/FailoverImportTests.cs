@@ -85,6 +85,22 @@ public sealed class FailoverImportTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_revision_with_broken_json_under_an_index_stays_lost()
+    {
+        await FailOverAsync();
+        await PutAsync(_east, "u/1={mail", "other={mail");
+        await PutAsync(_east, "plain={mail");
+        string[] report = await FailBackAsync(_east.Links);
+        await _west.Store.CreateIndexAsync(new("u/", "mail", [new("mail", IndexMemberType.String)]));
+        List<SkippedRevision> skipped = [];
+
+        await _west.Store.ImportAsync(Input(report), new() { OnSkipped = skipped.Add });
+
+        Assert.True(skipped is [{ Reason: SkipReason.RefusedByIndex, IndexName: "mail" }]);
+        Assert.Equal("plain={mail", await _west.Store.ListAsync());
+    }
+
+    [Fact]
     public async Task An_equal_write_of_the_new_primary_does_not_pass_for_an_import()
     {
         await FailOverAsync();

@@ -10,19 +10,17 @@ namespace Replication.Cli.Commands;
 internal static class ScanCommand
 {
     private const int PageSize = 1000;
-    private const int MaxCellBytes = 256;
     private const string MoreKeys = "More keys follow. Raise --limit to list them.";
 
     private static readonly Option<int?> Limit =
         CommandLine.Number("--limit", "maximum keys to list (default: all)", int.MaxValue);
 
     private static readonly Option<bool> Reverse = CommandLine.Flag("--reverse", "start at the last key");
-    private static readonly Option<bool> KeysOnly = CommandLine.Flag("--keys-only", "leave out the values");
     private static readonly Option<bool> CountOnly = CommandLine.Flag("--count-only", "count the whole range instead");
 
     public static Command Create() => ClientContext.Define(
         new Command("scan", "List keys and values in key order, from one revision.")
-            .WithRange().With(Limit, Reverse, KeysOnly, CountOnly, PartialReads.Option).WithConsistency()
+            .WithRange().With(Limit, Reverse, ItemRows.KeysOnly, CountOnly, PartialReads.Option).WithConsistency()
             .WithPartition(),
         ScanAsync);
 
@@ -35,7 +33,7 @@ internal static class ScanCommand
         {
             Limit = (int)Math.Min(remaining, PageSize),
             Reverse = parsed.GetValue(Reverse),
-            KeysOnly = parsed.GetValue(KeysOnly),
+            KeysOnly = parsed.GetValue(ItemRows.KeysOnly),
             CountOnly = parsed.GetValue(CountOnly),
         };
         if (await context.OpenWholeStoreAsync() is { } whole)
@@ -53,7 +51,8 @@ internal static class ScanCommand
         {
             KeyValuePage counted = await reads.ReadRangeAsync(query);
             context.ReportLevel(consistency, counted.Level);
-            context.Print($"{counted.Count}", WithSource(new() { ["count"] = counted.Count }, counted, context));
+            JsonObject json = new() { ["count"] = counted.Count };
+            context.Print($"{counted.Count}", ItemRows.WithSource(json, counted, context));
             return;
         }
 
@@ -68,7 +67,8 @@ internal static class ScanCommand
             }
 
             IEnumerable<KeyValueItem> items = page.Items.Take(int.CreateSaturating(remaining));
-            Write(context, items.Select(item => new Row(item, source, null)), hasRevisions: source.Revision > 0);
+            ItemRows.Write(
+                context, items.Select(item => new ItemRow(item, source, null)), hasRevisions: source.Revision > 0);
             remaining -= page.Items.Count;
             if (remaining < 0 || (remaining == 0 && page.HasMore))
             {
@@ -96,7 +96,7 @@ internal static class ScanCommand
     private static async Task MergeAsync(
         ClientContext context, IAsyncEnumerable<PartitionScan.Cursor> keys, ReadConsistency consistency, long remaining)
     {
-        List<Row> rows = [];
+        List<ItemRow> rows = [];
         HashSet<ReadLevel> levels = [];
         long bytes = 0;
         await foreach (PartitionScan.Cursor at in keys)
@@ -108,7 +108,7 @@ internal static class ScanCommand
 
             if (rows.Count == PageSize || bytes > KeyValuePage.MaxBytes)
             {
-                Write(context, rows, hasRevisions: true);
+                ItemRows.Write(context, rows, hasRevisions: true);
                 (rows, bytes) = ([], 0);
                 if (OutputPipe.IsClosed)
                 {
@@ -125,41 +125,10 @@ internal static class ScanCommand
             bytes += at.Current.Value.Length;
         }
 
-        Write(context, rows, hasRevisions: true);
+        ItemRows.Write(context, rows, hasRevisions: true);
         if (remaining < 0)
         {
             await Console.Error.WriteLineAsync(MoreKeys);
         }
     }
-
-    private static void Write(ClientContext context, IEnumerable<Row> rows, bool hasRevisions)
-    {
-        bool keysOnly = context.Arguments.GetValue(KeysOnly);
-        if (!context.IsJson && !keysOnly && !Console.IsOutputRedirected)
-        {
-            IEnumerable<KeyValueItem> items = rows.Select(row => row.Item);
-            Terminal.WriteTable(["Key", "Value", hasRevisions ? "Revision" : "Version"], items.Select(item => new[]
-            {
-                DataText.Escape(item.Key.Span), Shorten(item.Value.Span),
-                $"{(hasRevisions ? item.ModRevision : item.Version.Value)}",
-            }));
-            return;
-        }
-
-        foreach ((KeyValueItem item, KeyValuePage source, int? partition) in rows)
-        {
-            Console.WriteLine(context.IsJson
-                ? WithSource(ResultJson.Of(item, keysOnly, hasRevisions), source, context).In(partition).ToJsonString()
-                : DataText.Row(item, keysOnly));
-        }
-    }
-
-    private static JsonObject WithSource(JsonObject json, KeyValuePage page, ClientContext context) =>
-        json.ServedBy(page.Node, page.Level, page.Staleness).At(page.Position, context.Session);
-
-    private static string Shorten(ReadOnlySpan<byte> value) => value.Length <= MaxCellBytes
-        ? DataText.Escape(value)
-        : $"{DataText.Escape(value[..MaxCellBytes])}... ({value.Length:N0} bytes)";
-
-    private readonly record struct Row(KeyValueItem Item, KeyValuePage Source, int? Partition);
 }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Kv;
+using Replication.Transfer;
 
 namespace Replication.Cli.Commands;
 
@@ -28,6 +29,7 @@ internal static class StoreWriter
         KeyValueBatch batch = new();
         _ = write.Kind == TxnOperationKind.Put ? batch.Put(write.Key, write.Value) : batch.Delete(write.Key);
         IKeyValueStore store = await context.OpenStoreOfKeyAsync(write.Key);
+        await CheckIndexedValuesAsync(context, store, [write]);
         CommitOptions options = OptionsOf(context);
         KeyValueWriteResult result = await context.Client.WaitAsync(
             "Writing",
@@ -63,6 +65,7 @@ internal static class StoreWriter
         }
 
         IKeyValueStore store = await context.OpenPartitionAsync(whole => whole.PartitionForTransaction(transaction));
+        await CheckIndexedValuesAsync(context, store, transaction.Operations);
         if (isTentative)
         {
             string id = $"{await store.WriteTentativeAsync(transaction)}";
@@ -87,6 +90,30 @@ internal static class StoreWriter
         Durability = context.Arguments.GetValue(Level).Copies,
         Session = context.Session.IsEmpty ? null : context.Session.For(context.StoreName ?? "kv"),
     };
+
+    // It asks the store only if a value is not a JSON object. Both branches count, whichever would run.
+    private static async Task CheckIndexedValuesAsync(
+        ClientContext context, IKeyValueStore store, IEnumerable<TxnOperation> operations)
+    {
+        IndexedPrefixes? indexed = null;
+        foreach (TxnOperation write in operations)
+        {
+            bool isIncrement = write.Kind == TxnOperationKind.Increment;
+            bool isFlawed = write.Kind == TxnOperationKind.Put && IndexedPrefixes.FlawOf(write.Value.Span) is not null;
+            if (!isIncrement && !isFlawed)
+            {
+                continue;
+            }
+
+            indexed ??= await context.Client.WaitAsync("Writing", IndexedPrefixes.ReadAsync(store, default));
+            if (indexed.FindRefusal(write.Key.Span, isIncrement ? "0"u8 : write.Value.Span) is (_, string problem))
+            {
+                throw new NodeException(ExitCode.BadSetting, $"{problem} Nothing was written. " + (isIncrement
+                    ? "Keep counters under another prefix."
+                    : "Correct the value. If your shell removes its quotes, use --file."));
+            }
+        }
+    }
 
     private static Durability ParseDurability(string text) =>
         text.Trim().Equals("tentative", StringComparison.OrdinalIgnoreCase)

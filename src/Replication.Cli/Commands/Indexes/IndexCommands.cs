@@ -5,35 +5,36 @@ using Replication.Partitioning;
 
 namespace Replication.Cli.Commands;
 
-/// <summary>Lists, inspects and drops the indexes of a store.</summary>
+/// <summary>Lists, searches, inspects and drops the indexes of a store.</summary>
 internal static class IndexCommands
 {
     private const int DefaultLimit = 100;
     private const int PageItems = 1000;
 
     // An operator also looks at a standby, and at a store that has lost its quorum.
-    private static readonly ReadConsistency Level =
+    public static readonly ReadConsistency Level =
         ReadConsistency.Linearizable.WithFallback(ReadConsistency.ConsistentPrefix);
 
-    private static readonly Argument<string> Name = new("NAME") { Description = "the name of the index" };
+    public static readonly Argument<string> Name = new("NAME") { Description = "the name of the index" };
 
     private static readonly Argument<string?> OptionalName =
         new("NAME") { Description = "the name of the index (default: all)", Arity = ArgumentArity.ZeroOrOne };
 
-    private static readonly Option<string> Prefix =
+    public static readonly Option<string> Prefix =
         CommandLine.Option("--prefix", "TEXT", "only an index on exactly this prefix", text => text);
 
-    private static readonly Option<string> Id =
+    public static readonly Option<string> Id =
         CommandLine.Option("--id", "ID", "only the index with this id, as 'index list' shows it", text => text);
 
     private static readonly Option<int?> Limit =
         CommandLine.Number("--limit", $"the most items to list for each index ({DefaultLimit})", int.MaxValue);
 
-    public static Command Create() => new("index", "List, inspect or drop the indexes of a store.")
+    public static Command Create() => new("index", "List, search, inspect or drop the indexes of a store.")
     {
         ClientContext.Define(
             new Command("list", "Show each index with its definition and state.").WithPartition(),
             async context => IndexText.WriteList(context, await ClusterIndex.ListAsync(context, Level))),
+        IndexFindCommand.Create(),
         ClientContext.Define(
             new Command("inspect", "Show an index's progress, and list its duplicates and oversized items.")
             {
@@ -47,6 +48,15 @@ internal static class IndexCommands
             }.WithPartition(),
             DropAsync),
     };
+
+    /// <summary>Finds the index that NAME, --prefix and --id select.</summary>
+    public static async Task<ClusterIndex> FindOneAsync(ClientContext context, ReadConsistency level)
+    {
+        ClusterIndex[] found = await FindAsync(context, context.Arguments.GetRequiredValue(Name), level);
+        return found is [var index] ? index : throw new NodeException(
+            ExitCode.BadSetting, $"{found.Length} indexes have that name: "
+            + $"{string.Join(", ", found.Select(each => each.Definition))}. Choose one with --prefix or --id.");
+    }
 
     private static async Task InspectAsync(ClientContext context, CancellationToken stop)
     {
@@ -89,14 +99,8 @@ internal static class IndexCommands
 
     private static async Task DropAsync(ClientContext context)
     {
-        string name = context.Arguments.GetRequiredValue(Name);
-        ClusterIndex[] found = await FindAsync(context, name, ReadConsistency.Linearizable);
-        if (found is not [{ Definition: var definition } index])
-        {
-            throw new NodeException(ExitCode.BadSetting, $"{found.Length} indexes have that name: "
-                + $"{string.Join(", ", found.Select(each => each.Definition))}. Choose one with --prefix or --id.");
-        }
-
+        ClusterIndex index = await FindOneAsync(context, ReadConsistency.Linearizable);
+        (IndexDefinition definition, string name) = (index.Definition, index.Definition.Name);
         if (definition.IsUnique)
         {
             Confirmation.Require(

@@ -101,6 +101,15 @@ internal sealed class StoreImport : Import
 
         await ProbeAsync(_longestKey, cancellationToken).ConfigureAwait(false);
         await ProbeAsync(Largest, cancellationToken).ConfigureAwait(false);
+        IndexedPrefixes indexed = await RetryAsync(
+            () => IndexedPrefixes.ReadAsync(_store, cancellationToken), cancellationToken).ConfigureAwait(false);
+        foreach (StagedRecord record in indexed.IsEmpty ? [] : records.Where(each => !IsExpired(each)))
+        {
+            if (indexed.FindRefusal(record.Label.Span, record.Value.Span) is (_, string problem))
+            {
+                throw new ImportFormatException(record.Line, $"{problem} Correct or remove the record.");
+            }
+        }
     }
 
     protected override Task WriteAsync(CancellationToken cancellationToken)

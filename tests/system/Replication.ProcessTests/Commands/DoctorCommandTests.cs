@@ -48,6 +48,30 @@ public sealed class DoctorCommandTests : ToolTestBase
     }
 
     [Fact]
+    public async Task A_node_that_requires_a_client_certificate_causes_a_hint_unless_one_was_given()
+    {
+        const string Hint = "If the nodes require a client certificate, add --certificate.";
+        await using NodeCluster nodes = await NodeCluster.InitializeAsync(new()
+        {
+            Directory = PathOf("nodes"),
+            Assembly = Assembly,
+            Nodes = 1,
+            Scheme = "https",
+            OptionsOf = node => [.. Identity($"node{node}"), "--require-client-certificate", "true"],
+        });
+        await SucceedAsync("certs", "--output", PathOf("certs"), "--cluster-id", $"{nodes.ClusterId}");
+        await nodes.StartAllAsync();
+        Connection = ["--endpoints", nodes.Addresses[1].Authority];
+
+        await FailAsync(9, Hint, "get", "a", "--authority", PathOf("certs/ca.pem"), "--timeout=1s");
+        await SucceedAsync(["put", "a", "1", .. Identity("client")]);
+        await nodes.KillAsync([1]);
+        ProgramResult stopped = await RunAsync(["get", "a", "--timeout=100ms", .. Identity("client")]);
+        Assert.Contains("Cannot reach", stopped.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain(Hint, stopped.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task The_exit_code_tells_a_healthy_cluster_from_an_incomplete_check_and_from_findings()
     {
         await using NodeCluster nodes = await NodeCluster.InitializeAsync(new()

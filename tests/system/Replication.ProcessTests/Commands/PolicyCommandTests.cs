@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text;
 using Replication.Access;
 using Replication.Grpc;
@@ -44,5 +45,27 @@ public sealed class PolicyCommandTests : ToolTestBase
         (await log.TrimAsync(2)).EnsureCommitted();
 
         Assert.Equal([denial.ToJson()], Lines(await SucceedAsync("audit", "--kind", "denied", "--json")));
+    });
+
+    [Fact]
+    public Task Audit_fails_if_events_are_trimmed_as_it_reads() => WithDevAsync(["--nodes=1", "--logs=a"], async () =>
+    {
+        using ReplicationClient client = Connect();
+        RemoteReplicatedLog log = client.ReplicatedLog("a");
+
+        // Each line fills the pipe, and all of them exceed what the connection buffers.
+        for (int i = 0; i < 64; i++)
+        {
+            AuditEvent entry = new(AuditKind.Admin) { Id = Guid.NewGuid(), Detail = new('x', 512 << 10) };
+            await log.AppendAsync(Encoding.UTF8.GetBytes(entry.ToJson()));
+        }
+
+        Process audit = Start("audit", "--log=a");
+        await NextLineAsync(audit);
+        await log.TrimAsync(64);
+
+        Assert.InRange(Lines(await audit.StandardOutput.ReadToEndAsync()).Length, 0, 62);
+        Assert.Equal(11, await ExitCodeAsync(audit));
+        Assert.Contains("Repeat the command.", await audit.StandardError.ReadToEndAsync(), StringComparison.Ordinal);
     });
 }

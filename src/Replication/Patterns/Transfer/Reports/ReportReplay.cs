@@ -11,7 +11,7 @@ namespace Replication.Transfer;
 /// numbers beyond the cut identify nothing, because both branches use them.</remarks>
 internal sealed class ReportReplay(
     IKeyValueStore store, StagedReport report, StoreReportImport import, TargetHistory history,
-    HashSet<string> publishedEvents)
+    HashSet<string> publishedEvents, IndexedPrefixes indexed)
 {
     // A dry run asks the store only about transactions above these sizes.
     private const int SmallOperations = 16;
@@ -95,6 +95,14 @@ internal sealed class ReportReplay(
         if (outcome is not null)
         {
             return outcome.Value;
+        }
+
+        foreach (LostChange change in steps.Where(step => step.Puts(now)).Select(step => step.Change))
+        {
+            if (indexed.FindRefusal(change.Key.Span, change.Record.Value.Span) is (IndexDefinition index, _))
+            {
+                return new(SkipReason.RefusedByIndex, change.Key, IndexName: index.Name);
+            }
         }
 
         try

@@ -57,7 +57,7 @@ public enum SkipReason
     /// <summary>It has only outbox events, which reach their log through the store.</summary>
     OutboxEvents = 6,
 
-    /// <summary>It has a value that another item holds in a unique index, or one that is too large to index. A dry
-    /// run does not find this.</summary>
+    /// <summary>It has a value that another item holds in a unique index, one that is too large to index, or one
+    /// under an index that is not a JSON object. A dry run finds only the last.</summary>
     RefusedByIndex = 7,
 }

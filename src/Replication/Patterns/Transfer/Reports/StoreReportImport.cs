@@ -26,10 +26,16 @@ internal sealed class StoreReportImport(IReadOnlyList<IKeyValueStore> partitions
         TargetHistory? history = changes.Any() ? new(store, report, this) : null;
         await (history?.LoadAsync(changes, cancellationToken) ?? Task.CompletedTask).ConfigureAwait(false);
         HashSet<string> published = await FindPublishedAsync(report, changes, cancellationToken).ConfigureAwait(false);
-        return history is null
-            ? SkipAllAsync
-            : () => new ReportReplay(store, report, this, history, published).RunAsync(
-                changes.First().Key, cancellationToken);
+        if (history is null)
+        {
+            return SkipAllAsync;
+        }
+
+        IndexedPrefixes indexed = await Import
+            .RetryAsync(() => IndexedPrefixes.ReadAsync(store, cancellationToken), cancellationToken)
+            .ConfigureAwait(false);
+        return () => new ReportReplay(store, report, this, history, published, indexed)
+            .RunAsync(changes.First().Key, cancellationToken);
 
         Task SkipAllAsync()
         {
