@@ -4,192 +4,113 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Replication.Values;
 
-/// <summary>The serializer writes only the members of a value's declared type. This adds those of its actual type, or
-/// refuses the value where they could not come back.</summary>
-internal sealed class DerivedMembers
+/// <summary>The serializer writes only the members of a value's declared type. Where readers name their own types, or
+/// get plain JSON, this writes and checks the value as its actual type, and adds those members.</summary>
+internal sealed class DerivedMembers(byte[] text, int depth)
 {
     private const int MaxDepth = 64;
 
-    private readonly JsonEdits _edits;
-    private readonly int _depth;
+    private readonly JsonEdits _edits = new(text);
 
-    private DerivedMembers(byte[] json, int depth) => (_edits, _depth) = (new(json), depth);
+    /// <summary>Gets whether a part has an abstract type, so that the declared type cannot read the JSON.</summary>
+    public bool HasAbstractPart { get; private set; }
 
-    /// <summary>Completes the JSON of a value.</summary>
-    /// <param name="json">What the serializer wrote.</param>
-    /// <param name="value">The value.</param>
-    /// <param name="shape">Its declared shape.</param>
-    /// <param name="use">Who will read it.</param>
-    /// <param name="except">A shape whose members are complete already.</param>
-    /// <param name="depth">How many derived values enclose this one.</param>
-    public static byte[] Complete(
-        byte[] json, object? value, JsonShape shape, ValueUse use, JsonShape? except = null, int depth = 0)
+    /// <summary>Completes the value's JSON. Returns whether all of it was checked as its actual type.</summary>
+    /// <exception cref="NotSupportedException">A member would be lost.</exception>
+    public bool Complete(object? value, JsonShape shape, ValueUse use, out byte[] json)
     {
-        if (IsAsDeclared(value, shape, depth: 0))
-        {
-            return json;
-        }
-
-        using JsonDocument document = shape.Model.Parse(json);
-        DerivedMembers members = new(json, depth);
-        members.Visit(new("", document.RootElement, shape, null, value), use, except);
-        return members._edits.IsEmpty ? json : members._edits.ToArray();
+        using JsonDocument document = shape.Model.Parse(text);
+        bool isChecked = Visit(new("", document.RootElement, shape, null, value), use, isRoot: true);
+        json = _edits.ToArray();
+        return isChecked;
     }
 
-    // The usual case, which needs no look at the JSON. In doubt, the result is false.
-    private static bool IsAsDeclared(object? value, JsonShape shape, int depth)
+    // Without metadata, or with references that a second text would number again, nothing can be added.
+    private static void CheckIsComplete(JsonElement json, object value, JsonShape declared)
     {
-        if (value is null || !shape.MayHoldOtherTypes)
-        {
-            return value is null || (!shape.LacksFields && (!shape.IsOpen || value.GetType() == shape.Type));
-        }
+        Type type = value.GetType();
+        HashSet<string> written = json.Names();
+        written.UnionWith(declared.Members.Select(member => member.CodeName));
+        ValueMember? lost = PublicMembers.Json.FindData(value, written);
 
-        if (depth == MaxDepth || shape.LacksFields || !shape.WritesAllMembers)
+        // Native AOT may have removed what reflection would list.
+        if (lost is not null || (!declared.Model.SeesCode && declared.Info?.Type != type))
+        {
+            throw new NotSupportedException(
+                $"The value would be written without {lost?.ToString() ?? $"the members of {type.Name}"}. Add "
+                + $"[JsonSerializable(typeof({type.Name}))] to the serializer context, or use [JsonDerivedType].");
+        }
+    }
+
+    // Returns whether the part was written as its actual type.
+    private bool Visit(JsonPart part, ValueUse use, bool isRoot)
+    {
+        if (part.Instance is not { } value || !part.Json.IsContainer() || part.Shape.IsLeaf
+            || (part.Shape.Model.PreservesReferences && part.Json.Member("$ref").ValueKind != default))
         {
             return false;
         }
 
-        if (shape.Kind == JsonTypeInfoKind.Object)
-        {
-            bool isDeclared = value.GetType() == shape.Type;
-            for (int at = 0; isDeclared && at < shape.Members.Length; at++)
-            {
-                ShapeMember member = shape.Members[at];
-                isDeclared = member.Shape.IsLeaf || IsAsDeclared(member.Get?.Invoke(value), member.Shape, depth + 1);
-            }
-
-            return isDeclared;
-        }
-
-        object? items = shape.Kind == JsonTypeInfoKind.Dictionary ? (value as IDictionary)?.Values : value;
-        return items is IEnumerable all && AreAsDeclared(all, shape.Element, depth + 1);
-    }
-
-    private static bool AreAsDeclared(IEnumerable items, JsonShape shape, int depth)
-    {
-        foreach (object? item in items)
-        {
-            if (!IsAsDeclared(item, shape, depth))
-            {
-                return false;
-            }
-        }
-
-        return true;
-    }
-
-    private static bool Declares(JsonShape? shape, string codeName) =>
-        shape is not null && Array.Exists(shape.Members, member => member.CodeName == codeName);
-
-    // Native AOT may have removed what reflection would list.
-    private static string? FindLoss(JsonElement json, object value, JsonShape declared)
-    {
-        HashSet<string> names = json.Names();
-        string type = value.GetType().Name;
-        return !declared.Model.SeesCode ? $"the members of {type}"
-            : PrivateState.FindUnwritten(value, name => Declares(declared, name) || names.Contains(name)) is { } member
-                ? $"{type}.{member}"
-                : null;
-    }
-
-    private void Visit(JsonPart part, ValueUse use, JsonShape? except)
-    {
-        if (part.Instance is not { } value || !part.Json.IsContainer() || part.Shape.IsLeaf)
-        {
-            return;
-        }
-
         JsonShape shape = part.Shape.DerivedFor(part.Json) ?? part.Shape;
-        if (shape.Type == typeof(object))
+        JsonShape actual = shape.Model.ShapeOf(value.GetType());
+
+        // The reader of a put can name the derived type only if its members tell it from the declared one.
+        bool isOther = shape.IsUntyped ? !actual.IsVerbatim
+            : shape.Kind == JsonTypeInfoKind.Object && actual != shape && (use >= ValueUse.Message || (isRoot
+                && use == ValueUse.Value && !shape.Type.IsAbstract && actual.Members.Length > shape.Members.Length));
+        if (shape.IsUntyped)
         {
-            // It comes back as a JsonElement, with whatever was written.
-            (shape, use) = (shape.Model.ShapeOf(value.GetType()), ValueUse.Message);
+            bool isNamed = isRoot && use != ValueUse.Item && value is not IEnumerable;
+            (shape, use) = (actual, isNamed ? ValueUse.Message : ValueUse.Untyped);
         }
 
-        bool isReference = shape.Model.PreservesReferences && part.Json.Member("$ref").ValueKind != default;
-        bool isIncomplete = shape.Info is null ? shape != shape.Model.Opaque && !Sequences.IsSequence(shape.Type)
-            : shape.Kind == JsonTypeInfoKind.Object && (value.GetType() != shape.Type || shape.LacksFields);
-        if (isIncomplete && !isReference && part.Json.ValueKind == JsonValueKind.Object)
+        HasAbstractPart |= isOther && shape.Type.IsAbstract;
+        JsonElement whole = isOther ? Extend(part.Json, value, shape, actual, use) : default;
+        foreach (JsonPart inner in whole.ValueKind == JsonValueKind.Array ? [] : shape.PartsOf(part.Json, value))
         {
-            Extend(part.Json, value, shape, use, part.Member);
-        }
-
-        foreach (JsonPart inner in shape.MayHoldOtherTypes ? shape.PartsOf(part.Json, value) : [])
-        {
-            if (inner.Member is not { } member || !Declares(except, member.CodeName))
+            if (whole.Member(inner.Name) is var same && !same.IsContainer())
             {
-                bool comesBack = use != ValueUse.Message && inner.Member?.IsState != false;
-                ValueUse innerUse = comesBack ? ValueUse.Item : ValueUse.Message;
-                Visit(inner with { Member = inner.Member ?? part.Member }, innerUse, null);
+                Visit(inner, use, isRoot: false);
+            }
+            else if (inner.Json.IsContainer())
+            {
+                _edits.Replace(inner.Json, same);
             }
         }
+
+        return whole.ValueKind != JsonValueKind.Undefined;
     }
 
-    private void Extend(JsonElement json, object value, JsonShape declared, ValueUse use, ShapeMember? holder)
+    // The declared members stay: an interface can rename, hide or implement them.
+    private JsonElement Extend(JsonElement json, object value, JsonShape declared, JsonShape actual, ValueUse use)
     {
-        string type = value.GetType().Name;
-        if (use == ValueUse.Item && value.GetType() != declared.Type)
+        if (actual.Info is null || declared.Model.PreservesReferences)
         {
-            // Without a discriminator, even members that were written are read into the declared type.
-            string? lost = FindLoss(JsonElement.Parse("{}"), value, declared);
-            if (lost is not null)
+            if (value is not IEnumerable && json.ValueKind == JsonValueKind.Object)
             {
-                throw new NotSupportedException(
-                    $"The {type} in {holder?.ToString() ?? "the value"} would be read back as {declared.Type.Name}, "
-                    + $"without {lost}. Add [JsonDerivedType(typeof({type}), \"NAME\")] to {declared.Type.Name}, or "
-                    + "mark a member that need not be stored [JsonIgnore].");
+                CheckIsComplete(json, value, declared);
             }
 
-            return;
+            return default;
         }
 
-        Exception? cause = null;
-        try
+        byte[] all = depth < MaxDepth ? JsonContract.Of(actual.Info).Write(value, use, depth + 1)
+            : throw new NotSupportedException(
+                $"The {actual.Type.Name} contains itself, or more than {MaxDepth} levels of derived values.");
+        JsonElement whole = declared.Model.ParseOwn(all);
+        if (json.ValueKind == JsonValueKind.Array || (whole.ValueKind != json.ValueKind && json.Names().Count == 0))
         {
-            if (!declared.Model.PreservesReferences && declared.Model.InfoOf(value.GetType()) is { } info)
-            {
-                Append(json, value, declared, JsonContract.Of(info), use);
-                return;
-            }
+            _edits.Replace(json, whole);
         }
-        catch (Exception error) when (error is JsonException or NotSupportedException or InvalidOperationException)
+        else if (whole.ValueKind == JsonValueKind.Object)
         {
-            cause = error;
+            HashSet<string> written = json.Names();
+            _edits.Add(json, [], [.. whole.EnumerateObject().Where(property => !written.Contains(property.Name)
+                && !actual.IsMetadata(property.Name) && !Array.Exists(declared.Members, member =>
+                    member.CodeName == actual.Find(property.Name)?.CodeName
+                    && (member.Get is null || member.Name != property.Name)))]);
         }
 
-        if (FindLoss(json, value, declared) is { } missing)
-        {
-            cause = cause?.GetBaseException();
-            throw new NotSupportedException(
-                $"The value would be written without {missing}. " + (cause?.Message
-                    ?? $"Add [JsonSerializable(typeof({type}))] to the serializer context, or use [JsonDerivedType]."),
-                cause);
-        }
-    }
-
-    // The declared members stay as they were written: an interface can rename, hide or implement them.
-    private void Append(JsonElement json, object value, JsonShape declared, JsonContract actual, ValueUse use)
-    {
-        if (_depth == MaxDepth)
-        {
-            throw new JsonException($"It contains itself, or more than {MaxDepth} levels of derived values.");
-        }
-
-        byte[] all = Complete(actual.Serialize(value), value, actual.Shape, use, declared, _depth + 1);
-        JsonElement whole = JsonElement.Parse(all, new() { MaxDepth = declared.Model.Options.MaxDepth });
-        if (whole.ValueKind != JsonValueKind.Object)
-        {
-            if (json.GetPropertyCount() == 0)
-            {
-                _edits.Replace(json, whole);
-            }
-
-            return;
-        }
-
-        HashSet<string> written = json.Names();
-        _edits.Add(json, [], [.. whole.EnumerateObject().Where(property => !written.Contains(property.Name)
-            && !actual.Shape.IsMetadata(property.Name)
-            && !Declares(declared, actual.Shape.Find(property.Name)?.CodeName ?? property.Name))]);
+        return whole;
     }
 }

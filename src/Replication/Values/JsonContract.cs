@@ -1,6 +1,8 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 
 namespace Replication.Values;
@@ -8,14 +10,17 @@ namespace Replication.Values;
 /// <summary>Who reads a value, which decides what a write must refuse.</summary>
 internal enum ValueUse
 {
-    /// <summary>It comes back as its declared type, so all of its state must.</summary>
+    /// <summary>It comes back as its declared type.</summary>
     Item,
 
     /// <summary>As an item, but the reader names the type, which may be the derived one.</summary>
     Value,
 
-    /// <summary>Readers have their own types, so it only has to be complete.</summary>
+    /// <summary>Readers have their own types, so each derived part comes back as its actual type.</summary>
     Message,
+
+    /// <summary>It is declared as object, and comes back as JSON. That only has to be complete.</summary>
+    Untyped,
 }
 
 /// <summary>Writes and reads the JSON of one type for every typed helper: what was stored comes back, or the call
@@ -25,11 +30,10 @@ internal sealed class JsonContract
     private static readonly ConditionalWeakTable<JsonTypeInfo, JsonContract> Contracts = [];
 
     private readonly JsonTypeInfo _writer;
-    private readonly Lazy<JsonTypeInfo> _reader;
     private readonly bool _hasDoubts;
-    private readonly bool _hasUnions;
     private readonly bool _lacksDiscriminator;
     private readonly bool _needsRespelling;
+    private readonly bool _respellsOwnJson;
 
     public JsonContract(JsonTypeInfo info, JsonModel model)
     {
@@ -39,16 +43,15 @@ internal sealed class JsonContract
         }
 
         (_writer, Shape) = (info, model.ShapeOf(info.Type));
-        _reader = new(() => model.ReaderOf(info.Type) ?? info);
         _hasDoubts = Shape.Reaches(shape => shape.Members.Any(member => member.Doubt != Doubt.None));
-        _hasUnions = Shape.Reaches(shape => shape.Kind == JsonTypeInfoKind.Union);
         _lacksDiscriminator = Shape.Reaches(shape => shape.LacksDiscriminator);
-        bool readsEitherCasing = model.Options.PropertyNameCaseInsensitive
-            && (model.Options.PropertyNamingPolicy ?? JsonNamingPolicy.CamelCase) == JsonNamingPolicy.CamelCase;
-        _needsRespelling = !readsEitherCasing && Shape.Reaches(shape => shape.Members.Length > 0);
+        _needsRespelling = Shape.Reaches(shape => shape.HasOtherSpellings);
+        _respellsOwnJson = _needsRespelling && Shape.Reaches(shape => shape.HoldsUnknown);
     }
 
     public JsonShape Shape { get; }
+
+    private JsonTypeInfo Reader => field ??= Shape.Model.ReaderOf(_writer.Type) ?? _writer;
 
     public static JsonContract Of(JsonTypeInfo typeInfo)
     {
@@ -59,31 +62,24 @@ internal sealed class JsonContract
     /// <summary>Writes only what the serializer does.</summary>
     public byte[] Serialize(object? value) => JsonSerializer.SerializeToUtf8Bytes(value, _writer);
 
-    /// <exception cref="NotSupportedException">A member would be lost.</exception>
-    public byte[] Write(object? value, ValueUse use)
+    /// <summary>Writes a value, and checks that it reads back equal. The depth counts the enclosing values.</summary>
+    /// <exception cref="NotSupportedException">It would not come back.</exception>
+    /// <exception cref="ArgumentException">JSON has no form for a member's value, such as NaN.</exception>
+    public byte[] Write(object? value, ValueUse use, int depth = 0)
     {
-        byte[] json = Serialize(value);
-        byte[] complete = DerivedMembers.Complete(json, value, Shape, use);
-
-        // A part with references cannot be read alone.
-        if (_hasUnions && !Shape.Model.PreservesReferences)
+        try
         {
-            using JsonDocument document = Shape.Model.Parse(json);
-            UnionCases.Check(new("", document.RootElement, Shape, null, value));
+            // The options may leave out a null or a default, which the member's initial value would replace.
+            return TryWrite(_writer, value, use, depth, out byte[] json) is not null
+                && TryWrite(Shape.Model.WithDefaults(_writer.Type) ?? _writer, value, use, depth, out json) is { } loss
+                ? throw (loss.Cause is null ? loss : Explain(loss, json)).ToException(_writer.Type, "[JsonIgnore]")
+                : json;
         }
-
-        if (_lacksDiscriminator && (use == ValueUse.Item || (use == ValueUse.Value && !Shape.Type.IsAbstract)))
+        catch (Exception error) when (error is ArgumentException or JsonException && depth == 0
+            && Attempt.OrDefault(() => FindUnwritable(value)) is { } member)
         {
-            CheckCanBeCreated(json);
+            throw new ArgumentException($"{member} cannot be stored. {error.Message}", error);
         }
-
-        if (use != ValueUse.Message && _hasDoubts && TryRewrite(json, out _) is { } after
-            && RoundTrip.FindLoss(Shape, json, after, () => Serialize(value), false, false) is { } member)
-        {
-            throw Lost(member);
-        }
-
-        return complete;
     }
 
     /// <summary>Reads a value.</summary>
@@ -95,7 +91,7 @@ internal sealed class JsonContract
     {
         try
         {
-            return (T?)Deserialize(json);
+            return (T?)Deserialize(json, _needsRespelling);
         }
         catch (Exception error) when (source is not null && error is not OutOfMemoryException)
         {
@@ -112,10 +108,11 @@ internal sealed class JsonContract
     /// <exception cref="NotSupportedException">A member would be lost.</exception>
     public void CheckReadsBack(ReadOnlyMemory<byte> stored)
     {
-        if (_hasDoubts && TryRewrite(stored, out object? read) is { } after
-            && RoundTrip.FindLoss(Shape, stored, after, () => Serialize(read), true, false) is { } member)
+        if (_hasDoubts && TryRead(stored, _needsRespelling, out object? read) is null
+            && StoredState.FindLoss(Shape, stored, () => TrySerialize(read), nothingAssigned: false) is { } member)
         {
-            throw Lost(member);
+            throw new Loss("Reading it loses its stored value. Give it a setter or a constructor parameter.", member)
+                .ToException(_writer.Type, "[JsonIgnore]");
         }
     }
 
@@ -130,9 +127,8 @@ internal sealed class JsonContract
             return null;
         }
 
-        using JsonDocument? known = TrySerialize(read) is { } json ? Shape.Model.Parse(json) : null;
-        return UnknownMembers.Find(
-            document.RootElement.Clone(), new("", known?.RootElement.Clone() ?? default, Shape, null, read));
+        JsonElement known = TrySerialize(read) is { } json ? Shape.Model.ParseOwn(json) : default;
+        return UnknownMembers.Find(document.RootElement.Clone(), new("", known, Shape, null, read));
     }
 
     /// <summary>Adds the unknown members of a stored value to the JSON of the value that follows it.</summary>
@@ -150,91 +146,78 @@ internal sealed class JsonContract
     }
 
     /// <summary>Gets the compact JSON of what is read from a value; null if that fails.</summary>
-    public string? Normalize(JsonElement stored)
-    {
-        using JsonDocument? document = TryRewrite(JsonMarshal.GetRawUtf8Value(stored).ToArray(), out _) is { } json
-            ? Shape.Model.Parse(json)
-            : null;
-        return document?.RootElement.Compact();
-    }
+    public string? Normalize(JsonElement stored) =>
+        TryRewrite(JsonMarshal.GetRawUtf8Value(stored).ToArray()) is { } it ? Shape.Model.ParseOwn(it).Compact() : null;
 
-    private static NotSupportedException Lost(ShapeMember member) => new(
-        $"{member} cannot be read back, so its value would be lost. Give it a setter or a constructor parameter, and a "
-        + "type that can be deserialized. If it need not be stored, mark it [JsonIgnore].");
+    private static bool CanRead(JsonShape shape, string json) =>
+        shape.Info is null || Of(shape.Info).TryRead(Encoding.UTF8.GetBytes(json), false, out _) is null;
 
-    private static void Respell(JsonElement json, JsonShape declared, JsonEdits edits)
+    // A member with a converter of its own can only be read as a part of its owner.
+    private static ShapeMember? FindUnreadable(JsonPart part) => part.Shape.PartsOf(part.Json)
+        .Where(inner => inner.Member?.IsAssigned != false).OrderBy(inner => inner.Declared.Info is null)
+        .Where(inner => inner.Declared.Info is null
+            ? !CanRead(part.Shape, $"{{\"{inner.Name}\":{inner.Json.GetRawText()}}}")
+            : !CanRead(inner.Declared, inner.Json.GetRawText()))
+        .Select(inner => FindUnreadable(inner) ?? inner.Member).FirstOrDefault();
+
+    private Loss? TryWrite(JsonTypeInfo writer, object? value, ValueUse use, int depth, out byte[] json)
     {
-        declared = declared.Unwrap(json).Shape;
-        JsonShape shape = declared.DerivedFor(json) ?? declared;
-        if (shape.Kind != JsonTypeInfoKind.Object || json.ValueKind != JsonValueKind.Object)
+        byte[] written = json = JsonSerializer.SerializeToUtf8Bytes(value, writer);
+        if (use != ValueUse.Untyped && !(use == ValueUse.Message && _lacksDiscriminator)
+            && ReadBack(written, value, completed: null) is null)
         {
-            foreach (JsonPart part in shape.Element.Kind == JsonTypeInfoKind.None ? [] : declared.PartsOf(json))
-            {
-                Respell(part.Json, part.Shape, edits);
-            }
-
-            return;
+            return null;
         }
 
-        foreach (JsonProperty property in json.EnumerateObject())
-        {
-            string name = property.Name;
-            ShapeMember? member = shape.FindExactly(name);
-            if (member is null && !declared.IsMetadata(name) && shape.Find(name) is { } other
-                && !json.TryGetProperty(other.Name, out _))
-            {
-                edits.Rename(property, other.Name);
-                member = other;
-            }
-
-            if (member is not null && property.Value.IsContainer())
-            {
-                Respell(property.Value, member.Shape, edits);
-            }
-        }
+        DerivedMembers derived = new(written, depth);
+        bool isChecked = derived.Complete(value, Shape, use, out json);
+        bool hasReader = use != ValueUse.Untyped && !derived.HasAbstractPart;
+        Loss? loss = hasReader && !isChecked ? ReadBack(written, value, use) : null;
+        return isChecked || (hasReader && (use == ValueUse.Item || !IsWriteOnly(loss?.Cause)))
+            ? loss
+            : new ValueComparison(PublicMembers.Json) { Completed = use, HasCopy = false }.Compare(value, value, Shape);
     }
 
-    private void CheckCanBeCreated(byte[] json)
+    private ValueMember? FindUnwritable(object? value) =>
+        new ValueComparison(PublicMembers.Json) { HasCopy = false, WritesLeaves = true }
+            .Compare(value, value, Shape)?.Member;
+
+    private Loss? ReadBack(byte[] json, object? value, ValueUse? completed) =>
+        TryRead(json, _respellsOwnJson, out object? copy) is { } error
+            ? new($"It cannot be read back: {error.Message}", Cause: error)
+            : new ValueComparison(PublicMembers.Json) { Completed = completed }.Compare(value, copy, Shape);
+
+    // No reader can name an anonymous type. A context that was generated only for serialization lists no members.
+    private bool IsWriteOnly(Exception? error) => error is not null && Shape.Reaches(shape =>
+        shape.Type.Name.StartsWith("<>f__AnonymousType", StringComparison.Ordinal)
+        || (error is InvalidOperationException && shape is { Kind: JsonTypeInfoKind.Object, Members: [] }
+            && shape.Info!.OriginatingResolver is JsonSerializerContext));
+
+    private Loss Explain(Loss unreadable, byte[] json)
     {
+        ShapeMember? member = FindUnreadable(new("", Shape.Model.ParseOwn(json), Shape, null, null));
+        string remedy = (member?.Shape ?? Shape).Reaches(each => each.LacksDiscriminator)
+            ? "An abstract type needs [JsonDerivedType] with a name for each derived type or, if it is closed, "
+                + "[JsonPolymorphic(InferClosedTypePolymorphism = true)]."
+            : (member?.Shape ?? Shape).Reaches(each => each.Kind == JsonTypeInfoKind.Union)
+            ? "A union with two object cases needs a classifier, set with [JsonUnion]. A number beside a string needs "
+                + "[JsonNumberHandling(JsonNumberHandling.Strict)] on the union."
+            : "Give it a type that the serializer can create, or a converter.";
+        return unreadable with { Problem = $"{unreadable.Problem} {remedy}", Member = member };
+    }
+
+    private object? Deserialize(ReadOnlyMemory<byte> json, bool respell)
+    {
+        json = respell ? MemberNames.Respell(json, Shape) : json;
         try
         {
-            Deserialize(json);
+            return JsonSerializer.Deserialize(json.Span, Reader);
         }
-        catch (NotSupportedException error)
-        {
-            throw new NotSupportedException(
-                $"The {_writer.Type.Name} could not be read back. An abstract type needs [JsonDerivedType] with a name "
-                + "for each derived type or, if it is closed, [JsonPolymorphic(InferClosedTypePolymorphism = true)]. "
-                + error.Message,
-                error);
-        }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            // It has another cause, which readers report.
-        }
-    }
-
-    // Making the options ignore case would also change JsonObject members, and refuse names that differ in case.
-    private ReadOnlyMemory<byte> Respelled(ReadOnlyMemory<byte> json)
-    {
-        using JsonDocument document = Shape.Model.Parse(json);
-        JsonEdits edits = new(json);
-        Respell(document.RootElement, Shape, edits);
-        return edits.IsEmpty ? json : edits.ToArray();
-    }
-
-    private object? Deserialize(ReadOnlyMemory<byte> json)
-    {
-        json = _needsRespelling ? Respelled(json) : json;
-        try
-        {
-            return JsonSerializer.Deserialize(json.Span, _reader.Value);
-        }
-        catch (Exception error) when (error is not (JsonException or OutOfMemoryException) && _reader.Value != _writer)
+        catch (Exception error) when (error is not (JsonException or OutOfMemoryException) && Reader != _writer)
         {
             // A converter that only writes, for example. That does no harm if the member has its value anyway.
             object? read = JsonSerializer.Deserialize(json.Span, _writer);
-            if (RoundTrip.FindLoss(Shape, json, Serialize(read), () => Serialize(read), true, true) is { } member)
+            if (StoredState.FindLoss(Shape, json, () => Serialize(read), nothingAssigned: true) is { } member)
             {
                 throw new JsonException($"{member} cannot be read back: {error.Message}", error);
             }
@@ -245,35 +228,15 @@ internal sealed class JsonContract
 
     // A converter may read an old name that it no longer writes. Kept, that member would override the new value.
     private bool ReadsDifferently(byte[] json, byte[] merged) =>
-        TryRewrite(json, out _) is { } expected && !expected.AsSpan().SequenceEqual(TryRewrite(merged, out _))
-        && expected.AsSpan().SequenceEqual(TryRewrite(json, out _));
+        TryRewrite(json) is { } expected && !expected.AsSpan().SequenceEqual(TryRewrite(merged))
+        && expected.AsSpan().SequenceEqual(TryRewrite(json));
 
-    // A type that cannot be read at all tells its readers so.
-    private byte[]? TryRewrite(ReadOnlyMemory<byte> json, out object? read)
-    {
-        try
-        {
-            read = Deserialize(json);
-        }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            read = null;
-            return null;
-        }
+    private byte[]? TryRewrite(ReadOnlyMemory<byte> json) =>
+        TryRead(json, _needsRespelling, out object? read) is null ? TrySerialize(read) : null;
 
-        return TrySerialize(read);
-    }
+    private Exception? TryRead(ReadOnlyMemory<byte> json, bool respell, out object? read) =>
+        Attempt.Run((self: this, json, respell), static it => it.self.Deserialize(it.json, it.respell), out read);
 
     // A computed property may throw for a stored value that the update is about to correct.
-    private byte[]? TrySerialize(object? value)
-    {
-        try
-        {
-            return Serialize(value);
-        }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            return null;
-        }
-    }
+    private byte[]? TrySerialize(object? value) => Attempt.OrDefault(() => Serialize(value));
 }

@@ -10,35 +10,24 @@ namespace Replication.Values;
 
 /// <summary>The shapes of the types of one set of serializer options, and the metadata that reads them back.</summary>
 /// <remarks>The caller's metadata is never changed. It still writes, so values keep their format.</remarks>
-internal sealed class JsonModel
+/// <param name="options">The options.</param>
+/// <param name="own">Metadata that may differ from what the options give for its type.</param>
+/// <param name="seesCode">Whether getters can be inspected.</param>
+internal sealed class JsonModel(JsonSerializerOptions options, JsonTypeInfo? own, bool seesCode)
 {
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonModel> Models = [];
 
     private readonly ConcurrentDictionary<Type, JsonShape> _shapes = new();
-    private readonly JsonTypeInfo? _own;
-    private readonly Lazy<JsonSerializerOptions?> _reading;
-    private readonly Lazy<JsonSerializerOptions?> _withFields;
+    private JsonSerializerOptions? _reading, _withFields, _withDefaults;
 
-    /// <summary>Creates a model that is not shared.</summary>
-    /// <param name="options">The options.</param>
-    /// <param name="own">Metadata that may differ from what the options give for its type.</param>
-    /// <param name="seesCode">Whether getters can be inspected.</param>
-    public JsonModel(JsonSerializerOptions options, JsonTypeInfo? own, bool seesCode)
-    {
-        (Options, _own, SeesCode) = (options, own, seesCode);
-        Opaque = new(this, typeof(void), null);
-        _reading = new(() => Derive(AddSetters, options.IncludeFields));
-        _withFields = new(() => options.IncludeFields ? null : Derive(RemoveOptionalFields, includeFields: true));
-    }
+    public JsonSerializerOptions Options => options;
 
-    public JsonSerializerOptions Options { get; }
-
-    public bool SeesCode { get; }
+    public bool SeesCode => seesCode;
 
     /// <summary>Gets the shape of values that a converter writes.</summary>
-    public JsonShape Opaque { get; }
+    public JsonShape Opaque => ShapeOf(typeof(void));
 
-    public bool CanAssign => _reading.Value is not null;
+    public bool CanAssign => (_reading ??= Derive(AddSetters, Options.IncludeFields)) is not null;
 
     public bool PreservesReferences =>
         Options.ReferenceHandler is { } handler && handler != ReferenceHandler.IgnoreCycles;
@@ -51,20 +40,24 @@ internal sealed class JsonModel
         }
 
         return Resolve(info.Options, info.Type) == info
-            ? Models.GetValue(info.Options, options => new(options, null, RuntimeFeature.IsDynamicCodeSupported))
+            ? Models.GetValue(info.Options, shared => new(shared, null, RuntimeFeature.IsDynamicCodeSupported))
             : new(info.Options, info, RuntimeFeature.IsDynamicCodeSupported);
     }
 
-    public JsonTypeInfo? InfoOf(Type type) => _own?.Type == type ? _own : Resolve(Options, type);
+    public JsonTypeInfo? InfoOf(Type type) => own?.Type == type ? own : Resolve(Options, type);
 
     public JsonShape ShapeOf(Type type) => _shapes.GetOrAdd(type, static (type, model) => model.Describe(type), this);
 
     /// <summary>Gets metadata that also assigns private state; null if there is none.</summary>
-    public JsonTypeInfo? ReaderOf(Type type) => Resolve(_reading.Value, type);
+    public JsonTypeInfo? ReaderOf(Type type) => CanAssign ? Resolve(_reading, type) : null;
 
-    /// <summary>Gets metadata that includes the fields of types without state in properties; null if there is none.
-    /// </summary>
-    public JsonTypeInfo? WithFields(Type type) => Resolve(_withFields.Value, type);
+    /// <summary>Gets metadata with the fields of types without state in properties; null if there is none.</summary>
+    public JsonTypeInfo? WithFields(Type type) =>
+        Options.IncludeFields ? null : Resolve(_withFields ??= Derive(RemoveOptionalFields, includeFields: true), type);
+
+    /// <summary>Gets metadata that also writes nulls and default values; null if there is none.</summary>
+    public JsonTypeInfo? WithDefaults(Type type) =>
+        Resolve(_withDefaults ??= Derive(WriteDefaults, Options.IncludeFields, writeDefaults: true), type);
 
     public JsonDocument Parse(ReadOnlyMemory<byte> json) => JsonDocument.Parse(json, new()
     {
@@ -73,20 +66,13 @@ internal sealed class JsonModel
         MaxDepth = Options.MaxDepth,
     });
 
-    private static JsonTypeInfo? Resolve(JsonSerializerOptions? options, Type type)
-    {
-        try
-        {
-            return options?.TypeInfoResolver is not null && options.TryGetTypeInfo(type, out JsonTypeInfo? info)
-                ? info
-                : null;
-        }
-        catch (Exception error) when (error is InvalidOperationException or NotSupportedException or ArgumentException)
-        {
-            // The serializer reports this itself if it ever meets the type.
-            return null;
-        }
-    }
+    /// <summary>Parses what the serializer has written.</summary>
+    public JsonElement ParseOwn(byte[] json) => JsonElement.Parse(json, new() { MaxDepth = Options.MaxDepth });
+
+    // The serializer reports an error itself if it ever meets the type.
+    private static JsonTypeInfo? Resolve(JsonSerializerOptions? options, Type type) => options?.TypeInfoResolver is null
+        ? null
+        : Attempt.OrDefault(() => options.TryGetTypeInfo(type, out JsonTypeInfo? info) ? info : null);
 
     private static bool IsAlike(JsonTypeInfo own, JsonTypeInfo usual) =>
         own.OriginatingResolver is not null && own.Converter.GetType() == usual.Converter.GetType()
@@ -94,7 +80,16 @@ internal sealed class JsonModel
             .SequenceEqual(usual.Properties.Select(each => (each.Name, each.PropertyType)))
         && (own.PolymorphismOptions?.DerivedTypes ?? []).SequenceEqual(usual.PolymorphismOptions?.DerivedTypes ?? []);
 
-    private JsonShape Describe(Type type) => InfoOf(type) switch
+    private static void WriteDefaults(JsonTypeInfo info)
+    {
+        foreach (JsonPropertyInfo property in info.Properties.Where(each => PrivateState.ConditionOf(
+            each.AttributeProvider) is JsonIgnoreCondition.WhenWritingNull or JsonIgnoreCondition.WhenWritingDefault))
+        {
+            property.ShouldSerialize = null;
+        }
+    }
+
+    private JsonShape Describe(Type type) => (type == typeof(void) ? null : InfoOf(type)) switch
     {
         { Kind: not JsonTypeInfoKind.None } when Nullable.GetUnderlyingType(type) is { } inner => ShapeOf(inner),
 
@@ -105,10 +100,10 @@ internal sealed class JsonModel
         var info => new(this, type, info),
     };
 
-    private JsonSerializerOptions? Derive(Action<JsonTypeInfo> modifier, bool includeFields)
+    private JsonSerializerOptions? Derive(Action<JsonTypeInfo> modifier, bool includeFields, bool writeDefaults = false)
     {
         if (Options.TypeInfoResolver is not { } resolver
-            || (_own is not null && !(Resolve(Options, _own.Type) is { } usual && IsAlike(_own, usual))))
+            || (own is not null && !(Resolve(Options, own.Type) is { } usual && IsAlike(own, usual))))
         {
             return null;
         }
@@ -116,6 +111,7 @@ internal sealed class JsonModel
         JsonSerializerOptions derived = new(Options)
         {
             IncludeFields = includeFields,
+            DefaultIgnoreCondition = writeDefaults ? JsonIgnoreCondition.Never : Options.DefaultIgnoreCondition,
             TypeInfoResolver = resolver.WithAddedModifier(CopyOwn).WithAddedModifier(modifier),
         };
         derived.MakeReadOnly();
@@ -125,25 +121,29 @@ internal sealed class JsonModel
     // Options that are still mutable give out new metadata each time, which the caller may have adjusted.
     private void CopyOwn(JsonTypeInfo info)
     {
-        if (_own?.Type != info.Type || info.Kind != JsonTypeInfoKind.Object)
+        if (own?.Type != info.Type || info.Kind != JsonTypeInfoKind.Object)
         {
             return;
         }
 
-        (info.OnDeserializing, info.OnDeserialized) = (_own.OnDeserializing, _own.OnDeserialized);
-        (info.OnSerializing, info.OnSerialized) = (_own.OnSerializing, _own.OnSerialized);
-        (info.NumberHandling, info.UnmappedMemberHandling) = (_own.NumberHandling, _own.UnmappedMemberHandling);
-        if (_own.CreateObject is { } create)
+        (info.OnDeserializing, info.OnDeserialized) = (own.OnDeserializing, own.OnDeserialized);
+        (info.OnSerializing, info.OnSerialized) = (own.OnSerializing, own.OnSerialized);
+        (info.NumberHandling, info.UnmappedMemberHandling) = (own.NumberHandling, own.UnmappedMemberHandling);
+        if (own.CreateObject is { } create)
         {
             info.CreateObject = create;
         }
 
-        foreach (JsonPropertyInfo own in _own.Properties)
+        foreach (JsonPropertyInfo from in own.Properties)
         {
-            if (info.Properties.FirstOrDefault(each => each.Name == own.Name) is { } copy)
+            if (info.Properties.FirstOrDefault(each => each.Name == from.Name) is { } copy)
             {
-                (copy.Get, copy.Set, copy.CustomConverter) = (own.Get, own.Set, own.CustomConverter);
-                (copy.IsRequired, copy.NumberHandling) = (own.IsRequired, own.NumberHandling);
+                (copy.Get, copy.Set, copy.CustomConverter) = (from.Get, from.Set, from.CustomConverter);
+                (copy.IsRequired, copy.NumberHandling) = (from.IsRequired, from.NumberHandling);
+                if (from.ShouldSerialize is { } condition)
+                {
+                    copy.ShouldSerialize = condition;
+                }
             }
         }
     }
@@ -181,15 +181,11 @@ internal sealed class JsonModel
 
     private void RemoveOptionalFields(JsonTypeInfo info)
     {
-        if (info.Kind != JsonTypeInfoKind.Object || InfoOf(info.Type) is not { } usual
-            || ShapeOf(info.Type).IsStateless)
+        JsonShape usual = ShapeOf(info.Type);
+        foreach (JsonPropertyInfo property in usual.Info is null || usual.IsStateless ? [] : info.Properties.ToArray())
         {
-            return;
-        }
-
-        foreach (JsonPropertyInfo property in info.Properties.ToArray())
-        {
-            if (property.AttributeProvider is FieldInfo && usual.Properties.All(each => each.Name != property.Name))
+            if (property is { AttributeProvider: FieldInfo, Get: not null }
+                && usual.Info!.Properties.All(each => each.Name != property.Name))
             {
                 info.Properties.Remove(property);
             }

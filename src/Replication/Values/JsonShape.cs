@@ -7,16 +7,16 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Replication.Values;
 
-/// <summary>A member that a type knows. An ignored one has no getter.</summary>
+/// <summary>A member that a type's JSON metadata knows.</summary>
 internal sealed class ShapeMember(string name, string codeName, Type owner, JsonShape shape)
+    : ValueMember(owner, codeName)
 {
     public string Name => name;
 
-    public string CodeName => codeName;
-
     public JsonShape Shape => shape;
 
-    public Func<object, object?>? Get { get; init; }
+    /// <summary>Gets whether a naming policy has made the name from that in the code.</summary>
+    public bool FollowsPolicy { get; init; }
 
     /// <summary>Gets the setter that the serializer lacks.</summary>
     public Action<object, object?>? Assign { get; init; }
@@ -31,46 +31,35 @@ internal sealed class ShapeMember(string name, string codeName, Type owner, Json
 
     /// <summary>Gets whether this is the extension data, which has no name in the JSON.</summary>
     public bool IsExtensionData { get; init; }
-
-    public override string ToString() => $"{owner.Name}.{codeName}";
 }
 
 /// <summary>What the serializer writes and reads for one type.</summary>
-internal sealed class JsonShape
+internal sealed class JsonShape(JsonModel model, Type type, JsonTypeInfo? info)
 {
-    private readonly Lazy<ShapeMember[]> _members;
-    private readonly Lazy<Dictionary<string, ShapeMember>> _names;
-    private readonly Lazy<Dictionary<string, ShapeMember>> _spellings;
-    private readonly Lazy<bool> _lacksFields;
-    private readonly Lazy<bool> _mayHoldOtherTypes;
+    public JsonModel Model => model;
 
-    public JsonShape(JsonModel model, Type type, JsonTypeInfo? info)
-    {
-        (Model, Type, Info, Kind) = (model, type, info, info?.Kind ?? JsonTypeInfoKind.None);
-        WritesAllMembers = model.Options is { ReferenceHandler: null, IgnoreReadOnlyProperties: false }
-            && (info?.Properties.All(property => property.ShouldSerialize is null || property.Get is null
-                || property.AttributeProvider?.IsDefined(typeof(JsonIgnoreAttribute), false) == true) ?? true);
-        _members = new(() => Kind == JsonTypeInfoKind.Object ? DescribeMembers(info!) : []);
-        _names = new(() => Index(Members.Select(each => (each.Name, each)), model.Options.PropertyNameCaseInsensitive));
-        _spellings = new(() => Index(SpellingsOfMembers(), ignoreCase: true));
-        _lacksFields = new(
-            () => IsStateless && model.WithFields(type)?.Properties.Count > info!.Properties.Count,
-            LazyThreadSafetyMode.PublicationOnly);
-        _mayHoldOtherTypes = new(() => Parts.Any(part => part.Reaches(each => each.IsOpen || each.LacksFields)));
-    }
+    public Type Type => type;
 
-    public JsonModel Model { get; }
+    public JsonTypeInfo? Info => info;
 
-    public Type Type { get; }
+    public JsonTypeInfoKind Kind { get; } = info?.Kind ?? JsonTypeInfoKind.None;
 
-    public JsonTypeInfo? Info { get; }
+    /// <summary>Gets whether the type is object, whose values are read as JSON.</summary>
+    public bool IsUntyped { get; } = type == typeof(object) && PrivateState.IsFramework(info?.Converter.GetType());
 
-    public JsonTypeInfoKind Kind { get; }
+    public bool IsBuiltIn { get; } = PrivateState.IsFramework(type) && !type.IsGenericType;
 
-    /// <summary>Gets whether the serializer calls every getter, so that doing the same is safe and ends.</summary>
-    public bool WritesAllMembers { get; }
+    public ShapeMember[] Members => field
+        ?? Interlocked.CompareExchange(ref field, Kind == JsonTypeInfoKind.Object ? DescribeMembers(info!) : [], null)
+        ?? field;
 
-    public ShapeMember[] Members => _members.Value;
+    /// <summary>Gets the public fields that are neither written nor ignored.</summary>
+    public ValueMember[] Fields => field ??= [.. PublicMembers.Json.Of(Type)
+        .Where(each => each.IsField && Members.All(member => member.CodeName != each.CodeName))];
+
+    /// <summary>Gets whether <see cref="Find"/> knows names that the serializer does not.</summary>
+    public bool HasOtherSpellings =>
+        Spellings.Count > Names.Count || (Members.Length > 0 && !Model.Options.PropertyNameCaseInsensitive);
 
     /// <summary>Gets the shape of a collection's elements, or of a dictionary's values.</summary>
     public JsonShape Element => field ??=
@@ -91,16 +80,10 @@ internal sealed class JsonShape
         property is { Set: null, AssociatedParameter: null, AttributeProvider: not PropertyInfo { CanWrite: true } });
 
     /// <summary>Gets whether the type's state is in public fields that the metadata leaves out.</summary>
-    public bool LacksFields => _lacksFields.Value;
-
-    /// <summary>Gets whether a value inside this one may have members that its declared type lacks.</summary>
-    public bool MayHoldOtherTypes => _mayHoldOtherTypes.Value;
+    public bool LacksFields => IsStateless && FieldsLeftOut.Any(each => each.Get is not null);
 
     /// <summary>Gets whether the metadata tells nothing about the inside of a value.</summary>
-    public bool IsLeaf => Kind == JsonTypeInfoKind.None && Type != typeof(object);
-
-    /// <summary>Gets whether a value may be of a derived type.</summary>
-    public bool IsOpen => Type == typeof(object) || (Kind == JsonTypeInfoKind.Object && !Type.IsSealed);
+    public bool IsLeaf => Kind == JsonTypeInfoKind.None && !IsUntyped;
 
     /// <summary>Gets whether the type is abstract, and the JSON of a value may not name its derived type.</summary>
     public bool LacksDiscriminator => Kind == JsonTypeInfoKind.Object && Type.IsAbstract
@@ -109,14 +92,27 @@ internal sealed class JsonShape
     private IList<JsonDerivedType> DerivedTypes =>
         Info?.PolymorphismOptions?.DerivedTypes ?? Array.Empty<JsonDerivedType>();
 
+    private JsonPropertyInfo[] FieldsLeftOut => field ??= PrivateState.MembersOf(Type).OfType<FieldInfo>().Any()
+        ? [.. Model.WithFields(Type)?.Properties.ExceptBy(Info!.Properties.Select(it => it.Name), it => it.Name) ?? []]
+        : [];
+
+    private Dictionary<string, ShapeMember> Names =>
+        field ??= Index(Members.Select(each => (each.Name, each)), Model.Options.PropertyNameCaseInsensitive);
+
+    // Without a naming policy, or with the default one, a member was stored under its name in the code.
+    private Dictionary<string, ShapeMember> Spellings => field ??= Index(
+        Members.Select(each => (each.Name, each))
+            .Concat(Members.Where(each => each.FollowsPolicy).Select(each => (each.CodeName, each))),
+        ignoreCase: true);
+
     private IEnumerable<JsonShape> Parts => Members.Select(member => member.Shape).Append(Element)
         .Concat(DerivedTypes.Select(derived => Model.ShapeOf(derived.DerivedType))).Concat(this.Cases);
 
     /// <summary>Finds the member that the serializer reads a name into.</summary>
-    public ShapeMember? FindExactly(string name) => _names.Value.GetValueOrDefault(name);
+    public ShapeMember? FindExactly(string name) => Names.GetValueOrDefault(name);
 
     /// <summary>Finds a member by any spelling of its name.</summary>
-    public ShapeMember? Find(string name) => FindExactly(name) ?? _spellings.Value.GetValueOrDefault(name);
+    public ShapeMember? Find(string name) => FindExactly(name) ?? Spellings.GetValueOrDefault(name);
 
     public bool IsMetadata(string name) =>
         name == Discriminator || (Model.PreservesReferences && name is "$id" or "$ref");
@@ -165,7 +161,9 @@ internal sealed class JsonShape
         }
 
         JsonProperty[] entries = [.. json.EnumerateObject().Where(property => !IsMetadata(property.Name))];
-        object?[]? values = shape.InstancesOf((instance as IDictionary)?.Values, entries.Length);
+        object?[]? values = shape.Kind == JsonTypeInfoKind.Dictionary && instance is IEnumerable all
+            ? shape.InstancesOf(Sequences.EntriesOf(all, isKeyed: true).Select(entry => entry.Value), entries.Length)
+            : null;
         return entries.Select((entry, at) => new JsonPart(entry.Name, entry.Value, shape.Element, null, values?[at]));
     }
 
@@ -187,14 +185,9 @@ internal sealed class JsonShape
     private static Dictionary<string, ShapeMember> Index(
         IEnumerable<(string Name, ShapeMember Member)> names, bool ignoreCase)
     {
-        Dictionary<string, ShapeMember> index =
-            new(ignoreCase ? StringComparer.OrdinalIgnoreCase : StringComparer.Ordinal);
-        foreach ((string name, ShapeMember member) in names.Where(each => !each.Member.IsExtensionData))
-        {
-            index.TryAdd(name, member);
-        }
-
-        return index;
+        StringComparer comparer = ignoreCase ? StringComparer.OrdinalIgnoreCase : StringComparer.Ordinal;
+        return names.Where(each => !each.Member.IsExtensionData).DistinctBy(each => each.Name, comparer)
+            .ToDictionary(comparer);
     }
 
     private IEnumerable<JsonPart> MembersIn(JsonElement json, object? instance)
@@ -203,17 +196,11 @@ internal sealed class JsonShape
         {
             if (Find(property.Name) is { Get: { } get } member)
             {
-                bool isNested = instance is not null
-                    && (property.Value.IsContainer() || member.Shape.Kind == JsonTypeInfoKind.Union);
+                bool isNested = instance is not null && property.Value.IsContainer();
                 yield return new(member.Name, property.Value, member.Shape, member, isNested ? get(instance!) : null);
             }
         }
     }
-
-    // Without a naming policy, or with the default one, a member was stored under its name in the code.
-    private IEnumerable<(string, ShapeMember)> SpellingsOfMembers() => Members.Select(member => (member.Name, member))
-        .Concat(Members.Where(member => Model.Options.PropertyNamingPolicy?.ConvertName(member.CodeName) == member.Name)
-            .Select(member => (member.CodeName, member)));
 
     private ShapeMember[] DescribeMembers(JsonTypeInfo info)
     {
@@ -221,13 +208,7 @@ internal sealed class JsonShape
             .Where(property => property is { Get: not null, AttributeProvider: PropertyInfo or FieldInfo })
             .ToLookup(IsSkipped, property => (MemberInfo)property.AttributeProvider!);
         PrivateState state = new(Type, skipped[false], skipped[true], info.CreateObject, Model.SeesCode);
-        IEnumerable<ShapeMember> ignoredFields =
-            from member in PrivateState.MembersOf(Type)
-            where member is FieldInfo && PrivateState.IsIgnored(member)
-            let name = member.GetCustomAttribute<JsonPropertyNameAttribute>()?.Name
-                ?? Model.Options.PropertyNamingPolicy?.ConvertName(member.Name) ?? member.Name
-            select new ShapeMember(name, member.Name, Type, Model.Opaque);
-        return [.. info.Properties.Select(property => Describe(property, state)), .. ignoredFields];
+        return [.. info.Properties.Concat(FieldsLeftOut.Where(it => it.Get is null)).Select(it => Describe(it, state))];
     }
 
     private ShapeMember Describe(JsonPropertyInfo property, PrivateState state)
@@ -270,6 +251,10 @@ internal sealed class JsonShape
         return new(property.Name, code?.Name ?? property.Name, Type, shape)
         {
             Get = property.Get,
+            IsAssigned = !isSkipped || back.Assign is not null,
+            MayDiffer = PrivateState.ConditionOf(code) is JsonIgnoreCondition.Always or JsonIgnoreCondition.WhenReading
+                or JsonIgnoreCondition.WhenWriting ? _ => true : back.MayDiffer,
+            FollowsPolicy = code is not null && FollowsPolicy(code, property.Name),
             Assign = back.Assign,
             ReadAs = readAs,
             Doubt = back.Doubt,
@@ -277,6 +262,11 @@ internal sealed class JsonShape
             IsState = property.Get is not null && (!isSkipped || back.Assign is not null || back.Doubt == Doubt.State),
         };
     }
+
+    private bool FollowsPolicy(MemberInfo code, string name) =>
+        Model.Options.PropertyNamingPolicy?.ConvertName(code.Name) == name
+        || (!code.IsDefined(typeof(JsonPropertyNameAttribute)) && ((MemberInfo[])[code, code.DeclaringType!, Type])
+            .Any(each => each.IsDefined(typeof(JsonNamingPolicyAttribute))));
 
     // For a private setter with [JsonInclude], the source generator emits one that throws.
     private bool IsSkipped(JsonPropertyInfo property) => property.AssociatedParameter is null && (property.Set is null
@@ -287,8 +277,8 @@ internal sealed class JsonShape
     {
         JsonTypeInfoKind.None or JsonTypeInfoKind.Union => true,
         _ when Info!.PolymorphismOptions is not null => true,
-        JsonTypeInfoKind.Object => Info.CreateObject is not null || (!Type.IsAbstract
-            && Info.Properties.Count(property => property.AssociatedParameter is not null) is > 0 and int bound
+        JsonTypeInfoKind.Object => (Info.CreateObject ?? PrivateState.ConstructorOf(Info)) is not null
+            || (!Type.IsAbstract && Info.Properties.Count(it => it.AssociatedParameter is not null) is > 0 and int bound
             && bound >= ((Info.ConstructorAttributeProvider as ConstructorInfo)?.GetParameters().Length ?? 0)),
         _ => (Info.CreateObject is not null || Type.IsArray || Type.IsInterface
                 || Type.Namespace == "System.Collections.Immutable")
@@ -298,23 +288,12 @@ internal sealed class JsonShape
 
 /// <summary>A member, entry or element of a JSON value, with the object that it was written from, if known.</summary>
 /// <remarks>For a union, the shape and the instance are those of its case.</remarks>
-internal readonly record struct JsonPart
+internal readonly record struct JsonPart(
+    string Name, JsonElement Json, JsonShape Declared, ShapeMember? Member, object? Source)
 {
-    public JsonPart(string name, JsonElement json, JsonShape shape, ShapeMember? member, object? instance)
-    {
-        (Name, Json, Member, Declared) = (name, json, member, shape);
-        (Shape, Instance) = shape.Unwrap(json, instance);
-    }
+    private readonly (JsonShape Shape, object? Instance) _case = Declared.Unwrap(Json, Source);
 
-    public string Name { get; }
+    public JsonShape Shape => _case.Shape;
 
-    public JsonElement Json { get; init; }
-
-    public JsonShape Declared { get; }
-
-    public JsonShape Shape { get; }
-
-    public ShapeMember? Member { get; init; }
-
-    public object? Instance { get; }
+    public object? Instance => _case.Instance;
 }

@@ -21,7 +21,8 @@ internal enum Doubt
 }
 
 /// <summary>How to read back a member without a public setter. Without a setter or doubt, it is computed.</summary>
-internal readonly record struct ReadBack(Action<object, object?>? Assign, Doubt Doubt, Type? FieldType = null);
+internal readonly record struct ReadBack(
+    Action<object, object?>? Assign, Doubt Doubt, Type? FieldType = null, Predicate<object>? MayDiffer = null);
 
 /// <summary>Assigns the members of an application's type that a serializer writes, but skips when it reads.</summary>
 /// <remarks>The types of .NET itself are never changed in this way. Native AOT has no getter code and may have no
@@ -31,22 +32,18 @@ internal readonly record struct ReadBack(Action<object, object?>? Assign, Doubt 
 [UnconditionalSuppressMessage("Trimming", "IL2080", Justification = Trimmed)]
 internal sealed class PrivateState
 {
-    private const string Trimmed = "State behind a trimmed member fails the round trip check, and is refused.";
+    private const string Trimmed = "State behind a trimmed member does not read back equal, and is refused.";
     private const BindingFlags Instance = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
 
     private readonly Type _type;
     private readonly Func<object>? _create;
     private readonly bool _seesCode;
     private readonly HashSet<(Type?, string)> _assigned = [];
-    private readonly HashSet<(Type?, string)> _guessed = [];
+    private readonly HashSet<(Type?, string)> _ignored = [];
     private readonly Dictionary<PropertyInfo, FieldInfo> _fields = [];
 
-    /// <summary>Inspects a type.</summary>
-    /// <param name="type">The type.</param>
-    /// <param name="assigned">The members that the serializer assigns.</param>
-    /// <param name="skipped">Those that it only writes.</param>
-    /// <param name="create">Creates an instance, if the type needs no arguments for that.</param>
-    /// <param name="seesCode">Whether getters can be inspected.</param>
+    /// <summary>Inspects a type, given the members that the serializer assigns, those that it only writes, and what
+    /// creates an instance if that needs no arguments.</summary>
     public PrivateState(
         Type type, IEnumerable<MemberInfo> assigned, IEnumerable<MemberInfo> skipped, Func<object>? create,
         bool seesCode)
@@ -68,6 +65,7 @@ internal sealed class PrivateState
             if (fields is [var field])
             {
                 _assigned.Add(NameOf(field));
+                _ignored.UnionWith(IsIgnored(member) ? [NameOf(field)] : []);
             }
         }
 
@@ -83,20 +81,21 @@ internal sealed class PrivateState
             if (_assigned.Add(NameOf(field)))
             {
                 _fields[property] = field;
-                if (!IsWhole(property, field))
-                {
-                    _guessed.Add(NameOf(field));
-                }
             }
         }
     }
 
-    public static bool IsFramework(Type type) =>
-        type.Namespace is { } name && (name == "System" || name.StartsWith("System.", StringComparison.Ordinal));
+    public static bool IsFramework(Type? type) =>
+        type?.Namespace is { } name && (name == "System" || name.StartsWith("System.", StringComparison.Ordinal));
+
+    public static JsonIgnoreCondition? ConditionOf(ICustomAttributeProvider? member) =>
+        (member as MemberInfo)?.GetCustomAttribute<JsonIgnoreAttribute>(inherit: false)?.Condition;
 
     public static bool IsIgnored(MemberInfo member) =>
-        member.GetCustomAttribute<JsonIgnoreAttribute>(inherit: false)?.Condition
-            is JsonIgnoreCondition.Always or JsonIgnoreCondition.WhenReading;
+        ConditionOf(member) is JsonIgnoreCondition.Always or JsonIgnoreCondition.WhenReading;
+
+    public static bool IsAutomatic(MemberInfo member) =>
+        (member as PropertyInfo)?.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) == true;
 
     /// <summary>Lists the public properties and fields.</summary>
     public static IEnumerable<MemberInfo> MembersOf(Type type) =>
@@ -106,22 +105,11 @@ internal sealed class PrivateState
         .. type.GetFields(BindingFlags.Instance | BindingFlags.Public),
     ];
 
-    /// <summary>Names a member that holds data which is not written; null if there is none.</summary>
-    public static string? FindUnwritten(object value, Predicate<string> isWritten)
-    {
-        MemberInfo[] members = [.. MembersOf(value.GetType())];
-        HashSet<FieldInfo> written =
-        [
-            .. members.OfType<PropertyInfo>().Where(property => isWritten(property.Name))
-                .SelectMany(property => GetterCode.FieldsOf(property) ?? []),
-        ];
-        return members.FirstOrDefault(member => !isWritten(member.Name) && !IsIgnored(member) && member switch
-        {
-            PropertyInfo property => !written.IsSupersetOf(GetterCode.FieldsOf(property) ?? AllFieldsOf(property))
-                && HasData(property.GetValue(value), property.PropertyType),
-            _ => HasData(((FieldInfo)member).GetValue(value), ((FieldInfo)member).FieldType),
-        })?.Name;
-    }
+    /// <summary>Gets whether a value is neither null, empty nor a default.</summary>
+    [UnconditionalSuppressMessage("Trimming", "IL2072", Justification = "Only for the default of a value type.")]
+    public static bool HasData(object? value) => value is not null
+        && !(value is ValueType && value.Equals(RuntimeHelpers.GetUninitializedObject(value.GetType())))
+        && !Sequences.IsEmpty(value);
 
     /// <summary>Gets how to read back a member that the serializer only writes.</summary>
     public ReadBack Of(MemberInfo member)
@@ -133,7 +121,7 @@ internal sealed class PrivateState
 
         if (member is not PropertyInfo property)
         {
-            return new(((FieldInfo)member).SetValue, Doubt.None);
+            return new(Filler(((FieldInfo)member).GetValue, ((FieldInfo)member).SetValue), Doubt.None);
         }
 
         if (property.SetMethod is { } setter)
@@ -155,7 +143,10 @@ internal sealed class PrivateState
             bool mayWrap = isSequence && _type.GetFields(Instance)
                 .Any(other => Sequences.IsSequence(other.FieldType) && !_assigned.Contains(NameOf(other)));
             bool isCertain = GetterCode.IsPlain(property) && field.FieldType == property.PropertyType && !mayWrap;
-            return new(Assigner(property, field, mayWrap), isCertain ? Doubt.None : Doubt.State, field.FieldType);
+            Predicate<object>? followsArguments = IsAutomatic(property) ? ArgumentTestOf(field) : null;
+            return new(
+                Assigner(property, field, mayWrap, followsArguments), isCertain ? Doubt.None : Doubt.State,
+                field.FieldType, followsArguments);
         }
 
         if (_seesCode && UnassignedFieldsOf(property) is { } fields)
@@ -164,36 +155,30 @@ internal sealed class PrivateState
             {
                 // An object in a cache may be changed afterwards.
                 bool isMutable = !property.PropertyType.IsValueType && property.PropertyType != typeof(string);
-                return new(null, isMutable ? Doubt.Unknown : Doubt.None);
+                return isMutable ? new(null, Doubt.Unknown) : new(null, Doubt.None, MayDiffer: _ => true);
             }
 
-            bool usesGuess = GetterCode.FieldsOf(property)!.Any(each => _guessed.Contains(NameOf(each)));
-            return new(null, fields.Length > 0 ? Doubt.State : usesGuess ? Doubt.Unknown : Doubt.None);
+            return fields.Length > 0 ? new(null, Doubt.State) : new(null, Doubt.None, MayDiffer: owner =>
+                GetterCode.FieldsOf(property)!.Any(each => IsService(each.FieldType) || _ignored.Contains(NameOf(each))
+                    || (_fields.ContainsValue(each) && ArgumentTestOf(each)?.Invoke(owner) == true)));
         }
 
         return new(
             isSequence ? Filler(property.GetValue, null) : null, IsAutomatic(property) ? Doubt.State : Doubt.Unknown);
     }
 
-    /// <summary>Gets what replaces the content of the collection that a getter returns, or else calls a setter.
-    /// </summary>
+    /// <summary>Gets what refills the collection that a getter returns, or else calls a setter.</summary>
     public Action<object, object?> Filler(Func<object, object?> get, Action<object, object?>? otherwise)
     {
         Lazy<bool?> isShared = SharingOf(get);
         return (owner, value) =>
         {
-            if (!TryFill(Attempt(() => get(owner)), value, isShared))
+            if (!TryFill(ResultOf(() => get(owner)), value, isShared))
             {
                 otherwise?.Invoke(owner, value);
             }
         };
     }
-
-    private static HashSet<FieldInfo> AllFieldsOf(PropertyInfo property) =>
-        [.. property.DeclaringType!.GetFields(Instance | BindingFlags.DeclaredOnly)];
-
-    private static bool IsAutomatic(PropertyInfo property) =>
-        property.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) == true;
 
     private static (Type?, string) NameOf(FieldInfo field) => (field.DeclaringType, field.Name);
 
@@ -216,33 +201,18 @@ internal sealed class PrivateState
             ? () => hidden.Invoke(null)
             : null;
 
-    [UnconditionalSuppressMessage("Trimming", "IL2067", Justification = "Only for the default of a value type.")]
-    private static bool HasData(object? value, Type type) => value is not null && !Sequences.IsEmpty(value)
-        && !(type.IsValueType && Nullable.GetUnderlyingType(type) is null
-            && value.Equals(RuntimeHelpers.GetUninitializedObject(type)));
-
     // Initial items may be those of a static collection, which must not change.
     private static bool TryFill(object? target, object? value, Lazy<bool?> isShared) =>
-        target is IEnumerable and not string && value is IEnumerable items
+        target is IEnumerable and not (string or ValueType) && value is IEnumerable items
         && (Sequences.AreEqual(target, items)
             || (!(isShared.Value ?? !Sequences.IsEmpty(target)) && Sequences.TryFill(target, items)));
 
     // The application's code runs on an object that is not complete yet. If it throws, the exception is the result.
-    private static object? Attempt(Func<object?> call)
-    {
-        try
-        {
-            return call();
-        }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            return error;
-        }
-    }
+    private static object? ResultOf(Func<object?> call) => Attempt.Run(call, it => it(), out object? value) ?? value;
 
     private Lazy<bool?> SharingOf(Func<object, object?> get) => new(() => _create is null
         ? null
-        : Attempt(() => get(_create())) is { } first && ReferenceEquals(first, Attempt(() => get(_create()))));
+        : ResultOf(() => get(_create())) is { } first && ReferenceEquals(first, ResultOf(() => get(_create()))));
 
     // It stores what it computes from assigned fields, as in "Label => field ??= First + Last".
     private bool IsCache(PropertyInfo property) => UnassignedFieldsOf(property) is { Length: > 0 } own
@@ -254,19 +224,19 @@ internal sealed class PrivateState
             && (field.FieldType == property.PropertyType || !IsService(field.FieldType)))
         .ToArray();
 
-    private Action<object, object?> Assigner(PropertyInfo property, FieldInfo field, bool mayWrap)
+    private Action<object, object?> Assigner(
+        PropertyInfo property, FieldInfo field, bool mayWrap, Predicate<object>? followsArguments)
     {
         Lazy<bool?> isShared = SharingOf(field.GetValue);
         bool isPlain = GetterCode.IsPlain(property);
         bool isSequence = Sequences.IsSequence(field.FieldType);
-        Predicate<object>? followsArguments = IsAutomatic(property) ? ArgumentTestOf(field) : null;
         return (owner, value) =>
         {
             object? initial = field.GetValue(owner);
             if (initial is null && isSequence && !isPlain)
             {
                 // The getter may create the collection, with its comparer.
-                Attempt(() => property.GetValue(owner));
+                ResultOf(() => property.GetValue(owner));
                 initial = field.GetValue(owner);
             }
 
@@ -281,7 +251,7 @@ internal sealed class PrivateState
             if (!isWrapper && (value is null || field.FieldType.IsInstanceOfType(value)))
             {
                 field.SetValue(owner, value);
-                if (!isPlain && !isSequence && !Equals(Attempt(() => property.GetValue(owner)), value))
+                if (!isPlain && !isSequence && !Equals(ResultOf(() => property.GetValue(owner)), value))
                 {
                     field.SetValue(owner, initial);
                 }
@@ -309,8 +279,8 @@ internal sealed class PrivateState
         {
             // In this order, the tick of a clock cannot look like the effect of an argument.
             object? value = field.GetValue(owner);
-            object? blank = Attempt(() => field.GetValue(constructor.Invoke(new object?[sources.Length])));
-            return !Sequences.IsEmpty(value) && !Sequences.AreEqual(value, blank) && Sequences.AreEqual(value, Attempt(
+            object? blank = ResultOf(() => field.GetValue(constructor.Invoke(new object?[sources.Length])));
+            return !Sequences.IsEmpty(value) && !Sequences.AreEqual(value, blank) && Sequences.AreEqual(value, ResultOf(
                 () => field.GetValue(constructor.Invoke(Array.ConvertAll(sources, each => each?.GetValue(owner))))));
         };
     }

@@ -2,14 +2,19 @@ using System.Collections;
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 
 namespace Replication.Values;
 
-/// <summary>Changes collections through their public methods, when the element type is known only at run time.
-/// </summary>
+/// <summary>An element of a collection. Only that of a dictionary has a key.</summary>
+internal readonly record struct Entry(object? Key, object? Value);
+
+/// <summary>Reads and changes collections whose element type is known only at run time.</summary>
 [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "An interface that was trimmed is not used.")]
 internal static class Sequences
 {
+    private static readonly ConcurrentDictionary<Type, bool> WithOwnFields = new();
+
     public static bool IsSequence(Type type) => type != typeof(string) && typeof(IEnumerable).IsAssignableFrom(type);
 
     public static bool IsEmpty(object? value) =>
@@ -19,7 +24,40 @@ internal static class Sequences
 
     public static bool AreEqual(object? left, object? right) => Equals(left, right)
         || (left is IEnumerable first && right is IEnumerable second
-            && first.Cast<object>().SequenceEqual(second.Cast<object>()));
+            && Attempt.OrDefault(() => first.Cast<object>().SequenceEqual(second.Cast<object>())));
+
+    // Native AOT may have removed a set's interfaces.
+    public static bool IsUnordered(Type type) => type.GetInterfaces().Prepend(type).Any(each =>
+        PrivateState.IsFramework(each) && ((string[])["Set`", "Bag`", "Dictionary"]).Any(each.Name.Contains));
+
+    public static Entry[] EntriesOf(IEnumerable all, bool isKeyed) => (!isKeyed
+        ? all.Cast<object?>().Select(item => new Entry(null, item))
+        : all is IDictionary map
+            ? map.Keys.Cast<object>().Zip(map.Values.Cast<object?>(), (key, value) => new Entry(key, value))
+            : all.Cast<object>().Select(pair => PartsOfTuple(pair)![0])).ToArray();
+
+    /// <summary>Lists the parts of a tuple, or gives a key-value pair as one entry; null for other values.</summary>
+    public static Entry[]? PartsOfTuple(object value) => value is ITuple tuple
+        ? [.. Enumerable.Range(0, tuple.Length).Select(at => new Entry(null, tuple[at]))]
+        : value.GetType() is { IsGenericType: true } type && type.GetGenericTypeDefinition() == typeof(KeyValuePair<,>)
+            ? [new(
+                Invoke(type, typeof(KeyValuePair<,>).GetMethod("get_Key"), value),
+                Invoke(type, typeof(KeyValuePair<,>).GetMethod("get_Value"), value))]
+            : null;
+
+    /// <summary>Gets whether an application's collection class is larger than its base class in .NET. That is all that
+    /// Native AOT tells about its fields. The smallest object has room for one field, which holds the elements.
+    /// </summary>
+    public static bool AddsFields(Type type) => WithOwnFields.GetOrAdd(type, static type =>
+    {
+        Type origin = type;
+        while (!PrivateState.IsFramework(origin) && origin.BaseType is { } parent)
+        {
+            origin = parent;
+        }
+
+        return origin != type && !origin.IsAbstract && !type.Name.StartsWith('<') && SizeOf(type) > SizeOf(origin);
+    });
 
     /// <summary>Replaces the content of a collection. Returns false if it cannot be changed.</summary>
     public static bool TryFill(object target, IEnumerable items)
@@ -59,12 +97,9 @@ internal static class Sequences
     public static Action<object>? ReverserOf(Type type)
     {
         Type? definition = type.IsGenericType ? type.GetGenericTypeDefinition() : null;
-        if (definition == typeof(Stack<>))
-        {
-            return Reverser(typeof(Stack<>).GetMethod("Clear"), typeof(Stack<>).GetMethod("Push"));
-        }
-
-        return definition == typeof(ConcurrentStack<>)
+        return definition == typeof(Stack<>)
+            ? Reverser(typeof(Stack<>).GetMethod("Clear"), typeof(Stack<>).GetMethod("Push"))
+            : definition == typeof(ConcurrentStack<>)
             ? Reverser(typeof(ConcurrentStack<>).GetMethod("Clear"), typeof(ConcurrentStack<>).GetMethod("Push"))
             : null;
 
@@ -75,6 +110,16 @@ internal static class Sequences
             Array.ForEach(items, item => Invoke(type, push, stack, [item]));
         };
     }
+
+    // The first allocation of a type also fills caches.
+    [UnconditionalSuppressMessage("Trimming", "IL2067", Justification = "There is an instance of the type.")]
+    [SuppressMessage("Usage", "CA1816", Justification = "A finalizer must not see an uninitialized object.")]
+    private static long SizeOf(Type type) => Enumerable.Range(0, 2).Min(_ =>
+    {
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        GC.SuppressFinalize(RuntimeHelpers.GetUninitializedObject(type));
+        return GC.GetAllocatedBytesForCurrentThread() - before;
+    });
 
     private static Type? InterfaceOf(Type type, Type definition) => type.GetInterfaces().Prepend(type)
         .FirstOrDefault(each => each.IsGenericType && each.GetGenericTypeDefinition() == definition);

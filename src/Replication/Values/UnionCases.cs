@@ -4,7 +4,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Replication.Values;
 
-/// <summary>A union is stored as the JSON of its case, without a wrapper. This finds and checks that case.</summary>
+/// <summary>A union is stored as the JSON of its case, without a wrapper. This finds that case.</summary>
 internal static class UnionCases
 {
     extension(JsonShape shape)
@@ -29,47 +29,6 @@ internal static class UnionCases
         }
     }
 
-    /// <summary>Refuses a value with a union that would not be read as the case that it has. The serializer writes any
-    /// case, even one that it cannot tell from another.</summary>
-    /// <exception cref="NotSupportedException">A case would be lost.</exception>
-    public static void Check(JsonPart part)
-    {
-        if (part.Declared is { Kind: JsonTypeInfoKind.Union } union)
-        {
-            JsonShape read = union.Unwrap(part.Json, Read(union, part.Json)).Shape;
-            if (part.Instance is not null && read != part.Shape)
-            {
-                throw new NotSupportedException(
-                    $"The {part.Shape.Type.Name} in the union {union.Type.Name} would be read back as "
-                    + $"{read.Type.Name}. Make the cases differ in their JSON, or correct the union's classifier.");
-            }
-        }
-
-        foreach (JsonPart inner in part.Shape.IsLeaf ? [] : part.Shape.PartsOf(part.Json, part.Instance))
-        {
-            if (inner.Member?.IsState != false)
-            {
-                Check(inner);
-            }
-        }
-    }
-
-    private static object? Read(JsonShape union, JsonElement json)
-    {
-        try
-        {
-            return JsonContract.Of(union.Info!).Read<object>(JsonMarshal.GetRawUtf8Value(json).ToArray());
-        }
-        catch (JsonException error)
-        {
-            throw new NotSupportedException(
-                $"The union {union.Type.Name} could not be read back. Two object cases need a classifier, set with "
-                + "[JsonUnion]. A number beside a string needs [JsonNumberHandling(JsonNumberHandling.Strict)] on the "
-                + $"union. {error.Message}",
-                error);
-        }
-    }
-
     private static Type? Classify(JsonShape union, JsonElement json)
     {
         if (!json.IsContainer())
@@ -85,7 +44,8 @@ internal static class UnionCases
             return fitting is [JsonShape only] ? only.Type : null;
         }
 
-        try
+        // The serializer reports an error when it reads the value.
+        return Attempt.OrDefault(() =>
         {
             Utf8JsonReader reader = new(JsonMarshal.GetRawUtf8Value(json), new()
             {
@@ -95,11 +55,6 @@ internal static class UnionCases
             });
             reader.Read();
             return classify(ref reader);
-        }
-        catch (JsonException)
-        {
-            // The serializer reports it when it reads the value.
-            return null;
-        }
+        });
     }
 }

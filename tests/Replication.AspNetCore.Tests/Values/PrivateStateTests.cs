@@ -175,8 +175,8 @@ public sealed partial class PrivateStateTests : StoredJson
             "Placed.Seat", () => Items<Raised>().ReplaceAsync("1", placed, "*"));
         await AssertRefusedAsync<NotSupportedException>(
             "Placed.Seat", () => Store.PutJsonAsync<Raised[]>("c/1", [placed]));
-        Assert.True((await Items<Raised>().AddAsync("2", new Cancelled(null))).Succeeded);
-        Assert.True((await Items<Named>().AddAsync("3", new Proxy { Name = "a" })).Succeeded);
+        await AssertRefusedAsync<NotSupportedException>(
+            "read back as Raised", () => Items<Raised>().AddAsync("2", new Cancelled(null)));
     }
 
     [Fact]
@@ -228,16 +228,6 @@ public sealed partial class PrivateStateTests : StoredJson
         public IReadOnlyList<Placed> All => all;
 
         public (int, Placed) Pair => pair;
-    }
-
-    private class Named
-    {
-        public virtual string Name { get; set; } = "";
-    }
-
-    private sealed class Proxy : Named
-    {
-        public int Length => Name.Length;
     }
 
     private sealed class Linked : IEvent

@@ -78,7 +78,7 @@ public sealed partial class UnionTests : StoredJson
         const string Stored = "{'$type':'Circle','radius':1,'x':1}";
 
         Assert.Equal(Stored.Replace("1,", "2,"), await UpdateAsync<Shape>(Stored, _ => new Circle(2)));
-        await AssertRefusedAsync<NotSupportedException>("Percent", () => Items<Gate>().AddAsync("2", new Ajar(5)));
+        await AssertRefusedAsync<NotSupportedException>(nameof(Gate), () => Items<Gate>().AddAsync("2", new Ajar(5)));
         await AssertRefusedAsync<NotSupportedException>(nameof(Gate), () => Items<Gate>().AddAsync("1", new Shut()));
         await AssertRefusedAsync<NotSupportedException>(
             nameof(Gate), () => Store.PutJsonAsync("c/1", new Box<Gate>(new Shut())));

@@ -10,8 +10,8 @@ namespace Replication;
 
 /// <summary>JSON values under string keys. The default options are <see cref="JsonSerializerOptions.Web"/>.</summary>
 /// <remarks>Reads throw <see cref="JsonException"/> for a value that does not match the type. Use a nullable type, such
-/// as <c>int?</c>, to tell an absent key from a default value. Types without properties, such as tuples, are stored by
-/// their public fields. An update keeps the members that its type does not know. A write that would lose a member
+/// as <c>int?</c>, to tell an absent key from a default value. The default options also store public fields.
+/// An update keeps the members that its type does not know. A write that does not read back equal
 /// throws <see cref="NotSupportedException"/>.
 /// Enumerations and watches skip the library's <c>_locks/</c>, <c>_elections/</c>,
 /// <c>_seeded/</c>, <c>_outbox/</c>, <c>_handled/</c> and <c>_cache/</c> keys, unless the prefix starts with one of

@@ -10,8 +10,8 @@ namespace Replication;
 
 /// <summary>MessagePack values in stores and logs.</summary>
 /// <remarks>MessagePack attributes are honored. A type without them is stored as a map of its public members. Types
-/// must be public. For other serializer options, use the methods that take bytes. A write that would lose a
-/// member throws <see cref="NotSupportedException"/>.</remarks>
+/// must be public. For other serializer options, use the methods that take bytes. A write that does not read
+/// back equal throws <see cref="NotSupportedException"/>.</remarks>
 [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
 public static class MessagePackValueExtensions
 {
@@ -24,13 +24,13 @@ public static class MessagePackValueExtensions
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public static Task PutMessagePackAsync<T>(
         this IKeyValueStore store, string key, T value, CancellationToken cancellationToken = default) =>
-        store.PutBytesAsync(key, Serialize(value), cancellationToken);
+        store.PutBytesAsync(key, Writing.Write(value, ValueUse.Value), cancellationToken);
 
     /// <summary>Sets a key to a MessagePack value with a time to live, from 1 s to 365 days.</summary>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public static Task PutMessagePackAsync<T>(
         this IKeyValueStore store, string key, T value, TimeSpan ttl, CancellationToken cancellationToken = default) =>
-        store.PutBytesAsync(key, Serialize(value), ttl, cancellationToken);
+        store.PutBytesAsync(key, Writing.Write(value, ValueUse.Value), ttl, cancellationToken);
 
     /// <summary>Reads a MessagePack value at the default level. Returns the default if the key is absent.</summary>
     public static Task<T?> GetMessagePackAsync<T>(
@@ -47,12 +47,10 @@ public static class MessagePackValueExtensions
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public static Task<long> AppendMessagePackAsync<T>(
         this IReplicatedLog log, T value, CancellationToken cancellationToken = default) =>
-        log.AppendBytesAsync(Serialize(value), cancellationToken);
+        log.AppendBytesAsync(Writing.Write(value, ValueUse.Message), cancellationToken);
 
     /// <summary>Deserializes a MessagePack record.</summary>
     public static T? ReadMessagePack<T>(this LogRecord record) => Deserialize<T>(record.Value);
-
-    private static byte[] Serialize<T>(T value) => Writing.Write(value);
 
     private static T Deserialize<T>(ReadOnlyMemory<byte> bytes)
     {

@@ -24,7 +24,8 @@ internal static class ValueFormats
     public static string Decode(ReadOnlyMemory<byte> bytes) => StrictUtf8.GetString(bytes.Span);
 
     [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
-    public static JsonTypeInfo<T> Json<T>() => JsonFields.Options.GetTypeInfo<T>();
+    public static JsonTypeInfo<T> Json<T>() =>
+        JsonSerializer.IsReflectionEnabledByDefault ? JsonFields.Options.GetTypeInfo<T>() : throw NoReflection<T>();
 
     /// <summary>Gets the metadata of the options, or of the default ones. Without a resolver it uses reflection, unless
     /// the application has turned that off.</summary>
@@ -44,9 +45,7 @@ internal static class ValueFormats
                 : Resolve(new(options) { TypeInfoResolver = new DefaultJsonTypeInfoResolver() });
         }
 
-        throw new InvalidOperationException(
-            $"Reflection is off, so there is no JSON metadata for {typeof(T).Name}. Set SerializerOptions to the "
-            + "Options of a JsonSerializerContext.");
+        throw NoReflection<T>();
 
         static JsonTypeInfo<T> Resolve(JsonSerializerOptions copy)
         {
@@ -54,4 +53,9 @@ internal static class ValueFormats
             return copy.GetTypeInfo<T>();
         }
     }
+
+    private static InvalidOperationException NoReflection<T>() => new(
+        $"There is no JSON metadata for {typeof(T).Name}, because PublishAot or PublishTrimmed turns reflection off. A "
+        + "file-based app sets PublishAot by default: add the line '#:property PublishAot=false'. Or pass the "
+        + "JsonTypeInfo of a JsonSerializerContext, or its Options as SerializerOptions.");
 }

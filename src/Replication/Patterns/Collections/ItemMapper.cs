@@ -13,7 +13,7 @@ internal sealed class ItemMapper<T>(CollectionKeys keys, ItemCodec<T> codec)
 
         // Only the row of a federated database has no revision.
         Value = codec.Read(
-            item.ModRevision > 0 ? item : item with { Value = ColumnNames.Map(item.Value, codec.Shape) }),
+            item.ModRevision > 0 ? item : item with { Value = MemberNames.MapColumns(item.Value, codec.Shape) }),
         ETag = ETags.Of(item),
         ExpiresAt = item.ExpiresAt,
         Level = facts.Level,
