@@ -27,6 +27,13 @@ internal static class PartitionCalls
         IReadOnlyList<T> partitions, Func<T, CancellationToken, ValueTask<TResult>> call,
         CancellationToken cancellationToken)
     {
+        // A single call needs no other thread, and the simulator has none.
+        if (partitions is [var only])
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            return [await call(only, cancellationToken).ConfigureAwait(false)];
+        }
+
         var results = new TResult[partitions.Count];
         await Parallel.ForAsync(
             0, results.Length,
