@@ -41,10 +41,11 @@ internal sealed class ReadRequests(SimulatedCluster cluster, StoreKeys keys, Ref
         }
     }
 
-    public StoreRequest Scan(StoreUser user, RandomStream random)
+    public StoreRequest Scan(StoreUser user, RandomStream random, RandomStream sizes)
     {
+        int limit = new SizeDraw(sizes.Below).Count(cluster.Config.RegisterKeys);
         (RangeQuery query, ReadConsistency level) = user.NextPage ?? (
-            new RangeQuery(keys.DrawRange(random)) { Limit = 1 + random.Below(8), Reverse = random.Chance(0.5) },
+            new RangeQuery(keys.DrawRange(random)) { Limit = limit, Reverse = random.Chance(0.5) },
             DrawLevels(user, random));
         user.NextPage = null;
         return Page(user, query, level);

@@ -26,7 +26,7 @@ internal sealed class StoreClients : ClientWorkload
         (StoreAction.Put, 24), (StoreAction.Transaction, 32), (StoreAction.Tentative, 10), (StoreAction.Outcome, 10),
         (StoreAction.Get, 40), (StoreAction.Scan, 50), (StoreAction.Watch, 24), (StoreAction.Compact, 1),
         (StoreAction.Hold, 1), (StoreAction.Grant, 4), (StoreAction.KeepAlive, 10), (StoreAction.Revoke, 1),
-        (StoreAction.GetLease, 6),
+        (StoreAction.GetLease, 6), (StoreAction.CollectionTransaction, 5),
     ];
 
     private static readonly StoreAction[] Actions =

@@ -12,6 +12,8 @@ namespace Replication.Simulation.Revisions;
 /// <summary>Makes the requests of <see cref="StoreClients"/> to one group, and checks their history.</summary>
 internal sealed class StoreRequests
 {
+    private const int MaxKeyPadding = 128;
+
     private readonly SimulatedCluster _cluster;
     private readonly SimulationConfig _config;
     private readonly StoreUser[] _users;
@@ -20,17 +22,21 @@ internal sealed class StoreRequests
     private readonly LeaseRequests _leases;
     private readonly WriteRequests _writes;
     private readonly TentativeRequests _tentative;
+    private readonly CollectionRequests _collections;
 
     public StoreRequests(SimulatedCluster cluster)
     {
         (_cluster, _config) = (cluster, cluster.Config);
         _users = [.. Enumerable.Range(0, cluster.Config.Clients).Select(id => new StoreUser(id))];
-        _keys = new StoreKeys(cluster.Config.RegisterKeys);
+        _keys = new StoreKeys(
+            _config.RegisterKeys,
+            new SizeDraw(new RandomStream(_config.Seed, RandomPurpose.Sizes).Below).Length(MaxKeyPadding));
         Reference = new ReferenceStore(cluster);
         _reads = new ReadRequests(cluster, _keys, Reference);
         _leases = new LeaseRequests(cluster.Config);
         _writes = new WriteRequests(cluster, _keys, Reference, _leases);
         _tentative = new TentativeRequests(cluster, Reference);
+        _collections = new CollectionRequests(cluster, Reference);
     }
 
     public ReferenceStore Reference { get; }
@@ -41,18 +47,20 @@ internal sealed class StoreRequests
     public StoreRequest RequestOf(PlannedCall call)
     {
         RandomStream random = new(_config.Seed, RandomPurpose.Operation, call.Number);
+        RandomStream sizes = new(_config.Seed, RandomPurpose.Sizes, call.Number);
         StoreUser user = _users[call.Client];
         TimeSpan ttl = TimeSpan.FromMilliseconds(call.Value);
         long lease = _leases.Draw(random);
         long revision = user.DrawPosition(random)?.Revision ?? 0;
         return (StoreAction)(call.Key / _config.Groups) switch
         {
-            StoreAction.Put => _writes.Put(user, random),
-            StoreAction.Transaction => _writes.Transaction(user, random, ttl),
+            StoreAction.Put => _writes.Put(user, random, sizes),
+            StoreAction.Transaction => _writes.Transaction(user, random, sizes, ttl),
+            StoreAction.CollectionTransaction => _collections.Transact(sizes),
             StoreAction.Tentative => _tentative.Write(_writes.DrawPut(random), _keys.Draw(random)),
             StoreAction.Outcome when _tentative.Count > 0 =>
                 _tentative.Outcome(_tentative.Count - (int)random.LogBetween(1, _tentative.Count)),
-            StoreAction.Scan => _reads.Scan(user, random),
+            StoreAction.Scan => _reads.Scan(user, random, sizes),
             StoreAction.Watch => _reads.Watch(user, random),
             StoreAction.Compact when revision > 0 => WriteRequests.Compact(revision),
             StoreAction.Hold when revision > 0 => WriteRequests.Hold(user, revision, ttl),

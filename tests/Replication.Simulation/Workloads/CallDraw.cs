@@ -8,6 +8,8 @@ namespace Replication.Simulation.Workloads;
 internal sealed class CallDraw(SimulationConfig config)
 {
     private const long Millisecond = 1_000_000;
+    private const int MaxSizedSteps = 32;
+    private readonly SizeDraw _sizes = new(new RandomStream(config.Seed, RandomPurpose.Sizes).Below);
     private readonly int[] _listSteps = new int[config.ListKeys * config.Groups];
     private readonly int[] _listEpochs = new int[config.ListKeys * config.Groups];
     private readonly Dictionary<int, int> _elements = [];
@@ -80,7 +82,7 @@ internal sealed class CallDraw(SimulationConfig config)
     // A list that has become long is left behind: every read returns all of it.
     private ListStep[] DrawSteps(RandomStream random, int group)
     {
-        ListStep[] steps = new ListStep[1 + random.Below(3)];
+        ListStep[] steps = new ListStep[config.HasSizedValues ? _sizes.Count(MaxSizedSteps) : 1 + random.Below(3)];
         for (int i = 0; i < steps.Length; i++)
         {
             int place = (random.Below(config.ListKeys) * config.Groups) + group;

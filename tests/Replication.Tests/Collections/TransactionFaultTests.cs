@@ -5,6 +5,7 @@ using Replication.Primitives;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Transactions;
 using Replication.Testing.Histories;
+using Replication.Testing.Simulation.Randomness;
 using Xunit.Abstractions;
 
 namespace Replication.Tests.Collections;
@@ -14,6 +15,7 @@ public sealed class TransactionFaultTests(ITestOutputHelper output)
 {
     private const int Clients = 6;
     private const int ActiveKeys = 4;
+    private const int MaxOldKeys = 32;
     private const int CommitsPerPhase = 150;
 
     private readonly List<HistoryEvent> _history = [];
@@ -89,13 +91,18 @@ public sealed class TransactionFaultTests(ITestOutputHelper output)
     private async Task RunClientAsync(int client)
     {
         Random random = new(client);
+        SizeDraw sizes = new(random.Next);
         for (int process = client; !_isDone; await Task.Delay(1))
         {
             // The keys move on, so that lists stay short and many reads find no item.
             int first = Volatile.Read(ref _commits) / 4;
             bool writes = random.Next(3) > 0;
+
+            // Reads of older keys cause few conflicts, and move the contested steps to any position.
+            int old = sizes.Length(Math.Min(first, MaxOldKeys));
             (int Key, int? Element)[] steps =
             [
+                .. Enumerable.Range(first - old, old).Select(key => (key, (int?)null)),
                 .. Enumerable.Range(0, random.Next(2, 5)).Select(_ => (
                     first + random.Next(ActiveKeys),
                     writes && random.Next(2) == 0 ? Interlocked.Increment(ref _elements) : (int?)null)),

@@ -1,9 +1,9 @@
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Kv.Machine;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
+using Replication.Testing.Simulation.Randomness;
 using Replication.Tests.StateMachines;
 using static Replication.Tests.StateMachines.TestReplica;
 
@@ -13,20 +13,21 @@ namespace Replication.Tests.Kv;
 public sealed class KvModelTests
 {
     [Theory]
-    [InlineData(1, 6)]
-    [InlineData(2, 6)]
-    [InlineData(3, 60)]
-    public void Random_batches_do_and_answer_what_a_dictionary_would(int seed, int operationsMax)
+    [InlineData(1, 6, 16 << 10)]
+    [InlineData(2, 60, 1024)]
+    [InlineData(3, 300, 64)]
+    public void Random_batches_do_and_answer_what_a_dictionary_would(int seed, int keyCount, int maxValueBytes)
     {
         var random = new Random(seed);
+        SizeDraw sizes = new(random.Next);
+        string[] keys = sizes.Keys(keyCount, new KeyValueLimits().KeyBytesMax);
         using var replica = new TestReplica();
         var model = new SortedDictionary<string, (string Value, long Version)>(StringComparer.Ordinal);
         int failed = 0;
-        for (long index = 1; index <= 1_500; index++)
+        for (long index = 1; index <= 600; index++)
         {
-            KeyValueOperation[] batch =
-                [.. Enumerable.Range(0, random.Next(1, operationsMax + 1))
-                .Select(_ => RandomOperation(random, index, operationsMax))];
+            int count = sizes.Count(2 * keyCount);
+            KeyValueOperation[] batch = [.. Enumerable.Range(0, count).Select(_ => Draw(index, count))];
             (int expectedFailure, List<string> expected) = Execute(model, batch, index);
             CommandResult result = replica.Apply(index, Command(batch));
             KeyValueStatus status = KeyValueResultCodec.Read(
@@ -44,7 +45,24 @@ public sealed class KvModelTests
             }
         }
 
-        Assert.InRange(failed, 100, 1_400);
+        Assert.InRange(failed, 100, 500);
+
+        KeyValueOperation Draw(long index, int count)
+        {
+            // Many conditions in a batch would let hardly any through.
+            KeyValueOperationKind kind = RandomKind(random);
+            if (kind >= KeyValueOperationKind.RequireValue && random.Next(count) > 4)
+            {
+                kind = KeyValueOperationKind.Put;
+            }
+
+            string key = keys[random.Next(keyCount)];
+            (string stored, long version) = model.GetValueOrDefault(key, ("", 0));
+            string value = kind != KeyValueOperationKind.RequireValue ? sizes.Text(maxValueBytes)
+                : random.Next(2) == 0 ? stored
+                : sizes.NearMiss(stored);
+            return Get(kind, key, value, version: random.Next(3) switch { 0 => 0, 1 => version, _ => index });
+        }
     }
 
     [Fact]
@@ -58,7 +76,7 @@ public sealed class KvModelTests
         for (long index = 1; index <= 6_000; index++)
         {
             byte[] payload = Command(
-                [.. Enumerable.Range(0, random.Next(1, 5)).Select(_ => RandomOperation(random, index, 6))]);
+                [.. Enumerable.Range(0, random.Next(1, 5)).Select(_ => SmallOperation(random, index))]);
             for (int hits = random.Next(0, 4); hits > 0; hits--)
             {
                 payload[random.Next(2, payload.Length)] = (byte)random.Next(256);
@@ -93,30 +111,24 @@ public sealed class KvModelTests
         }
     }
 
-    private static KeyValueOperation RandomOperation(Random random, long index, int keys)
+    // Damage should mostly hit the structure of a command, not its keys and values.
+    private static KeyValueOperation SmallOperation(Random random, long index)
     {
-        string key = $"key-{random.Next(keys)}";
+        string key = $"key-{random.Next(6)}";
         string value = new((char)('a' + random.Next(3)), random.Next(0, 4));
-        KeyValueOperationKind kind = random.Next(14) switch
-        {
-            0 => KeyValueOperationKind.RequireValue,
-            1 => KeyValueOperationKind.RequireAbsent,
-            2 => KeyValueOperationKind.RequireVersion,
-            <= 5 => KeyValueOperationKind.Get,
-            <= 7 => KeyValueOperationKind.Delete,
-            <= 10 => KeyValueOperationKind.Append,
-            _ => KeyValueOperationKind.Put,
-        };
-
-        // Many operations in a batch would let hardly any through: then conditions are rare.
-        if (keys > 20 && kind >= KeyValueOperationKind.RequireValue && random.Next(25) != 0)
-        {
-            kind = KeyValueOperationKind.Put;
-        }
-
-        return new KeyValueOperation(
-            kind, Bytes(key)) { Value = Bytes(value), Version = new LogIndex(random.Next(2) == 0 ? 0 : index) };
+        return Get(RandomKind(random), key, value, version: random.Next(2) == 0 ? 0 : index);
     }
+
+    private static KeyValueOperationKind RandomKind(Random random) => random.Next(14) switch
+    {
+        0 => KeyValueOperationKind.RequireValue,
+        1 => KeyValueOperationKind.RequireAbsent,
+        2 => KeyValueOperationKind.RequireVersion,
+        <= 5 => KeyValueOperationKind.Get,
+        <= 7 => KeyValueOperationKind.Delete,
+        <= 10 => KeyValueOperationKind.Append,
+        _ => KeyValueOperationKind.Put,
+    };
 
     private static (int FailedAt, List<string> Answers) Execute(
         SortedDictionary<string, (string Value, long Version)> model, KeyValueOperation[] batch, long index)

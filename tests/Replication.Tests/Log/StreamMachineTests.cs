@@ -5,6 +5,7 @@ using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Storage.Files;
 using Replication.Testing.Conformance.Stores;
+using Replication.Testing.Simulation.Randomness;
 using Replication.Tests.Kv.Revisions;
 using Replication.Tests.StateMachines;
 using static Replication.Tests.Log.LogStreams;
@@ -31,12 +32,13 @@ public sealed class StreamMachineTests : IDisposable
     public async Task Size_seeking_and_retention_agree_with_a_list(int seed, int upgradeAt)
     {
         Random random = new(seed);
+        SizeDraw sizes = new(random.Next);
         List<(long Position, long Time, int Bytes)> kept = [];
         long next = 1;
         for (int step = 0; step < 400; step++)
         {
             long now = _group.NowMilliseconds += random.Next(3);
-            int bytes = random.Next(20) == 0 ? 5000 : random.Next(1, 100);
+            int bytes = sizes.Count(16 << 10);
             switch (step == upgradeAt ? -1 : random.Next(step < upgradeAt ? 12 : 20))
             {
                 case -1:
@@ -54,8 +56,9 @@ public sealed class StreamMachineTests : IDisposable
                     kept.Add((next++, now, bytes));
                     break;
                 case < 17:
-                    await _log.AppendBatchAsync(Batch(3, bytes, "é"));
-                    kept.AddRange(Enumerable.Range(0, 3).Select(_ => (next++, now, bytes + 5)));
+                    int count = sizes.Count(32);
+                    await _log.AppendBatchAsync(Batch(count, bytes, "é"));
+                    kept.AddRange(Enumerable.Range(0, count).Select(_ => (next++, now, bytes + 5)));
                     break;
                 default:
                     await RetainRandomlyAsync(random, kept, next);

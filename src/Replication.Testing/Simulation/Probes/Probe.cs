@@ -243,6 +243,15 @@ internal enum Probe
     /// <summary>A condition of a transaction did not hold.</summary>
     ElseBranchTaken,
 
+    /// <summary>A transaction compared a value of more than 1 KiB with a near miss of it.</summary>
+    LongNearMissCompared,
+
+    /// <summary>A transaction on a collection committed.</summary>
+    CollectionTransactionCommitted,
+
+    /// <summary>A transaction on a collection ended in a conflict.</summary>
+    CollectionTransactionConflicted,
+
     /// <summary>A read was served at one of its fallback levels.</summary>
     FallbackServed,
 

@@ -90,4 +90,7 @@ internal enum RandomPurpose
 
     /// <summary>The settings of runs with payload files.</summary>
     Payloads = 131,
+
+    /// <summary>The lengths, counts and near misses of one operation, or with the number 0 of a whole run.</summary>
+    Sizes = 132,
 }

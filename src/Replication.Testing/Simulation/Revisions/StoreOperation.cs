@@ -22,6 +22,7 @@ internal enum StoreAction
     KeepAlive,
     Revoke,
     GetLease,
+    CollectionTransaction,
 }
 
 /// <summary>A request in the terms of the store checkers, with the code for one attempt at one node.</summary>

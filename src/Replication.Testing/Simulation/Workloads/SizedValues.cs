@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Replication.Testing.Simulation.Randomness;
 
 namespace Replication.Testing.Simulation.Workloads;
 
@@ -16,9 +17,6 @@ internal static class SizedValues
     private const long SerialUnit = 10_000_000;
     private const long ChangeUnit = SerialUnit * 100_000_000;
 
-    // Many thresholds count a value together with its key and the headers of its command, entry and record.
-    private const int HeaderBytesMax = 160;
-
     // How often sizes near 2^0 to 2^21 are drawn. Large values are expensive; from 4 KiB on, the engine stops pooling.
     private static readonly int[] Weights = [12, 4, 4, 4, 4, 12, 8, 8, 12, 12, 12, 16, 48, 48, 12, 6, 4, 2, 1, 1, 1, 2];
 
@@ -31,24 +29,15 @@ internal static class SizedValues
         Longer,
         Shorter,
         FirstByte,
-        MiddleByte,
+        AnyByte,
         LastByte,
     }
 
     /// <summary>Draws a size, mostly close to a power of two, which is where the size thresholds are.</summary>
     /// <param name="below">Draws a number from 0 to below its argument.</param>
     /// <param name="bytesMax">The largest size.</param>
-    public static int DrawSize(Func<int, int> below, int bytesMax)
-    {
-        int power = Powers[below(Powers.Length)];
-        int size = below(4) switch
-        {
-            0 => power - below(Math.Min(power, HeaderBytesMax) + 1),
-            1 => power - below((power / 2) + 1),
-            _ => power - 1 + below(3),
-        };
-        return Math.Min(size, bytesMax);
-    }
+    public static int DrawSize(Func<int, int> below, int bytesMax) =>
+        Math.Min(new SizeDraw(below).Near(Powers[below(Powers.Length)]), bytesMax);
 
     /// <summary>Gets the id of a value. Sizes too small to hold an id have only one value each.</summary>
     /// <param name="serial">A unique number, from 1.</param>
@@ -87,7 +76,7 @@ internal static class SizedValues
             Change.Longer => [.. bytes, 0],
             Change.Shorter => bytes[..^1],
             Change.FirstByte => Flip(bytes, 0),
-            Change.MiddleByte => Flip(bytes, size / 2),
+            Change.AnyByte => Flip(bytes, PositionOf(id), bit: 2),
             Change.LastByte => Flip(bytes, size - 1),
             _ => bytes,
         };
@@ -111,9 +100,13 @@ internal static class SizedValues
     // Each word depends on its position, so bytes that are shifted or swapped do not pass.
     private static long Next(long word) => unchecked(word + 0x1E3779B97F4A7C15);
 
-    private static byte[] Flip(byte[] bytes, int index)
+    // An id has no digits left for a position, so it seeds the draw of one.
+    private static int PositionOf(long id) =>
+        new SizeDraw(new RandomStream((ulong)id, RandomPurpose.Sizes).Below).Position(SizeOf(id));
+
+    private static byte[] Flip(byte[] bytes, int index, byte bit = 1)
     {
-        bytes[index] ^= 1;
+        bytes[index] ^= bit;
         return bytes;
     }
 }

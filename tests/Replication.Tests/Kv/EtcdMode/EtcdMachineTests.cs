@@ -68,7 +68,7 @@ public sealed class EtcdMachineTests : IDisposable
     public void Damaged_and_deeply_nested_commands_do_not_crash_a_replica()
     {
         Random random = new(3);
-        EtcdModel model = new(random);
+        EtcdModel model = new(random, maxBytes: 4);
         Start();
         for (int step = 0; step < 2000; step++)
         {

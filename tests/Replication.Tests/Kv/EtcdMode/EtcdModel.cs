@@ -1,17 +1,22 @@
 using System.Collections.Immutable;
 using Replication.Kv;
 using Replication.Kv.EtcdMode;
+using Replication.Testing.Simulation.Randomness;
 using static Replication.Tests.StateMachines.TestReplica;
 using State = System.Collections.Immutable.ImmutableSortedDictionary<string, Replication.Kv.KeyValueItem>;
 
 namespace Replication.Tests.Kv.EtcdMode;
 
 /// <summary>Draws requests and predicts their results from a copy of every revision. Leases 1 and 2 exist.</summary>
-internal sealed class EtcdModel(Random random)
+internal sealed class EtcdModel(Random random, int maxBytes = 16 << 10)
 {
+    private const int MaxParts = 64;
+
     private static readonly State Empty =
         ImmutableSortedDictionary.Create<string, KeyValueItem>(StringComparer.Ordinal);
 
+    private readonly SizeDraw _sizes = new(random.Next);
+    private readonly string[] _keys = new SizeDraw(random.Next).Keys(12, Math.Min(maxBytes, 4096));
     private readonly List<State> _revisions = [Empty, Empty];
     private readonly List<string> _written = [];
     private readonly List<EtcdRefusal> _refusals = [];
@@ -70,7 +75,7 @@ internal sealed class EtcdModel(Random random)
             Modified = new(RarelyRecent(), RarelyRecent()),
             Created = new(RarelyRecent(), RarelyRecent()),
         },
-        _ => new EtcdTransaction(Some(3, Condition), Some(5, () => Draw(depth + 1)), Some(4, () => Draw(depth + 1))),
+        _ => new EtcdTransaction(Conditions(), Branch(5, depth + 1), Branch(4, depth + 1)),
     };
 
     private static KeyValueItem[] Within(State state, EtcdKeys keys) => [.. state.Values.Where(item =>
@@ -78,7 +83,9 @@ internal sealed class EtcdModel(Random random)
         : Order(item.Key, keys.Key) >= 0 && (Text(keys.End) == "\0" || Order(item.Key, keys.End) < 0))];
 
     private static int Order(ReadOnlyMemory<byte> left, ReadOnlyMemory<byte> right) =>
-        string.CompareOrdinal(Text(left), Text(right));
+        left.Span.SequenceCompareTo(right.Span);
+
+    private static T[] Repeat<T>(int count, Func<T> draw) => [.. Enumerable.Range(0, count).Select(_ => draw())];
 
     private static bool IsIn(long revision, RevisionFilter filter) =>
         !(filter.Min != 0 && revision < filter.Min) && !(filter.Max != 0 && revision > filter.Max);
@@ -147,7 +154,8 @@ internal sealed class EtcdModel(Random random)
 
         long Rank(KeyValueItem item) => new[]
         {
-            item.Key.Span[0], item.ChangeCount, item.CreateRevision, item.ModRevision, item.Value.Length,
+            all.Count(other => Order(other.Key, item.Key) < 0), item.ChangeCount, item.CreateRevision, item.ModRevision,
+            all.Count(other => Order(other.Value, item.Value) < 0),
         }[(int)range.SortBy];
     }
 
@@ -166,18 +174,35 @@ internal sealed class EtcdModel(Random random)
 
     private void RefuseIf(bool isRefused, EtcdRefusal refusal) => _refusals.AddRange(isRefused ? [refusal] : []);
 
-    private EtcdCondition Condition() => new(
-        Keys(), (TxnTarget)random.Next(5), (TxnComparison)random.Next(4),
-        OneIn(2) ? random.Next(3) : Revision - random.Next(5), Value());
+    // All but one of them hold, so that the one decides.
+    private EtcdCondition[] Conditions()
+    {
+        List<EtcdCondition> conditions = [.. Repeat(_sizes.Length(MaxParts), Condition).Where(Holds)];
+        conditions.InsertRange(_sizes.Position(conditions.Count + 1), OneIn(3) ? [] : [Condition()]);
+        return [.. conditions];
+    }
+
+    private EtcdCondition Condition()
+    {
+        EtcdKeys keys = Keys();
+        string stored = Text(_revisions[^1].GetValueOrDefault(Text(keys.Key)).Value);
+        return new(
+            keys, OneIn(3) ? TxnTarget.Value : (TxnTarget)random.Next(5), (TxnComparison)random.Next(4),
+            OneIn(2) ? random.Next(3) : Revision - random.Next(5), Bytes(OneIn(3) ? stored : _sizes.NearMiss(stored)));
+    }
+
+    // Many writes would change a key twice, so a long branch consists mostly of reads.
+    private EtcdOperation[] Branch(int below, int depth) =>
+    [
+        .. Repeat(OneIn(8) ? _sizes.Length(MaxParts) : 0, () => new EtcdRange(new EtcdKeys(Key()))),
+        .. Repeat(random.Next(below), () => Draw(depth)),
+    ];
 
     private EtcdKeys Keys() => new(Key(), OneIn(2) ? default : OneIn(2) ? Bytes("\0") : Key());
 
-    private ReadOnlyMemory<byte> Key() => Bytes($"{(char)('a' + random.Next(12))}");
+    private ReadOnlyMemory<byte> Key() => Bytes(_keys[random.Next(_keys.Length)]);
 
-    // Values sort by their length.
-    private ReadOnlyMemory<byte> Value() => Bytes(new string('v', OneIn(30) ? 9000 : random.Next(4)));
-
-    private T[] Some<T>(int below, Func<T> draw) => [.. Enumerable.Range(0, random.Next(below)).Select(_ => draw())];
+    private ReadOnlyMemory<byte> Value() => Bytes(_sizes.Text(maxBytes));
 
     private bool OneIn(int count) => random.Next(count) == 0;
 

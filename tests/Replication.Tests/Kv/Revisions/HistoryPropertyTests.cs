@@ -4,6 +4,7 @@ using Replication.Kv;
 using Replication.Raft.Primitives;
 using Replication.Testing.Conformance;
 using Replication.Testing.Conformance.Stores;
+using Replication.Testing.Simulation.Randomness;
 using static Replication.Kv.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 using static Replication.TestSupport.TestCluster;
@@ -16,6 +17,8 @@ public sealed class HistoryPropertyTests
     private const int Keys = 3000;
     private readonly StoreModel _model = new();
     private Random _random = null!;
+    private SizeDraw _sizes = null!;
+    private string[] _hotKeys = null!;
     private long _lease;
     private long _compacted = 1;
     private bool _hasLargeValues;
@@ -29,6 +32,8 @@ public sealed class HistoryPropertyTests
     public async Task The_state_at_a_revision_plus_the_later_changes_equals_the_current_state(int seed)
     {
         (_random, _hasLargeValues, _isTrimmed) = (new Random(seed), seed % 2 == 0, seed % 3 == 1);
+        _sizes = new(_random.Next);
+        _hotKeys = [.. Enumerable.Range(0, 20).Select(key => $"{key}{_sizes.Text(1024)}")];
         int chunkBytes = _hasLargeValues ? 16 << 10 : _random.Next(64, 600);
         await using TestCluster cluster = await StoreClusters.StartAsync(3, options =>
         {
@@ -97,11 +102,11 @@ public sealed class HistoryPropertyTests
     {
         for (int i = 0; i < requests; i++)
         {
-            string[] keys = [.. Enumerable.Range(0, _random.Next(1, 20)).Select(_ => NextKey()).Distinct()];
+            string[] keys = [.. Enumerable.Range(0, _sizes.Count(128)).Select(_ => NextKey()).Distinct()];
             switch (_random.Next(12))
             {
                 case 0:
-                    await CommitAsync(store, DeleteRange(NextRange(), _random.Next(1, 200)));
+                    await CommitAsync(store, DeleteRange(NextRange(), _sizes.Count(1024)));
                     break;
                 case 1:
                     Assert.True(await store.RevokeLeaseAsync(_lease));
@@ -195,7 +200,8 @@ public sealed class HistoryPropertyTests
         return items;
     }
 
-    private string NextKey() => $"{_random.Next(_random.Next(2) == 0 ? 20 : 2 * Keys)}";
+    private string NextKey() =>
+        _random.Next(2) == 0 ? _hotKeys[_random.Next(_hotKeys.Length)] : $"{_random.Next(2 * Keys)}";
 
     private KeyRange NextRange() => _random.Next(4) switch
     {
@@ -206,7 +212,7 @@ public sealed class HistoryPropertyTests
 
     private byte[] NextValue(int? length = null)
     {
-        byte[] value = new byte[length ?? _random.Next(1 << _random.Next(_hasLargeValues ? 16 : 12))];
+        byte[] value = new byte[length ?? _sizes.Length(_hasLargeValues ? 128 << 10 : 4096)];
         _random.NextBytes(value);
         return value;
     }

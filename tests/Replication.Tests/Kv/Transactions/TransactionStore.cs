@@ -50,5 +50,12 @@ internal sealed class TransactionStore : IDisposable
         Assert.Equal((error, revision), (StoreResult.Read(result).Error, Head.Revision));
     }
 
+    /// <summary>Moves the state to disk, and opens it from there.</summary>
+    public void Restart()
+    {
+        _replica.Checkpoint();
+        _replica.Restart();
+    }
+
     public void Dispose() => _replica.Dispose();
 }

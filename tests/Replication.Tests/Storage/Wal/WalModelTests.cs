@@ -5,6 +5,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
 using Replication.Testing.Files;
+using Replication.Testing.Simulation.Randomness;
 
 namespace Replication.Tests.Storage.Wal;
 
@@ -93,7 +94,7 @@ public class WalModelTests
         public void Step(WriteAheadLog log, Random random)
         {
             var batch = new WalBatch();
-            for (int operations = random.Next(1, 5); operations > 0; operations--)
+            for (int operations = new SizeDraw(random.Next).Count(16); operations > 0; operations--)
             {
                 _groups[random.Next(GroupCount)].Fill(batch, random, ref _salt);
             }
@@ -264,7 +265,7 @@ public class WalModelTests
 
         private static byte[] Bytes(Random random, ref int salt)
         {
-            byte[] bytes = new byte[random.Next(400)];
+            byte[] bytes = new byte[new SizeDraw(random.Next).Length(1900)];
             new Random(salt++).NextBytes(bytes);
             return bytes;
         }

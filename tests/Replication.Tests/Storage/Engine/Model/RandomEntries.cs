@@ -1,4 +1,5 @@
 using Replication.Storage.Engine;
+using Replication.Testing.Simulation.Randomness;
 
 namespace Replication.Tests.Storage.Engine.Model;
 
@@ -8,6 +9,11 @@ internal sealed class RandomEntries(Random random, int keys)
     // Rows sort on both sides of a stream, and some keys are prefixes of others.
     private static readonly string[] Prefixes = ["\0", "k", "k/with/a/long/common/prefix/", "\u00ff\u00ff"];
     private static readonly string[] Suffixes = ["", "\0", "\u00ff"];
+
+    // The same for all instances, so that readers find the keys of writers.
+    private static readonly string[] Paddings = new SizeDraw(new Random(1).Next).Keys(count: 64, maxLength: 512);
+
+    private readonly SizeDraw _sizes = new(random.Next);
 
     /// <summary>Gets whether the system stream never repeats a position, like the history of a running store.</summary>
     public bool HasHistory { get; init; }
@@ -19,7 +25,7 @@ internal sealed class RandomEntries(Random random, int keys)
 
     public byte[] Value()
     {
-        byte[] value = new byte[random.Next(12) switch { 0 => 0, 1 or 2 => random.Next(700), _ => random.Next(40) }];
+        byte[] value = new byte[_sizes.Length(2048)];
         random.NextBytes(value.AsSpan(0, random.Next(2) == 0 ? value.Length : value.Length / 8));
         return value;
     }
@@ -27,14 +33,15 @@ internal sealed class RandomEntries(Random random, int keys)
     public void Apply(ModelledEngine engine)
     {
         engine.BeginEntry();
-        for (int changes = random.Next(8); changes > 0; changes--)
+        for (int changes = _sizes.Length(32); changes > 0; changes--)
         {
             Change(engine, Space());
         }
     }
 
     private string KeyOf(int number) =>
-        $"{Prefixes[number * Prefixes.Length / keys]}{number / 3:D3}{Suffixes[number % 3]}";
+        $"{Prefixes[number * Prefixes.Length / keys]}{number / 3:D3}{Paddings[number / 3 * 7 % Paddings.Length]}"
+        + Suffixes[number % 3];
 
     private long Position(ModelSpace space) => random.NextInt64(Math.Max(0, space.First - 2), space.Next + 3);
 
@@ -55,7 +62,7 @@ internal sealed class RandomEntries(Random random, int keys)
                 break;
             case < 63:
                 (int first, bool deletes) = (random.Next(keys), random.Next(2) == 0);
-                foreach (int key in Enumerable.Range(first, Math.Min(keys - first, random.Next(150))))
+                foreach (int key in Enumerable.Range(first, Math.Min(keys - first, _sizes.Length(2048))))
                 {
                     engine.Write(KeyOf(key), deletes ? null : Value(), space, Numbers());
                 }
