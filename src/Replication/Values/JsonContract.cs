@@ -75,8 +75,8 @@ internal sealed class JsonContract
                 ? throw (loss.Cause is null ? loss : Explain(loss, json)).ToException(_writer.Type, "[JsonIgnore]")
                 : json;
         }
-        catch (Exception error) when (error is ArgumentException or JsonException && depth == 0
-            && Attempt.OrDefault(() => FindUnwritable(value)) is { } member)
+        catch (Exception error) when (error is ArgumentException or JsonException or InvalidOperationException
+            && depth == 0 && Attempt.OrDefault(() => FindUnwritable(value)) is { } member)
         {
             throw new ArgumentException($"{member} cannot be stored. {error.Message}", error);
         }

@@ -175,7 +175,10 @@ internal sealed class JsonModel(JsonSerializerOptions options, JsonTypeInfo? own
             }
 
             info.Properties[at].Set = member.Assign;
-            info.Properties[at].ObjectCreationHandling = JsonObjectCreationHandling.Replace;
+            if (member.Shape is not { Kind: JsonTypeInfoKind.Object, Type.IsValueType: false })
+            {
+                info.Properties[at].ObjectCreationHandling = JsonObjectCreationHandling.Replace;
+            }
         }
     }
 

@@ -227,7 +227,9 @@ internal sealed class JsonShape(JsonModel model, Type type, JsonTypeInfo? info)
         {
             if (isPopulated && shape.Kind == JsonTypeInfoKind.Object)
             {
-                isSkipped = false;
+                // The serializer needs a setter if there is no initial object.
+                bool needsSetter = isSkipped && code is PropertyInfo && shape.CanBeCreated(depth: 0);
+                (back, isSkipped) = (new(needsSetter ? state.Of(code!).Assign : null, Doubt.None), false);
             }
             else if (isSkipped)
             {

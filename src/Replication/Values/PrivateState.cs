@@ -240,7 +240,7 @@ internal sealed class PrivateState
                 initial = field.GetValue(owner);
             }
 
-            if (Sequences.AreEqual(initial, value) || (isSequence && value is null)
+            if ((isSequence && (value is null || Sequences.AreEqual(initial, value)))
                 || followsArguments?.Invoke(owner) == true || (isSequence && TryFill(initial, value, isShared)))
             {
                 return;

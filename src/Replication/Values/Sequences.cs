@@ -45,19 +45,12 @@ internal static class Sequences
                 Invoke(type, typeof(KeyValuePair<,>).GetMethod("get_Value"), value))]
             : null;
 
-    /// <summary>Gets whether an application's collection class is larger than its base class in .NET. That is all that
-    /// Native AOT tells about its fields. The smallest object has room for one field, which holds the elements.
-    /// </summary>
-    public static bool AddsFields(Type type) => WithOwnFields.GetOrAdd(type, static type =>
-    {
-        Type origin = type;
-        while (!PrivateState.IsFramework(origin) && origin.BaseType is { } parent)
-        {
-            origin = parent;
-        }
-
-        return origin != type && !origin.IsAbstract && !type.Name.StartsWith('<') && SizeOf(type) > SizeOf(origin);
-    });
+    /// <summary>Gets whether an application's collection class may have fields beside its elements. Native AOT shows
+    /// only its size, which proves the absence of fields if the base class has no padding.</summary>
+    public static bool MayAddFields(Type type) => WithOwnFields.GetOrAdd(type, static type =>
+        !PrivateState.IsFramework(type) && !type.IsArray && !type.Name.StartsWith('<')
+        && !(type.BaseType is { Name: "Object" or "List`1" or "Collection`1" or "HashSet`1" or "Dictionary`2" } origin
+            && PrivateState.IsFramework(origin) && SizeOf(type) == SizeOf(origin)));
 
     /// <summary>Replaces the content of a collection. Returns false if it cannot be changed.</summary>
     public static bool TryFill(object target, IEnumerable items)

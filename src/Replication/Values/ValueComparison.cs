@@ -53,7 +53,7 @@ internal sealed class ValueComparison(PublicMembers members)
         return shape switch
         {
             null when value is string or byte[] or JsonNode && AreEqual(value, copy) => null,
-            { IsLeaf: true, Info: { } info } when WritesLeaves =>
+            { Info: { } info } when WritesLeaves && (shape.IsLeaf || value is ValueType and IEnumerable) =>
                 JsonOf(value, info, null).ValueKind == JsonValueKind.Undefined ? Changed : null,
             { IsLeaf: true } => AreEqual(value, copy) ? null : CompareConverted(value, copy, shape.Info),
             { Kind: JsonTypeInfoKind.Union } => CompareCases(value, copy, shape),
@@ -73,6 +73,10 @@ internal sealed class ValueComparison(PublicMembers members)
 
     private static bool AreEqual(object? value, object? copy) => (value, copy) switch
     {
+        (string left, string right) => left == right,
+        (DateTimeOffset left, DateTimeOffset right) => left.EqualsExact(right),
+        (DateTime left, DateTime right) => left == right && left.Kind == right.Kind,
+        (Uri left, Uri right) => left.OriginalString == right.OriginalString,
         (byte[] left, byte[] right) => left.AsSpan().SequenceEqual(right),
         (JsonElement left, JsonElement right) => left.ValueKind == right.ValueKind
             && (left.ValueKind == JsonValueKind.Undefined || JsonElement.DeepEquals(left, right)),
@@ -201,14 +205,14 @@ internal sealed class ValueComparison(PublicMembers members)
     private ValueMember? FindUnwritten(ValueMember[] unwritten, object value, object copy) =>
         Array.Find(unwritten, member => HasCopy && value.GetType() == copy.GetType()
             ? CompareMember(member, value, copy, null) is not null
-            : member.IsAssigned && member.HasData(value));
+            : !WritesLeaves && member.IsAssigned && member.HasData(value));
 
     private Loss? CompareCollections(IEnumerable value, IEnumerable copy, JsonShape? shape)
     {
         ValueMember? own = FindUnwritten(members.Of(value.GetType()), value, copy);
-        if (own is not null || (shape is { Model.SeesCode: false } && Sequences.AddsFields(value.GetType())))
+        if (own is not null || (shape is { Model.SeesCode: false } && Sequences.MayAddFields(value.GetType())))
         {
-            string hidden = own is null ? "has fields that Native AOT cannot compare, and " : "";
+            string hidden = own is null ? "may have fields that Native AOT cannot compare, and " : "";
             return new(
                 $"{value.GetType().Name} {hidden}is a collection, of which only the elements are written. Make them a "
                 + "property of a class that is not a collection.",
@@ -220,9 +224,10 @@ internal sealed class ValueComparison(PublicMembers members)
         Entry[] items = Sequences.EntriesOf(value, isKeyed);
         Entry[] copies = HasCopy ? Sequences.EntriesOf(copy, isKeyed) : items;
         Loss? loss = CompareEntries(items, copies, shape?.Element);
-        if (loss is not null && items.Length == copies.Length && (isKeyed || Sequences.IsUnordered(value.GetType())))
+        if (loss is not null && items.Length == copies.Length && HasCopy)
         {
-            return CompareUnordered(items, copies, shape?.Element);
+            Loss? unordered = CompareUnordered(items, copies, shape?.Element);
+            loss = isKeyed || Sequences.IsUnordered(value.GetType()) ? unordered : unordered is null ? Changed : loss;
         }
 
         // A query may give other elements each time, or none after the first.
@@ -261,8 +266,7 @@ internal sealed class ValueComparison(PublicMembers members)
 
         return null;
 
-        string TextOf(Entry entry) => entry.Key is null && shape?.Info is { } info
-            ? JsonSerializer.Serialize(entry.Value, info)
-            : $"{entry.Key ?? entry.Value}";
+        string TextOf(Entry entry) =>
+            $"{entry.Key ?? (shape?.Info is null ? entry.Value : JsonOf(entry.Value!, shape.Info, null))}";
     }
 }

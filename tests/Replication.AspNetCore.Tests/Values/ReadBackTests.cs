@@ -27,9 +27,13 @@ public sealed partial class ReadBackTests
     }
 
     [Fact]
-    public void A_number_that_JSON_lacks_is_named()
+    public void A_value_that_JSON_lacks_is_named()
     {
-        Action[] writes = [() => Write(new Box<double[]>([double.NaN])), () => Write(new Box<Half>(Half.NaN))];
+        Action[] writes =
+        [
+            () => Write(new Box<double[]>([double.NaN])), () => Write(new Box<Half>(Half.NaN)),
+            () => Write(new Box<ImmutableArray<int>>(default)),
+        ];
 
         Assert.All(writes, write => Assert.StartsWith(
             "Box`1.Value", Assert.Throws<ArgumentException>(write).Message, StringComparison.Ordinal));
@@ -39,9 +43,19 @@ public sealed partial class ReadBackTests
     public void A_private_constructor_behind_a_getter_is_called() => Assert.Equal(5, Copy(new Holder(5)).Part.Number);
 
     [Fact]
+    public void A_getter_comes_back_exactly_whatever_its_initial_value()
+    {
+        Stamped copy = Copy(
+            new Stamped(TimeSpan.FromHours(2)),
+            new() { PreferredObjectCreationHandling = JsonObjectCreationHandling.Populate });
+
+        Assert.Equal((TimeSpan.FromHours(2), 1), (copy.At.Offset, copy.Node?.Id));
+    }
+
+    [Fact]
     public void A_member_that_changes_is_named()
     {
-        AssertRefused("Box`1.Value", new Box<ImmutableStack<int>>([1, 2]));
+        AssertRefused("Box`1.Value", new Box<ImmutableStack<Payment>>([new(1), new(2)]));
         AssertRefused("Box`1.Value", new Box<string>("half a pair \ud83d"));
         AssertRefused("Box`1.Value", new Box<StringBuilder>(new("text")));
         AssertRefused("Converted.Lowered", new Converted { Lowered = "A" });
@@ -90,6 +104,9 @@ public sealed partial class ReadBackTests
 
         Assert.Equal("[\"a\"]"u8.ToArray(), tags.Write(new Tags { "a" }, ValueUse.Item));
         Assert.Throws<NotSupportedException>(() => baskets.Write(new Basket(), ValueUse.Item));
+        Assert.All(
+            [typeof(SmallList), typeof(SmallCollection), typeof(SmallSet), typeof(SmallMap), typeof(SmallObservable)],
+            type => Assert.True(Sequences.MayAddFields(type)));
     }
 
     [Fact]
@@ -241,6 +258,31 @@ public sealed partial class ReadBackTests
 
     private sealed class Tags : List<string>;
 
+    private sealed class SmallList : List<int>
+    {
+        public byte Rank { get; set; }
+    }
+
+    private sealed class SmallCollection : Collection<int>
+    {
+        public byte Rank { get; set; }
+    }
+
+    private sealed class SmallSet : HashSet<int>
+    {
+        public byte Rank { get; set; }
+    }
+
+    private sealed class SmallMap : Dictionary<int, int>
+    {
+        public byte Rank { get; set; }
+    }
+
+    private sealed class SmallObservable : ObservableCollection<int>
+    {
+        public byte Rank { get; set; }
+    }
+
     private sealed class Basket : List<string>
     {
         public string? Owner { get; set; }
@@ -289,6 +331,16 @@ public sealed partial class ReadBackTests
         }
 
         public Hidden Part { get; } = Hidden.Of(number);
+    }
+
+    private sealed class Stamped()
+    {
+        public Stamped(TimeSpan offset)
+            : this() => (At, Node) = (At.ToOffset(offset), new() { Id = 1 });
+
+        public DateTimeOffset At { get; } = DateTimeOffset.UnixEpoch;
+
+        public Node? Node { get; }
     }
 
     private sealed class Hidden
