@@ -69,7 +69,8 @@ internal sealed class FilteredLookup(IKeyValueStore store, StoreRights rights, I
 
         // A mask withholds the whole of a value that it cannot parse, and with it the indexed members.
         KeyValueItem masked = rights.MaskItem(stored);
-        byte[]? position = IndexEncoding.PositionOf(query.Index, masked.Key.Span, masked.Value.Span);
+        byte[]? position =
+            IndexEncoding.PositionOf(query.Index, masked.Key.Span, masked.Value.Span, checksUpgrades: false);
         return position is not null && position.AsSpan().SequenceEqual(query.PositionOf(stored)) ? masked : null;
     }
 }

@@ -60,6 +60,11 @@ internal static class IndexAccess
 
     private static KeyRange KeysOf(IndexDefinition index) => KeyRange.Prefix(index.PrefixBytes);
 
+    // An item that was stored with another naming policy has the aliases.
+    private static IEnumerable<string> PathsOf(IndexDefinition index) => index.Members.Select(member => member.Path)
+        .Concat(index.Members.Zip(index.Rules?.Members ?? [], (member, rule) => string.Join(
+            '.', member.Path.Split('.').Zip(rule.Path, (name, step) => step.Alias is "" ? name : step.Alias))));
+
     // An administrator must see an index to drop it. The counts include hidden items and masked values.
     private static IndexInfo? Show(StoreRights rights, IndexInfo info)
     {
@@ -77,10 +82,10 @@ internal static class IndexAccess
         foreach (Segment segment in check.Rights.Within(keys))
         {
             if (segment.Mask is { } mask && segment.Allows(AccessRights.Read)
-                && index.Members.FirstOrDefault(member => mask.Covers(member.Path)) is { } masked)
+                && PathsOf(index).FirstOrDefault(mask.Covers) is { } masked)
             {
                 throw check.Deny(
-                    DisplayText.Of(keys), $"a mask covers the indexed member '{DisplayText.Of(masked.Path)}'");
+                    DisplayText.Of(keys), $"a mask covers the indexed member '{DisplayText.Of(masked)}'");
             }
         }
     }

@@ -1,4 +1,6 @@
+using Google.Protobuf;
 using Replication.Grpc.Api.V1;
+using Replication.Indexing;
 using Replication.Kv;
 
 namespace Replication.Grpc.Api;
@@ -10,13 +12,25 @@ internal static class IndexConversions
     {
         Prefix = index.Prefix,
         Name = index.Name,
-        Members = { index.Members.Select(ToApi) },
+        Members = { index.Rules is null ? index.Members.Select(ToApi) : [] },
         Unique = index.IsUnique,
+        Version2 = index.Rules is null
+            ? null
+            : new() { Members = { index.Members.Select(ToApi) }, Rules = ByteString.CopyFrom(index.Rules.Encode()) },
     };
 
-    public static IndexDefinition ToStore(this IndexSpec? index) => index is null
-        ? throw new ArgumentException("The request has no index. Set its prefix, name and members.")
-        : new(index.Prefix, index.Name, index.Members.Select(ToStore), index.Unique);
+    public static IndexDefinition ToStore(this IndexSpec? index) => index switch
+    {
+        null => throw new ArgumentException("The request has no index. Set its prefix, name and members."),
+        { Version2: null } => new(index.Prefix, index.Name, index.Members.Select(ToStore), index.Unique),
+        { Members.Count: > 0 } => throw new ArgumentException("The index has members of both versions. Set one."),
+        { Version2.Rules.IsEmpty: true } =>
+            new IndexDefinition(index.Prefix, index.Name, index.Version2.Members.Select(ToStore), index.Unique)
+                .ToVersion2(),
+        _ => new(
+            index.Prefix, index.Name, index.Version2.Members.Select(ToStore), index.Unique,
+            ReadingRules.Decode(index.Version2.Rules.Memory)),
+    };
 
     public static IndexStatus ToApi(this IndexInfo info) => new()
     {
@@ -27,6 +41,8 @@ internal static class IndexConversions
         ScannedKeys = info.ScannedKeys,
         DuplicateValues = info.DuplicateValues,
         OversizedItems = info.OversizedItems,
+        UnreadableItems = info.UnreadableItems,
+        OutdatedItems = info.OutdatedItems,
     };
 
     public static IndexInfo ToStore(this IndexStatus status) => new(status.Index.ToStore(), (IndexState)status.State)
@@ -35,6 +51,8 @@ internal static class IndexConversions
         ScannedKeys = status.ScannedKeys,
         DuplicateValues = status.DuplicateValues,
         OversizedItems = status.OversizedItems,
+        UnreadableItems = status.UnreadableItems,
+        OutdatedItems = status.OutdatedItems,
     };
 
     public static IndexListing ToStore(this ListIndexesResponse response) => new(response.Indexes.Map(ToStore))

@@ -23,7 +23,7 @@ public static class JsonIndexServiceCollectionExtensions
     /// </param>
     /// <param name="second">The member that orders items with the same first one, if any.</param>
     /// <param name="third">The member that orders items with the same first two, if any.</param>
-    /// <param name="ignoreCase">Whether the letters A to Z equal a to z in its strings.</param>
+    /// <param name="ignoreCase">Whether its strings are compared by Unicode simple case folding.</param>
     /// <returns>The services.</returns>
     /// <exception cref="ArgumentException">The index cannot work. The message says why.</exception>
     public static IServiceCollection HasIndex<T>(
@@ -48,18 +48,43 @@ public static class JsonIndexServiceCollectionExtensions
         AddedCollection<T> collection = services.Select(service => service.ImplementationInstance)
             .OfType<AddedCollection<T>>().LastOrDefault() ?? throw new InvalidOperationException(
                 $"Index '{name}' has no collection. Call AddJsonCollection<{typeof(T).Name}> first.");
-        DeclaredIndex index = new(collection.Prefix, name, collection.Codec.Shape, members, isUnique, ignoreCase);
+        DeclaredIndex index =
+            new(collection.Prefix, name, ItemReader.Of(collection.Codec), members, isUnique, ignoreCase);
         collection.Indexes.Add(index);
 
         string user = $"{(isUnique ? "Unique index" : "Index")} '{name}'";
         StartCheckService.Add(services, provider => CheckLayout(collection.StoreOf(provider), index));
         StartCheckService.Add(services, provider =>
             HelperChecks.Writer(provider, collection.StoreOf(provider), user, isUnique ? [collection.Prefix] : []));
-        return collection.Indexes.Count > 1 ? services : services.AddSingleton<IHostedService>(provider =>
-            new DeclarerService(
-                provider.GetRequiredKeyedService<JsonCollection<T>>(collection.Prefix).View,
-                collection.StoreOf(provider).Turns,
-                provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Indexes") ?? NullLogger.Instance));
+        if (isUnique && collection.Indexes.Count(each => each.Definition.IsUnique) == 1)
+        {
+            StartCheckService.Add(services, provider => CheckUnique(provider, collection));
+        }
+
+        return collection.Indexes.Count > 1 ? services : services
+            .AddKeyedSingleton(collection, (provider, _) => DeclarerOf(provider, collection))
+            .AddSingleton<IHostedService>(provider => new DeclarerService(
+                provider.GetRequiredKeyedService<IndexDeclarer>(collection), collection.StoreOf(provider)));
+    }
+
+    private static IndexDeclarer DeclarerOf<T>(IServiceProvider provider, AddedCollection<T> collection)
+    {
+        CollectionView view = provider.GetRequiredKeyedService<JsonCollection<T>>(collection.Prefix).View;
+        return new(
+            view.Keys, view.Indexes ?? new(view.Keys, []),
+            provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Indexes") ?? NullLogger.Instance);
+    }
+
+    // It halts a rolling deploy whose instances could not write, while the earlier ones still can.
+    private static StartCheck CheckUnique<T>(IServiceProvider provider, AddedCollection<T> collection)
+    {
+        HelperSource<PartitionedStore> source = collection.StoreOf(provider);
+        return new(source.Name, source.Turns, token => source.Turns.IsStandby(source.Name)
+            ? Task.FromResult<string?>(null)
+            : provider.GetRequiredKeyedService<IndexDeclarer>(collection).FindInvalidUniqueAsync(token))
+        {
+            FailsStart = false,
+        };
     }
 
     // Only the cluster knows the partitions that the service has not declared.
@@ -88,11 +113,11 @@ public static class JsonIndexServiceCollectionExtensions
             }
         });
 
-    private sealed class DeclarerService(CollectionView view, IWorkTurns turns, ILogger logger) : BackgroundService
+    private sealed class DeclarerService(IndexDeclarer declarer, HelperSource<PartitionedStore> store)
+        : BackgroundService
     {
-        protected override Task ExecuteAsync(CancellationToken stoppingToken) => view.Indexes is { } indexes
-            ? turns.RunAsync(view.Keys.StoreName, new IndexDeclarer(view.Keys, indexes, logger).RunAsync, stoppingToken)
-            : Task.CompletedTask;
+        protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
+            store.Turns.RunAsync(store.Name, declarer.RunAsync, stoppingToken);
     }
 }
 

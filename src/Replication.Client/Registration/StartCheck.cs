@@ -22,6 +22,9 @@ internal sealed class StartCheck(string name, IWorkTurns turns, Func<Cancellatio
     /// <summary>Gets whether readiness also waits while the check cannot tell.</summary>
     public bool IsAwaited { get; set; }
 
+    /// <summary>Gets whether a refusal fails the start. Otherwise it only delays readiness until it ends.</summary>
+    public bool FailsStart { get; init; } = true;
+
     public Task Passed => _passed.Task;
 
     public string? Refusal => _refusal;

@@ -57,7 +57,8 @@ internal sealed class StartCheckService(IEnumerable<StartCheck> checks, ILoggerF
         // A node that waits for its bootstrap must answer health probes meanwhile.
         await Task.WhenAll(_first.Where((_, index) => _checks[index].IsClusterStarted))
             .WaitAsync(StartWait, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (_checks.Select(check => check.Refusal).OfType<string>().Distinct().ToArray() is [_, ..] refusals)
+        if (_checks.Where(check => check.FailsStart).Select(check => check.Refusal).OfType<string>().Distinct()
+            .ToArray() is [_, ..] refusals)
         {
             await StopAsync(cancellationToken).ConfigureAwait(false);
             throw new InvalidOperationException(string.Join(Environment.NewLine, refusals));

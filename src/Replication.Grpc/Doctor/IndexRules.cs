@@ -19,7 +19,13 @@ internal static class IndexRules
         yield return new(
             FindingKind.InvalidIndex, counts.Unusable > 0 ? Severity.Critical : Severity.Warning,
             $"Invalid indexes: {counts.Invalid}, of which {counts.Unusable} cannot serve lookups. Duplicate values: "
-                + $"{counts.DuplicateValues}. Items that are too large to index: {counts.OversizedItems}.",
+                + $"{counts.DuplicateValues}. Items that are too large to index: {counts.OversizedItems}."
+                + (counts.UnreadableItems == 0 ? ""
+                    : $" Items that are not JSON objects, or whose members cannot be read: {counts.UnreadableItems}.")
+                + (counts.OutdatedItems == 0 ? "" : $" Items that still lack an upgrade: {counts.OutdatedItems}.")
+                + (counts.Replacements == 0 ? ""
+                    : $" Invalid replacements of indexes of release 0.5: {counts.Replacements}. The old indexes stay "
+                        + "in use, and may miss items or admit duplicates."),
             $"List the items with 'replication index inspect --store {store}', and change or delete them on the "
                 + "primary. The index then becomes ready by itself. If it is no longer needed, remove it with "
                 + $"'replication index drop INDEX --store {store}'.")

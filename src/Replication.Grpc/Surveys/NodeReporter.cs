@@ -147,10 +147,19 @@ internal sealed class NodeReporter(
         return new()
         {
             Invalid = invalid.Length,
-            Unusable = invalid.Count(index => !index.IsEnforced || index.OversizedItems > 0),
+            Unusable = invalid.Count(index => !IsReplacement(index)
+                && (!index.IsEnforced || index.OversizedItems + index.UnreadableItems + index.OutdatedItems > 0)),
+            Replacements = invalid.Count(IsReplacement),
             DuplicateValues = invalid.Sum(index => index.DuplicateValues),
             OversizedItems = invalid.Sum(index => index.OversizedItems),
+            UnreadableItems = invalid.Sum(index => index.UnreadableItems),
+            OutdatedItems = invalid.Sum(index => index.OutdatedItems),
         };
+
+        bool IsReplacement(Kv.IndexInfo index) =>
+            index is { IsEnforced: false, Definition: { Version: 2, Rules.Upgrades: [] } }
+            && Array.Exists(indexes, old =>
+                old is { IsEnforced: true, Definition.Version: 1 } && old.Definition.IsNamedLike(index.Definition));
     }
 
     private MemberReport Describe(ClusterMember member) => new()

@@ -94,7 +94,8 @@ public interface IKeyValueStore : IKeyValueHistory
     /// <exception cref="ArgumentException">The prefix has keys of the library, or the index is unique and its prefix
     /// spans partitions.</exception>
     /// <exception cref="KeyValueStoreException">The store has 32 indexes, it or a linked cluster has not finished the
-    /// upgrade to release 0.5, or the index is unique and an active-active link merges its keys.</exception>
+    /// upgrade that the index's version needs, or the index is unique and an active-active link merges its keys.
+    /// </exception>
     /// <exception cref="WriteFailedException">It may not exist. Retrying is harmless.</exception>
     /// <exception cref="NotSupportedException">A custom store does not implement it.</exception>
     ValueTask<IndexInfo> CreateIndexAsync(IndexDefinition index, CancellationToken cancellationToken = default) =>

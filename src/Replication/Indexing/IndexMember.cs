@@ -3,12 +3,11 @@ using System.Diagnostics.CodeAnalysis;
 namespace Replication.Kv;
 
 /// <summary>A JSON member that an index orders by.</summary>
-/// <param name="Path">Its name, or names joined by dots for a nested member. Names match whatever their ASCII case.
-/// </param>
-/// <param name="Type">Its type. A missing member, or a value of another type, counts as null.</param>
+/// <param name="Path">Its name, or names joined by dots for a nested member.</param>
+/// <param name="Type">Its type. <see cref="IndexDefinition.Version"/> decides what other values mean.</param>
 public sealed record IndexMember(string Path, IndexMemberType Type)
 {
-    /// <summary>Gets whether a string's letters A to Z equal a to z. Other letters keep their case.</summary>
+    /// <summary>Gets whether a string's case is ignored. Version 1 of a definition folds only A to Z.</summary>
     public bool IgnoreCase { get; init; }
 }
 

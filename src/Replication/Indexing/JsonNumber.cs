@@ -32,6 +32,26 @@ internal readonly ref struct JsonNumber(bool isNegative, int exponent, ReadOnlyS
         return true;
     }
 
+    /// <summary>Tells whether a decimal type holds the number without rounding it.</summary>
+    /// <param name="largest">The digits of the type's largest significand.</param>
+    /// <param name="maxScale">Its most digits after the point.</param>
+    /// <param name="maxExponent">Its most digits before the point.</param>
+    public bool Fits(ReadOnlySpan<byte> largest, int maxScale, int maxExponent)
+    {
+        (int count, int order) = (0, 0);
+        foreach (byte digit in Digits)
+        {
+            if (digit != '.')
+            {
+                order = order == 0 && count < largest.Length ? digit - largest[count] : order;
+                count++;
+            }
+        }
+
+        return count == 0 || ((count < largest.Length || (count == largest.Length && order <= 0))
+            && (long)count - Exponent <= maxScale && Exponent <= maxExponent);
+    }
+
     public static int CountDigits(ReadOnlySpan<byte> text) =>
         text.IndexOfAnyExceptInRange((byte)'0', (byte)'9') is >= 0 and int end ? end : text.Length;
 

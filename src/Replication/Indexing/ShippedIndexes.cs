@@ -11,7 +11,9 @@ namespace Replication.Indexing;
 /// </remarks>
 internal static class ShippedIndexes
 {
-    public const int MaxBytes = 64 << 10;
+    public const int MaxBytes = 128 << 10;
+
+    private const int MaxBytesOfVersion = 64 << 10;
 
     /// <summary>Encodes the indexes that a copy at a revision has; null if it has none.</summary>
     public static byte[]? Encode(StoreIndex[] indexes, long revision)
@@ -43,7 +45,7 @@ internal static class ShippedIndexes
             for (StrictReader reader = new(bytes); !reader.End;)
             {
                 if (IndexDefinition.TryDecode(reader.ReadBytesMemory()) is not { } definition
-                    || indexes.Count == IndexDefinition.MaxPerStore)
+                    || !HasRoom(indexes, definition))
                 {
                     return null;
                 }
@@ -58,6 +60,19 @@ internal static class ShippedIndexes
             return null;
         }
     }
+
+    /// <summary>Tells whether a store can have another index. Each version has its own limits, so that a full store
+    /// can still replace those of version 1. Only version 2 can reach the limit of bytes.</summary>
+    public static bool HasRoom(IEnumerable<StoreIndex> indexes, IndexDefinition added)
+    {
+        StoreIndex[] alike = [.. indexes.Where(index => index.IsLive && index.Definition.Version == added.Version)];
+        return alike.Length < IndexDefinition.MaxPerStore
+            && alike.Sum(index => index.Definition.Encoded.Length) + added.Encoded.Length <= MaxBytesOfVersion;
+    }
+
+    /// <summary>Tells whether encoded indexes include one that needs the gate of 0.6.</summary>
+    public static bool HasVersion2(byte[]? bytes) =>
+        bytes is not null && Decode(bytes)?.Any(index => index.Definition.Version == 2) == true;
 
     /// <summary>Leaves out the indexes that were added after a revision, and what became ready after it.</summary>
     public static IEnumerable<StoreIndex> At(IEnumerable<StoreIndex> indexes, long revision) => indexes

@@ -36,11 +36,18 @@ internal sealed record StoreIndex(IndexDefinition Definition, long Slot, long Cr
 
     public long Oversized { get; init; }
 
+    public long Unreadable { get; init; }
+
+    public long Outdated { get; init; }
+
+    /// <summary>Gets whether it has items whose values it does not know.</summary>
+    public bool HasUnknown => Unreadable > 0 || Outdated > 0;
+
     public bool IsLive => Phase is IndexPhase.Building or IndexPhase.Complete;
 
     public bool IsEnforced => IsLive && ReadyAt > 0;
 
-    public bool HasProblems => Duplicates > 0 || Oversized > 0;
+    public bool HasProblems => Duplicates > 0 || Oversized > 0 || HasUnknown;
 
     public bool AwaitsEnforcement => Phase == IndexPhase.Complete && ReadyAt == 0 && !HasProblems;
 

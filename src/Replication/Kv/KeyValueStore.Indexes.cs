@@ -21,7 +21,7 @@ public sealed partial class KeyValueStore
             return await routed.CreateIndexAsync(index, cancellationToken).ConfigureAwait(false);
         }
 
-        await _replica.RequireAsync(Feature.Indexes, "an index", cancellationToken).ConfigureAwait(false);
+        await _replica.RequireAsync(FeatureOf(index), "an index", cancellationToken).ConfigureAwait(false);
         StoreCommand command = new(StoreCommandKind.CreateIndex, index.Encoded);
         await ExecuteAsync("index", command, "the index", cancellationToken).ConfigureAwait(false);
 
@@ -40,7 +40,9 @@ public sealed partial class KeyValueStore
             return await routed.DropIndexAsync(index, cancellationToken).ConfigureAwait(false);
         }
 
-        await _replica.RequireAsync(Feature.Indexes, "dropping an index", cancellationToken).ConfigureAwait(false);
+        // A restored store can have an index of a format that it has not reached again.
+        Feature needed = _replica.Head?.FindIndex(index) is null ? FeatureOf(index) : Feature.Indexes;
+        await _replica.RequireAsync(needed, "dropping an index", cancellationToken).ConfigureAwait(false);
         StoreCommand command = new(StoreCommandKind.DropIndex, index.Encoded);
         return await ExecuteAsync("index", command, "the index", cancellationToken).ConfigureAwait(false) > 0;
     }
@@ -67,4 +69,7 @@ public sealed partial class KeyValueStore
             "lookup", LevelTagOf(consistency), (store: this, read, consistency, cancellationToken),
             static call => call.store.ReadAsync(call.read, call.consistency, call.cancellationToken));
     }
+
+    private static Feature FeatureOf(IndexDefinition index) =>
+        index.Version == 1 ? Feature.Indexes : Feature.IndexRules;
 }

@@ -13,6 +13,9 @@ internal static class StoreErrors
     /// <summary>The detail of <see cref="StoreError.UpgradePending"/> for a new index.</summary>
     public const long ForIndexes = 5;
 
+    /// <summary>The same for an index of version 2.</summary>
+    public const long ForIndexRules = 6;
+
     /// <summary>Describes an error.</summary>
     /// <param name="store">The store's name.</param>
     /// <param name="error">The error.</param>
@@ -45,11 +48,14 @@ internal static class StoreErrors
                 $"this node already serves {number} watches. Close some, use another node, or raise MaxWatchers.",
             StoreError.TooManyHolds => $"the limit of {HistoryWriter.MaxHolds} history holds is reached. Release some.",
             StoreError.NotMergeable => MergeRefusals.Explain((MergeRefusal)number),
-            StoreError.UpgradePending =>
-                $"{(number == ForIndexes ? "an index needs release 0.5" : "this operation needs release 0.3")} here "
-                + "and in every linked cluster. Finish their upgrades, or delete the link to the older cluster.",
-            StoreError.TooManyIndexes =>
-                $"the limit of {number} indexes is reached. Drop one that is unused with 'replication index drop'.",
+            StoreError.UpgradePending => number switch
+            {
+                ForIndexes => "an index needs release 0.5",
+                ForIndexRules => "this index needs release 0.6",
+                _ => "this operation needs release 0.3",
+            } + " here and in every linked cluster. Finish their upgrades, or delete the link to the older cluster.",
+            StoreError.TooManyIndexes => $"the limit of {number} indexes, or of 64 KiB for their definitions, is "
+                + "reached. Drop one that is unused with 'replication index drop'.",
             _ => $"{subject} was refused ({error}).",
         };
         bool isRevision = error is StoreError.Compacted or StoreError.FutureRevision or StoreError.SessionNotReady;

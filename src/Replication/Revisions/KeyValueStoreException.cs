@@ -97,7 +97,8 @@ public enum StoreError
     /// <summary>The write would give two items the same values in a unique index.</summary>
     UniqueViolation = 20,
 
-    /// <summary>The indexed members of a written value have more than 1,024 bytes together.</summary>
+    /// <summary>The indexed members of a written value have more than 1,024 bytes together, or a unique index cannot
+    /// read them.</summary>
     IndexValueTooLarge = 21,
 
     /// <summary>The index is still being built, or a unique index is not enforced yet.</summary>
@@ -106,7 +107,7 @@ public enum StoreError
     /// <summary>The store has no index with this definition.</summary>
     IndexNotFound = 23,
 
-    /// <summary>Duplicates or oversized items keep the index from serving lookups.</summary>
+    /// <summary>Duplicates, or items that it cannot index, keep the index from serving lookups.</summary>
     IndexInvalid = 24,
 
     /// <summary>The store has reached its limit of 32 indexes.</summary>

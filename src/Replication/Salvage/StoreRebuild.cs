@@ -209,7 +209,8 @@ internal sealed class StoreRebuild(LsmEngine engine, GroupRecord record, GroupRe
     {
         IndexRows rows = new(Engine, head);
         IndexSet.DropStaged(head);
-        head.Indexes = Array.ConvertAll(head.Indexes, index => index with { Duplicates = 0, Oversized = 0 });
+        head.Indexes = Array.ConvertAll(
+            head.Indexes, index => index with { Duplicates = 0, Oversized = 0, Unreadable = 0, Outdated = 0 });
         foreach (Row row in head.Indexes is [] ? [] : Rows(KeySpace.User, head))
         {
             rows.Move(row.Key.Span, before: null, Engine.BorrowValue(row).Span);

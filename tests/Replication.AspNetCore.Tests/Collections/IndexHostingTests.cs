@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Replication.Cluster.Levels;
 using Replication.Geo;
 using Replication.Grpc;
 using Replication.Kv;
@@ -59,6 +60,91 @@ public sealed class IndexHostingTests : Applications
         await StopAsync(held);
         users = UsersOf(await StartSiteAsync(1, Unique));
         Assert.Equal("email", (await users.AddAsync("2", new("ann"))).IndexName);
+    }
+
+    [Fact]
+    public async Task An_index_of_release_0_5_serves_and_enforces_until_its_replacement_is_ready()
+    {
+        IndexDefinition old =
+            new("users/", "email", [new("email", IndexMemberType.String) { IgnoreCase = true }], true);
+        IHost app = await StartSiteAsync(1, node => AtLevelOf05(node));
+        await Store(app).CreateIndexAsync(old);
+        await StopAsync(app);
+
+        app = await StartSiteAsync(1, node => AtLevelOf05(node).Services
+            .AddJsonCollection<User>("orders", "users/").HasUniqueIndex<User>("email", u => u.Email, ignoreCase: true));
+        await UsersOf(app).CreateIndexesAsync();
+        await UsersOf(app).AddAsync("1", new("josé"));
+        await UsersOf(app).AddAsync("2", new("JOSÉ"));
+        await AssertServesAsync();
+        string? token = (await UsersOf(app).Index("email").GetPageAsync([], pageSize: 1)).ContinuationToken;
+        await UntilAsync(() => LogOf(app).With(3815).Length == 1);
+        await StopAsync(app);
+
+        // The replacement finds the duplicate that the old index has admitted.
+        app = await StartSiteAsync(1, Unique);
+        await UntilAsync(() => LogOf(app).With(3812).Length == 1);
+        await AssertServesAsync();
+        JsonIndex<User> index = UsersOf(app).Index("email");
+        Assert.Equal(["1", "2"], (await index.GetProblemsAsync()).Items.Select(item => item.Id));
+
+        await UsersOf(app).DeleteAsync("2", "*");
+        Assert.Equal("1", (await index.GetAsync(["JOSÉ"]))!.Id);
+        Assert.Equal("email", (await UsersOf(app).AddAsync("2", new("JOSÉ"))).IndexName);
+        Assert.Equal("1", Assert.Single((await index.GetPageAsync([], continuationToken: token)).Items).Id);
+        await Store(app).DropIndexAsync(old);
+        Assert.Equal("1", (await index.GetAsync(["José"]))!.Id);
+        await Assert.ThrowsAsync<ArgumentException>(() => index.GetPageAsync([], continuationToken: token));
+
+        async Task AssertServesAsync()
+        {
+            Assert.Equal("1", (await UsersOf(app).Index("email").GetAsync(["JOSé"]))!.Id);
+            Assert.Equal("email", (await UsersOf(app).AddAsync("3", new("José"))).IndexName);
+        }
+
+        static ReplicationNodeBuilder AtLevelOf05(ReplicationNodeBuilder node)
+        {
+            node.Services.Configure<ReplicationNodeOptions>(options => options.Host.MaxLevel = ClusterLevel.Standby);
+            return node;
+        }
+    }
+
+    [Fact]
+    public async Task Only_a_new_unique_index_that_is_invalid_keeps_a_starting_instance_unready()
+    {
+        IHost app = await StartSiteAsync(1, _ => { });
+        await Store(app).PutAsync("users/1", """{"email":"ann"}""");
+        await Store(app).PutAsync("users/2", """{"email":"Ann"}""");
+        await Store(app).PutAsync("other/1", "broken");
+        await StopAsync(app);
+
+        app = await StartSiteAsync(
+            1, node => Unique(node, "users/").AddJsonCollection<User>("orders", "other/")
+                .HasIndex<User>("name", u => u.Name),
+            isReady: false);
+        await UntilAsync(() => LogOf(app).With(4040).Any(text => text.Contains("was never enforced")));
+        Assert.False(await IsAsync(app, "ready"));
+
+        await UsersOf(app).DeleteAsync("2", "*");
+        await ReadyAsync(app);
+    }
+
+    [Fact]
+    public async Task An_index_that_is_no_longer_declared_unique_says_why_it_refuses_duplicates()
+    {
+        IHost old = await StartSiteAsync(1, Unique);
+        await UsersOf(old).AddAsync("1", new("ann"));
+        IndexDefinition unique = UsersOf(old).Index("email").Definition;
+        await StopAsync(old);
+
+        IHost next = await StartSiteAsync(1, node => Users(node).HasIndex<User>("email", u => u.Email));
+
+        var error = await Assert.ThrowsAsync<KeyValueStoreException>(() => UsersOf(next).AddAsync("2", new("ann")));
+        Assert.Equal(StoreError.UniqueViolation, error.Error);
+        Assert.Contains("an earlier unique index", error.Message);
+        await UntilAsync(() => LogOf(next).With(3817).Any(text => text.Contains($"drop email --id {unique.Id}")));
+        await Store(next).DropIndexAsync(unique);
+        Assert.True((await UsersOf(next).AddAsync("2", new("ann"))).Succeeded);
     }
 
     [Fact]
@@ -199,7 +285,8 @@ public sealed class IndexHostingTests : Applications
         return app;
     }
 
-    private async Task<IHost> StartSiteAsync(int site, Action<ReplicationNodeBuilder> register, string settings = "")
+    private async Task<IHost> StartSiteAsync(
+        int site, Action<ReplicationNodeBuilder> register, string settings = "", bool isReady = true)
     {
         IHost node = Build(
             $"ClusterName=site{site} NodeId=1 DataDirectory=site{site} Members:1={Address(site)} "
@@ -214,7 +301,7 @@ public sealed class IndexHostingTests : Applications
         await node.StartAsync();
         using ReplicationClient client = Client(site);
         await client.BootstrapAsync();
-        await ReadyAsync(node);
+        await ReadyAsync(isReady ? [node] : []);
         return node;
     }
 

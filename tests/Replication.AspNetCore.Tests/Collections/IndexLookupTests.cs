@@ -82,7 +82,6 @@ public sealed class IndexLookupTests(SharedCluster.Nodes cluster)
                 .WithIndex("user", o => o.User).WithSession();
         await orders.CreateIndexesAsync();
         await store.PutAsync($"{_prefix}bad", """{"user":"ann","total":[]}""");
-        await store.PutAsync($"{_prefix}text", "no JSON");
         JsonItem<Order> added = (await orders.WithExpiry(Waiting.Hour).AddAsync("good", new("ann", 1))).Item!;
 
         JsonPage<Order> own = await orders.Index("user").GetPageAsync([]);
@@ -123,6 +122,29 @@ public sealed class IndexLookupTests(SharedCluster.Nodes cluster)
 
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => index.GetPageAsync([], pageSize: 0));
         await Assert.ThrowsAsync<InvalidOperationException>(() => index.GetAsync(["ann"]));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_token_continues_a_range_that_has_moved_and_stays_within_it(bool descending)
+    {
+        JsonCollection<Order> orders = new JsonCollection<Order>(await cluster.ResetAsync(remote: false), _prefix)
+            .WithIndex("total", o => o.User, o => o.Total);
+        await orders.CreateIndexesAsync();
+        await Task.WhenAll(Enumerable.Range(0, 10).Select(i => orders.AddAsync($"{i}", new("ann", i))));
+        JsonIndex<Order> index = orders.Index("total");
+        string? token = (await index.GetPageAsync(["ann"], new() { From = 2, To = 8 }, descending, 2))
+            .ContinuationToken;
+
+        Assert.Equal(descending ? "543" : "45678", await NextAsync(3, 9));
+        Assert.Equal("4", await NextAsync(4, 5));
+        Assert.Equal(descending ? "10" : "", await NextAsync(0, 2));
+        Assert.Equal(descending ? "" : "89", await NextAsync(8, 10));
+
+        async Task<string> NextAsync(int from, int to) => string.Concat(
+            (await index.GetPageAsync(["ann"], new() { From = from, To = to }, descending, 100, token)).Items
+            .Select(item => item.Id));
     }
 
     [Theory]

@@ -44,7 +44,7 @@ public sealed partial class IndexMemberTests(SharedCluster.Nodes cluster)
             Utc = Noon.UtcDateTime,
             Day = new(2026, 3, 1),
             Size = Size.Small,
-            Named = Size.Large,
+            Named = Size.Small,
             Seconds = Noon,
             Key = new("0a000000-0000-0000-0000-000000000000"),
             Owner = new("a"),
@@ -64,7 +64,7 @@ public sealed partial class IndexMemberTests(SharedCluster.Nodes cluster)
             Utc = Noon.UtcDateTime.AddTicks(1),
             Day = new(2026, 3, 2),
             Size = Size.Large,
-            Named = Size.Small,
+            Named = Size.Large,
             Seconds = Noon.AddSeconds(1),
             Key = new("f0000000-0000-0000-0000-000000000000"),
             Owner = new("b"),
@@ -81,9 +81,9 @@ public sealed partial class IndexMemberTests(SharedCluster.Nodes cluster)
             (t => t.FullName, "full_name String"), (t => t.Count, "n Number"), (t => t.Price, "price Number"),
             (t => t.Quoted, "quoted Number"), (t => t.IsOpen, "is_open Boolean"), (t => t.At, "at Time"),
             (t => t.Utc, "utc Time"), (t => t.Day, "day Time"), (t => t.Size, "size Number"),
-            (t => t.Named, "named String"), (t => t.Key, "key String"), (t => t.Seconds, "seconds Number"),
+            (t => t.Named, "named Number"), (t => t.Key, "key String"), (t => t.Seconds, "seconds Number"),
             (t => t.Owner, "owner String"), (t => t.Home!.City, "home.city String"),
-            (t => t.Spot!.Value.X, "spot.x Number"), (t => t.Double, "double Number"),
+            (t => t.Spot!.Value.X, "spot.x Number"),
             (t => t.Cents, "cents Number"), (t => t.Percent, "percent Number"),
         ];
         foreach ((Expression<Func<Thing, object?>> member, string expected) in cases)
@@ -119,7 +119,6 @@ public sealed partial class IndexMemberTests(SharedCluster.Nodes cluster)
         await RefusedAsync("has the type Decimal", () => things.Index("scaled").GetPageAsync([10]));
         await RefusedAsync("is not a Number", () => mixed.GetPageAsync([double.NaN]));
         await RefusedAsync("3 value(s) and a range", () => mixed.GetPageAsync([1, Noon, key], new() { To = 1 }));
-        await RefusedAsync("alphabetical", () => things.Index("named").GetPageAsync([], new() { To = Size.Large }));
 
         static async Task RefusedAsync(string reason, Func<Task> lookup) =>
             Assert.Contains(reason, (await Assert.ThrowsAsync<ArgumentException>(lookup)).Message);
@@ -137,7 +136,6 @@ public sealed partial class IndexMemberTests(SharedCluster.Nodes cluster)
 
         Refused(odd, o => o.Ignored, "is not stored");
         Refused(odd, o => o.Hidden, "is not stored");
-        Refused(odd, o => o.Sparse, "default value");
         Refused(odd, o => o.Tags, "not a string, number");
         Refused(odd, o => o.Bytes, "not a string, number");
         Refused(odd, o => o.Anything, "not a string, number");
@@ -161,8 +159,8 @@ public sealed partial class IndexMemberTests(SharedCluster.Nodes cluster)
         JsonCollection<Thing> sparse = With(new() { DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault });
         JsonCollection<Thing> indexed = sparse.WithIndex("one", t => t.Count, t => t.FullName);
 
-        Refused(sparse, t => t.Price, "default value");
-        Refused(With(new() { IgnoreReadOnlyProperties = true }), t => t.Double, "read-only");
+        Refused(sparse, t => t.Double, "is computed");
+        Refused(With(new() { IgnoreReadOnlyProperties = true }), t => t.Double, "is not stored");
         Refused(With(new() { ReferenceHandler = ReferenceHandler.Preserve }), t => t.Home!.City, "reference");
         Refused(new JsonCollection<Animal>(store, "animals/"), a => a.Name, "Dog writes Name differently");
         Refused(indexed, t => t.FullName, "twice");
@@ -234,9 +232,6 @@ public sealed partial class IndexMemberTests(SharedCluster.Nodes cluster)
     {
         [JsonIgnore]
         public int Ignored { get; set; }
-
-        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
-        public int Sparse { get; set; }
 
         [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
         public string Text { get; set; } = "";

@@ -43,6 +43,22 @@ public sealed class IndexFindingTests : DoctorTest
     }
 
     [Fact]
+    public async Task An_invalid_replacement_is_reported_while_the_old_index_serves()
+    {
+        await StartAsync();
+        await Store.PutStringAsync("u/1", """{"mail":7}""");
+        await Store.CreateIndexAsync(Mail);
+        await Store.CreateIndexAsync(Mail.ToVersion2());
+
+        Finding finding = (await Client.ExpectAsync([InvalidIndex], d => d.IsComplete)).Only(InvalidIndex);
+
+        Assert.Equal(Severity.Warning, finding.Severity);
+        Assert.Contains("cannot be read: 1. Invalid replacements of indexes of release 0.5: 1.", finding.Evidence);
+        await Store.DeleteAsync("u/1");
+        await Client.ExpectHealthyAsync();
+    }
+
+    [Fact]
     public async Task Entries_agree_under_writes_and_after_a_snapshot_and_one_flipped_bit_is_found()
     {
         Define = node => (node.Options.CheckpointLogBytes, node.Options.LogBytesMax) = (64 << 10, 1 << 20);

@@ -51,6 +51,24 @@ public sealed class IndexProtocolTests : GuardedNodeTest
     }
 
     [Fact]
+    public async Task Neither_a_client_nor_a_node_of_release_0_5_takes_version_2_for_version_1()
+    {
+        Indexes.IndexesClient indexes = new(RawChannel());
+        IndexSpec later = new(Name) { Version2 = new() { Members = { Name.Members } } };
+        await FailsAsync(
+            StatusCode.InvalidArgument,
+            indexes.CreateVersion2Async(new() { Group = "kv", Index = later }, Bearer("root")));
+        later.Members.Clear();
+
+        IndexStatus created = await indexes.CreateVersion2Async(new() { Group = "kv", Index = later }, Bearer("root"));
+
+        Assert.Equal(Name.ToStore().ToVersion2(), created.Index.ToStore());
+        Assert.Empty(created.Index.Members);
+        Assert.Empty((await indexes.ListAsync(new() { Group = "kv" }, Bearer("root"))).Indexes);
+        Assert.Single((await indexes.ListAsync(new() { Group = "kv", WithVersion2 = true }, Bearer("root"))).Indexes);
+    }
+
+    [Fact]
     public async Task A_refused_put_leaves_the_other_puts_of_its_message_their_own_revisions()
     {
         await Local.CreateIndexAsync(Name.ToStore());

@@ -19,6 +19,8 @@ internal sealed record ClusterIndex(IndexDefinition Definition, IReadOnlyList<In
         ScannedKeys = Parts.Sum(part => part.Info?.ScannedKeys ?? 0),
         DuplicateValues = Parts.Sum(part => part.Info?.DuplicateValues ?? 0),
         OversizedItems = Parts.Sum(part => part.Info?.OversizedItems ?? 0),
+        UnreadableItems = Parts.Sum(part => part.Info?.UnreadableItems ?? 0),
+        OutdatedItems = Parts.Sum(part => part.Info?.OutdatedItems ?? 0),
     };
 
     /// <summary>Gets whether a partition lacks it, as after an interrupted creation or drop.</summary>

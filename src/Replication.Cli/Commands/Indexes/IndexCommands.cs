@@ -50,9 +50,18 @@ internal static class IndexCommands
     };
 
     /// <summary>Finds the index that NAME, --prefix and --id select.</summary>
-    public static async Task<ClusterIndex> FindOneAsync(ClientContext context, ReadConsistency level)
+    public static async Task<ClusterIndex> FindOneAsync(
+        ClientContext context, ReadConsistency level, bool isForLookup = false)
     {
         ClusterIndex[] found = await FindAsync(context, context.Arguments.GetRequiredValue(Name), level);
+        if (isForLookup && found.OrderBy(each => each.Definition.Version).ToArray()
+            is [{ Definition.Version: 1 } old, { Definition.Version: 2 } replacement]
+            && old.Definition.IsNamedLike(replacement.Definition))
+        {
+            // As in a service, the index of release 0.5 serves until its replacement is ready.
+            return old.Total.IsEnforced && !replacement.Total.IsEnforced ? old : replacement;
+        }
+
         return found is [var index] ? index : throw new NodeException(
             ExitCode.BadSetting, $"{found.Length} indexes have that name: "
             + $"{string.Join(", ", found.Select(each => each.Definition))}. Choose one with --prefix or --id.");
@@ -94,8 +103,7 @@ internal static class IndexCommands
     }
 
     // A policy may hide the counts. Reading the items then tells which right is missing.
-    private static bool MayHaveProblems(IndexInfo? info) =>
-        info is { State: IndexState.Invalid } or { DuplicateValues: > 0 } or { OversizedItems: > 0 };
+    private static bool MayHaveProblems(IndexInfo? info) => info is { HasProblems: true };
 
     private static async Task DropAsync(ClientContext context)
     {

@@ -50,7 +50,8 @@ internal static class IndexFindCommand
         ParseResult parsed = context.Arguments;
         ReadConsistency level = StoreOptions.ConsistencyOf(parsed, context.StoreName);
         ClusterIndex index = await IndexCommands.FindOneAsync(
-            context, level.IsSpecified && level.Level != ReadLevel.Snapshot ? level : IndexCommands.Level);
+            context, level.IsSpecified && level.Level != ReadLevel.Snapshot ? level : IndexCommands.Level,
+            isForLookup: true);
         PartitionedStore? whole = await context.OpenWholeStoreAsync();
         int[] partitions = whole?.PartitionsOf(KeyRange.Prefix(index.Definition.PrefixBytes), level) ?? [0];
         IReadOnlyList<IKeyValueStore> stores = whole?.Partitions ?? [index.Parts[0].Store];
@@ -138,6 +139,8 @@ internal static class IndexFindCommand
         string JsonOf(string text, int member) => index.Members[member].Type switch
         {
             IndexMemberType.String when parsed.GetValue(AsJson) => text,
+            IndexMemberType.Number when index.Rules?.Members[member].Names is [_, ..] && text != "null"
+                && text is [var first, ..] && char.IsLetter(first) => $"\"{JsonEncodedText.Encode(text)}\"",
             IndexMemberType.Number or IndexMemberType.Boolean => text,
             not IndexMemberType.String when text is "null" or ['"', ..] => text,
             _ => $"\"{JsonEncodedText.Encode(text)}\"",

@@ -10,7 +10,8 @@ namespace Replication.Cli.Commands;
 /// <summary>Prints indexes, and the items that make them invalid.</summary>
 internal static class IndexText
 {
-    private static readonly string[] StateHeaders = ["State", "Enforced", "Keys read", "Duplicates", "Oversized"];
+    private static readonly string[] StateHeaders =
+        ["State", "Enforced", "Keys read", "Duplicates", "Oversized", "Unreadable", "Outdated"];
 
     public static void WriteList(ClientContext context, ClusterIndex[] indexes)
     {
@@ -20,7 +21,8 @@ internal static class IndexText
             return;
         }
 
-        Terminal.WriteTable(["Name", "Prefix", "Id", "Members", "Unique", .. StateHeaders], indexes.Select(RowOf));
+        Terminal.WriteTable(
+            ["Name", "Prefix", "Id", "Version", "Members", "Unique", .. StateHeaders], indexes.Select(RowOf));
     }
 
     public static void WriteDetails(ClientContext context, ClusterIndex index)
@@ -34,9 +36,9 @@ internal static class IndexText
 
     public static void WriteProblem(ClientContext context, IndexDefinition index, int? partition, KeyValueItem item)
     {
-        bool isOversized = IndexEncoding.Encode(index, item.Value.Span, stackalloc byte[IndexEncoding.MaxBytes]).Kind
-            == IndexedKind.Oversized;
-        (string problem, byte[][] values) = isOversized ? ("oversized", []) : ("duplicate", ValuesOf(index, item));
+        IndexedKind kind = IndexEncoding.Encode(index, item.Value.Span, stackalloc byte[IndexEncoding.MaxBytes]).Kind;
+        (string problem, byte[][] values) =
+            kind == IndexedKind.Complete ? ("duplicate", ValuesOf(index, item)) : (NameOf(kind), []);
         JsonObject json = new()
         {
             { "problem", problem },
@@ -70,7 +72,7 @@ internal static class IndexText
 
     private static string[] RowOf(ClusterIndex index) =>
     [
-        index.Definition.Name, index.Definition.Prefix, index.Definition.Id,
+        index.Definition.Name, index.Definition.Prefix, index.Definition.Id, $"{index.Definition.Version}",
         string.Join(',', index.Definition.Members.Select(TextOf)), YesOrNo(index.Definition.IsUnique),
         .. CellsOf(StateOf(index), index.Total),
     ];
@@ -80,7 +82,7 @@ internal static class IndexText
     private static string[] CellsOf(string state, IndexInfo? info) =>
     [
         state, YesOrNo(info?.IsEnforced == true), $"{info?.ScannedKeys ?? 0}", $"{info?.DuplicateValues ?? 0}",
-        $"{info?.OversizedItems ?? 0}",
+        $"{info?.OversizedItems ?? 0}", $"{info?.UnreadableItems ?? 0}", $"{info?.OutdatedItems ?? 0}",
     ];
 
     private static JsonObject JsonOf(ClusterIndex index)
@@ -90,6 +92,7 @@ internal static class IndexText
             ["name"] = index.Definition.Name,
             ["prefix"] = index.Definition.Prefix,
             ["id"] = index.Definition.Id,
+            ["version"] = index.Definition.Version,
             ["members"] = index.Definition.Members.ToJsonArray(member => new JsonObject
             {
                 ["path"] = member.Path,
@@ -115,6 +118,8 @@ internal static class IndexText
         json["scannedKeys"] = info?.ScannedKeys ?? 0;
         json["duplicateValues"] = info?.DuplicateValues ?? 0;
         json["oversizedItems"] = info?.OversizedItems ?? 0;
+        json["unreadableItems"] = info?.UnreadableItems ?? 0;
+        json["outdatedItems"] = info?.OutdatedItems ?? 0;
         return json;
     }
 }

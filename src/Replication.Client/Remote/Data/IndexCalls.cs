@@ -12,8 +12,14 @@ internal sealed class IndexCalls(string name, RemoteCaller caller)
         Outdated = (StoreError.UpgradePending, "Indexes need release 0.5. Upgrade all nodes."),
     };
 
-    public ValueTask<IndexInfo> CreateAsync(IndexDefinition index, CancellationToken token) =>
-        _calls.WriteAsync(IndexMethods.Create, RequestFor(index), IndexConversions.ToStore, token);
+    private readonly StoreCalls _version2 = new(name, caller)
+    {
+        Outdated = (StoreError.UpgradePending, "This index needs release 0.6. Upgrade all nodes."),
+    };
+
+    public ValueTask<IndexInfo> CreateAsync(IndexDefinition index, CancellationToken token) => index is { Version: 2 }
+        ? _version2.WriteAsync(IndexMethods.CreateVersion2, RequestFor(index), IndexConversions.ToStore, token)
+        : _calls.WriteAsync(IndexMethods.Create, RequestFor(index), IndexConversions.ToStore, token);
 
     public ValueTask<bool> DropAsync(IndexDefinition index, CancellationToken token) =>
         _calls.WriteAsync(IndexMethods.Drop, RequestFor(index), response => response.Found, token);
@@ -26,6 +32,7 @@ internal sealed class IndexCalls(string name, RemoteCaller caller)
             Level = (Api.V1.ReadLevel)level.Level,
             Options = ReadConversions.OptionsOf(level),
             UseDefaultLevel = !level.IsSpecified,
+            WithVersion2 = true,
         };
         return _calls.ReadAsync(IndexMethods.List, request, CallKinds.Of(level), IndexConversions.ToStore, token);
     }

@@ -15,6 +15,13 @@ internal static class IndexMethods
             Reveals = _ => [],
         };
 
+    public static readonly RemoteMethod<IndexRequest, IndexStatus> CreateVersion2 =
+        new("Indexes/CreateVersion2", CallKind.RepeatableWrite, AccessRule.Visible, r => r.Group)
+        {
+            Keys = Create.Keys,
+            Reveals = _ => [],
+        };
+
     public static readonly RemoteMethod<IndexRequest, DropIndexResponse> Drop =
         new("Indexes/Drop", CallKind.RepeatableWrite, AccessRule.Visible, r => r.Group)
         {
@@ -38,7 +45,7 @@ internal static class IndexMethods
             Header = r => r.Page?.Header,
         };
 
-    public static RemoteMethod[] All => [Create, Drop, List, Lookup];
+    public static RemoteMethod[] All => [Create, CreateVersion2, Drop, List, Lookup];
 
     private static KeyRange[] KeysOf(IndexSpec? index) =>
         [KeyRange.Prefix(Encoding.UTF8.GetBytes(index?.Prefix ?? ""))];

@@ -13,6 +13,9 @@ internal sealed class IndexService(KeyValueApi api) : Indexes.IndexesBase
         (await ChangeAsync(request, context, (store, index) => store.CreateIndexAsync(index, context.WorkToken()))
             .ConfigureAwait(false)).ToApi();
 
+    public override Task<IndexStatus> CreateVersion2(IndexRequest request, ServerCallContext context) =>
+        Create(request, context);
+
     public override async Task<DropIndexResponse> Drop(IndexRequest request, ServerCallContext context) => new()
     {
         Found = await ChangeAsync(request, context, (store, index) => store.DropIndexAsync(index, context.WorkToken()))
@@ -28,7 +31,9 @@ internal sealed class IndexService(KeyValueApi api) : Indexes.IndexesBase
         ResponseHeader header =
             view.Calls.HeaderOf(request.Group, default, (V1.ReadLevel)listing.Level, default).At(listing.Position);
         header.AddSessionToken();
-        return new() { Header = header, Indexes = { listing.Indexes.Select(IndexConversions.ToApi) } };
+        IEnumerable<IndexInfo> known =
+            listing.Indexes.Where(each => request.WithVersion2 || each.Definition.Version == 1);
+        return new() { Header = header, Indexes = { known.Select(IndexConversions.ToApi) } };
     }
 
     public override async Task<LookupResponse> Lookup(LookupRequest request, ServerCallContext context)

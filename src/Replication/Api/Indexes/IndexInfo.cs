@@ -17,6 +17,15 @@ public sealed record IndexInfo(IndexDefinition Definition, IndexState State)
 
     /// <summary>Gets how many items have values that are too large to index.</summary>
     public long OversizedItems { get; init; }
+
+    /// <summary>Gets how many items are not JSON objects, or have a member whose value it cannot tell.</summary>
+    public long UnreadableItems { get; init; }
+
+    /// <summary>Gets how many items lack an upgrade that it needs.</summary>
+    public long OutdatedItems { get; init; }
+
+    internal bool HasProblems =>
+        State == IndexState.Invalid || DuplicateValues + OversizedItems + UnreadableItems + OutdatedItems > 0;
 }
 
 /// <summary>The state of an index. The numbers are part of the wire format.</summary>
@@ -28,8 +37,9 @@ public enum IndexState
     /// <summary>It covers all items.</summary>
     Ready = 1,
 
-    /// <summary>It has duplicates or oversized items, which <see cref="IndexQuery.ProblemsOnly"/> lists. It becomes
-    /// ready once they are changed or deleted. Lookups work only if it is enforced and has no oversized item.</summary>
+    /// <summary>It has duplicates or items that it cannot index, which <see cref="IndexQuery.ProblemsOnly"/> lists. It
+    /// becomes ready once they are changed or deleted. Lookups work only if it is enforced and has just duplicates.
+    /// </summary>
     Invalid = 2,
 }
 
@@ -43,4 +53,6 @@ public sealed record IndexListing(IReadOnlyList<IndexInfo> Indexes)
     /// <summary>Gets the position of the store. A store that includes it enforces the indexes that are enforced here,
     /// unless they were dropped.</summary>
     public StorePosition Position { get; init; }
+
+    internal IndexInfo? Find(IndexDefinition? index) => Indexes.FirstOrDefault(each => each.Definition.Equals(index));
 }

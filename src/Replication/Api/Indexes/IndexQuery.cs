@@ -10,7 +10,8 @@ public sealed record IndexQuery(IndexDefinition Index)
 {
     private const int MaxValueLength = 8 * IndexEncoding.MaxBytes;
 
-    /// <summary>Gets the values that the first members must have. <c>null</c> also finds missing members.</summary>
+    /// <summary>Gets the values that the first members must have. <c>null</c> also finds missing members, unless the
+    /// collection's type gives them a value.</summary>
     public IReadOnlyList<string> Match { get; init; } = [];
 
     /// <summary>Gets the lowest value of the member after those of <see cref="Match"/>; null for no bound. With either
@@ -33,7 +34,7 @@ public sealed record IndexQuery(IndexDefinition Index)
     public bool Reverse { get; init; }
 
     /// <summary>Gets whether it lists the items that make the index invalid instead: duplicates next to each other,
-    /// then oversized items. It takes no values, no <see cref="Reverse"/> and no snapshot level.</summary>
+    /// then those that it cannot index. It takes no values, no <see cref="Reverse"/> and no snapshot level.</summary>
     public bool ProblemsOnly { get; init; }
 
     /// <summary>Gets where the previous page ended; empty for the first. See <see cref="ContinueAfter"/>.</summary>
@@ -44,7 +45,8 @@ public sealed record IndexQuery(IndexDefinition Index)
     public IndexQuery ContinueAfter(KeyValueItem last) => this with { After = PositionOf(last) };
 
     /// <summary>Gets the bytes by which an item of a page is ordered. They are equal in every store.</summary>
-    internal byte[] PositionOf(in KeyValueItem item) => IndexEncoding.PositionOf(Index, item.Key.Span, item.Value.Span)
+    internal byte[] PositionOf(in KeyValueItem item) =>
+        IndexEncoding.PositionOf(Index, item.Key.Span, item.Value.Span, checksUpgrades: ProblemsOnly)
         ?? throw new ArgumentException(
             $"The item is not in index {Index}. Pass the last item of a page.", nameof(item));
 

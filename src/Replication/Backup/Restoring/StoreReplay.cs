@@ -121,7 +121,16 @@ internal sealed class StoreReplay
         IEnumerable<StoreIndex> kept = IsPastTarget || reached < through
             ? ShippedIndexes.At(indexes, _head.Revision).Concat(_head.Indexes.Where(index => index.IsLive))
             : indexes;
-        IndexSet.Adopt(_head, [.. kept.DistinctBy(index => index.Definition).Take(IndexDefinition.MaxPerStore)]);
+        List<StoreIndex> fitting = [];
+        foreach (StoreIndex index in kept.DistinctBy(index => index.Definition))
+        {
+            if (ShippedIndexes.HasRoom(fitting, index.Definition))
+            {
+                fitting.Add(index);
+            }
+        }
+
+        IndexSet.Adopt(_head, [.. fitting]);
     }
 
     /// <summary>Branches the history, restarts renewable leases and writes the last checkpoint.</summary>

@@ -72,4 +72,7 @@ internal enum Feature
 
     /// <summary>Downtime counts toward a key's own time to live.</summary>
     Downtime,
+
+    /// <summary>Index definitions of version 2, which read items as the application does.</summary>
+    IndexRules,
 }

@@ -39,6 +39,7 @@ internal static class FormatLevels
         [
             Feature.WaitingRetention,
             Feature.Downtime,
+            Feature.IndexRules,
         ]),
     ];
 

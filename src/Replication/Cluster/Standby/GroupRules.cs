@@ -1,5 +1,7 @@
+using Replication.Cluster.Levels;
 using Replication.Geo;
 using Replication.Geo.State;
+using Replication.Storage.Engine;
 
 namespace Replication.Cluster.Standby;
 
@@ -101,7 +103,7 @@ internal static class GroupRules
             return existing.Arbiter is null || group.Other?.Link is not null ? Adopt(cluster, state, existing) : null;
         }
 
-        Link link = NewLink(cluster, state);
+        Link link = NewLink(cluster, group);
         if (cluster.Awaits(group.Name) && state.Links is [] && group.IsEmpty())
         {
             return new(GroupAction.Attach, AsCopy(cluster, state, link, GeoRole.Standby));
@@ -132,7 +134,7 @@ internal static class GroupRules
         }
 
         // The next step gives the link the name and id that it has at the source.
-        Link link = NewLink(cluster, state);
+        Link link = NewLink(cluster, group);
         return group.Other is { Link: not null } && group.IsEmpty()
                 ? new(GroupAction.Attach, AsCopy(cluster, state, link, GeoRole.Standby))
             : cluster.IsFailingBack && !group.IsEmpty()
@@ -151,13 +153,18 @@ internal static class GroupRules
     private static GeoState AsCopy(StandbyRecord cluster, GeoState state, Link link, GeoRole role) =>
         state.With(link) with { Role = role, SourceName = link.Name, ClusterEpoch = cluster.Epoch };
 
-    private static Link NewLink(StandbyRecord cluster, GeoState state)
+    private static Link NewLink(StandbyRecord cluster, GroupView group)
     {
+        GeoState state = group.Head.Geo;
         Link link = new(Link.ManagedName, cluster.Pair, cluster.Self!, cluster.Peer!, [])
         {
             IsManaged = true,
             IsPeerUpgraded = true,
             PeerAllowsIndexes = true,
+
+            // Any group shows that its cluster has passed the gate, so a new store need not wait for its copy.
+            PeerAllowsIndexRules = group.Head.Has(Feature.IndexRules)
+                && group.Peer?.Groups.Any(other => other.State.AllowsIndexRules) == true,
         };
         return cluster.IsFollower || state.Find(link.Name) is not null
             ? link with { Name = LinkRules.SpareName(link), Id = cluster.Pair ^ link.Self.ClusterId.GetHashCode() }

@@ -45,6 +45,7 @@ internal sealed class LinkContacts(LinkedReplica replica)
         IsPaused = link.IsPaused,
         IsUpgraded = head.Has(Feature.ExtendedLinks),
         AllowsIndexes = head.Has(Feature.Indexes),
+        AllowsIndexRules = head.Has(Feature.IndexRules),
         IsFailingBack = head.Geo.Role == GeoRole.Fenced ? head.Geo.IsFailingBack : null,
         HasStopped = link.IsManaged && head.Geo is { IsFailingBack: false, StoppedAfter: not null },
         Problem = Errors.Of(link, LinkJob.Copy),
@@ -233,6 +234,8 @@ internal sealed class LinkContacts(LinkedReplica replica)
         peer.IsUpgraded && replica.IsUpgraded && !link.IsPeerUpgraded ? state.With(link with { IsPeerUpgraded = true })
         : peer.AllowsIndexes && replica.AllowsIndexes && !link.PeerAllowsIndexes
             ? state.With(link with { PeerAllowsIndexes = true })
+        : peer.AllowsIndexRules && replica.AllowsIndexRules && !link.PeerAllowsIndexRules
+            ? state.With(link with { PeerAllowsIndexRules = true })
         : null;
 
     private LinkMessage Signed(LinkMessage request, Link link) =>

@@ -334,6 +334,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, O
             Peer = primary,
             IsPeerUpgraded = replica.IsUpgraded,
             PeerAllowsIndexes = replica.AllowsIndexes,
+            PeerAllowsIndexRules = replica.AllowsIndexRules,
         };
         LinkMessage request = new(LinkCall.Register, link.Name)
         {
@@ -349,6 +350,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, O
             Id = reply.LinkId,
             IsPeerUpgraded = moved.IsPeerUpgraded && reply.Sender!.IsUpgraded,
             PeerAllowsIndexes = moved.PeerAllowsIndexes && reply.Sender!.AllowsIndexes,
+            PeerAllowsIndexRules = moved.PeerAllowsIndexRules && reply.Sender!.AllowsIndexRules,
         };
         if (await replica.TrySetAsync(state.With(moved), cancellationToken).ConfigureAwait(false))
         {

@@ -105,13 +105,15 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
                 + "try again.");
         }
 
-        if (!link.PeerAllowsIndexes && replica.Head?.Indexes.Any(index => index.IsLive) == true)
+        int version = replica.Head?.Indexes.Where(index => index.IsLive).Max(index => (int?)index.Definition.Version)
+            ?? 0;
+        if (version > (link.PeerAllowsIndexRules ? 2 : link.PeerAllowsIndexes ? 1 : 0))
         {
             throw new LinkException(
                 LinkError.Incompatible,
                 $"Store '{Group}' has indexes, so it can be linked only once this cluster and {link.Peer} have "
-                + "finished their upgrade to release 0.5. Start and upgrade every member, remove HoldUpgrade, and try "
-                + "again.");
+                + $"finished their upgrade to release {(version == 1 ? "0.5" : "0.6")}. Start and upgrade every "
+                + "member, remove HoldUpgrade, and try again.");
         }
 
         // Clients prefer the higher epoch. It must not rise past a promotion over another link, which could not fence.
@@ -236,6 +238,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
             Arbiter = third,
             IsPeerUpgraded = source.IsUpgraded,
             PeerAllowsIndexes = source.AllowsIndexes,
+            PeerAllowsIndexRules = source.AllowsIndexRules,
         };
     }
 
@@ -243,6 +246,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
     {
         IsPeerUpgraded = link.IsPeerUpgraded && replica.IsUpgraded,
         PeerAllowsIndexes = link.PeerAllowsIndexes && replica.AllowsIndexes,
+        PeerAllowsIndexRules = link.PeerAllowsIndexRules && replica.AllowsIndexRules,
     };
 
     // Creating a link again succeeds only if that link is what the caller asked for.

@@ -57,10 +57,14 @@ internal sealed class LinkedReplica(
     /// <summary>Gets whether the group's own format can store indexes.</summary>
     public bool AllowsIndexes => Head.Has(Feature.Indexes);
 
+    /// <inheritdoc cref="Feature.IndexRules"/>
+    public bool AllowsIndexRules => Head.Has(Feature.IndexRules);
+
     public GroupProfile Profile => new(environment.ClusterId, data.Kind, environment.Limits)
     {
         IsUpgraded = IsUpgraded,
         AllowsIndexes = AllowsIndexes,
+        AllowsIndexRules = AllowsIndexRules,
     };
 
     /// <summary>Gets where other clusters reach this group. Any node forwards to a placed one.</summary>

@@ -1,5 +1,6 @@
 using Replication.Cluster.Levels;
 using Replication.Geo.State;
+using Replication.Indexing;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 
@@ -17,6 +18,14 @@ internal sealed class RestoreTarget(LinkedReplica replica)
             return new(RestorePhase.Loading)
             {
                 Problem = "It has not reached the format of release 0.4. Check that EnableRevisions is set for it.",
+            };
+        }
+
+        if (!head.Has(Feature.IndexRules) && ShippedIndexes.HasVersion2(step.Seed?.At.Indexes))
+        {
+            return new(RestorePhase.Loading)
+            {
+                Problem = "The backup has indexes that need release 0.6. Finish the upgrade, and remove HoldUpgrade.",
             };
         }
 

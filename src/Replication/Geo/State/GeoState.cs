@@ -150,6 +150,11 @@ internal sealed record Link(
     [JsonPropertyName("PeerAllowsIndexes")]
     public bool PeerAllowsIndexes { get; init; }
 
+    /// <summary>Gets whether both ends are known to have format 7.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("PeerAllowsIndexRules")]
+    public bool PeerAllowsIndexRules { get; init; }
+
     /// <summary>Gets whether it belongs to a standby cluster, whose record decides the roles.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     [JsonPropertyName("IsManaged")]

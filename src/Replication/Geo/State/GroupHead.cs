@@ -65,6 +65,10 @@ internal abstract record GroupHead : IEngineMetadata
     public bool AllowsIndexes =>
         this.Has(Feature.Indexes) && Array.TrueForAll(Geo.Links, static link => link.PeerAllowsIndexes);
 
+    /// <summary>Gets whether they can also have indexes of version 2.</summary>
+    public bool AllowsIndexRules =>
+        this.Has(Feature.IndexRules) && Array.TrueForAll(Geo.Links, static link => link.PeerAllowsIndexRules);
+
     /// <summary>Gets or sets whether this is a store in etcd mode, which is permanent and needs format 4.</summary>
     public bool IsEtcd { get; set; }
 

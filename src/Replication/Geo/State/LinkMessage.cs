@@ -273,6 +273,10 @@ internal sealed record GroupProfile(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     [JsonPropertyName("AllowsIndexes")]
     public bool AllowsIndexes { get; init; }
+
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("AllowsIndexRules")]
+    public bool AllowsIndexRules { get; init; }
 }
 
 /// <summary>The hash of a page of a group's data.</summary>

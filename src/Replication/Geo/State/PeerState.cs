@@ -42,6 +42,10 @@ internal sealed record PeerState(
     [JsonPropertyName("AllowsIndexes")]
     public bool AllowsIndexes { get; init; }
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("AllowsIndexRules")]
+    public bool AllowsIndexRules { get; init; }
+
     /// <summary>Gets whether a fenced cluster is failing back; null if it is not fenced or does not say.</summary>
     [JsonPropertyName("IsFailingBack")]
     public bool? IsFailingBack { get; init; }

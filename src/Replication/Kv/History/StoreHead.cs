@@ -24,6 +24,7 @@ internal sealed record StoreHead : GroupHead
     private const long JumpEpochTag = 55;
     private const long ImportTag = 56;
     private const long IndexTag = 60;
+    private const long IndexCountsTag = 61;
 
     /// <summary>Gets or sets the oldest revision that can be read.</summary>
     public long OldestRevision { get; set; }
@@ -196,6 +197,10 @@ internal sealed record StoreHead : GroupHead
         foreach (StoreIndex index in Indexes)
         {
             NumberList.Write(ref writer, [IndexTag, .. index.ToNumbers()]);
+            if (index.HasUnknown)
+            {
+                NumberList.Write(ref writer, IndexCountsTag, index.Unreadable, index.Outdated);
+            }
         }
     }
 
@@ -224,6 +229,10 @@ internal sealed record StoreHead : GroupHead
         else if (field is [IndexTag, .. var numbers] && StoreIndex.FromNumbers(numbers) is { } index)
         {
             Indexes = [.. Indexes, index];
+        }
+        else if (field is [IndexCountsTag, long unreadable, long outdated] && Indexes is [.. var earlier, var last])
+        {
+            Indexes = [.. earlier, last with { Unreadable = unreadable, Outdated = outdated }];
         }
         else
         {

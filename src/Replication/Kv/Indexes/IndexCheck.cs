@@ -15,9 +15,9 @@ internal sealed class IndexCheck(IRevisionEngine engine, StoreHead head, IndexRo
     {
         foreach (StoreIndex index in head.Indexes)
         {
-            if (index.IsEnforced && Check(index, changes) is not StoreError.None and var error)
+            if (index.IsEnforced && Check(index, changes) is { } refusal)
             {
-                return new(error, index.Definition.Name);
+                return refusal;
             }
         }
 
@@ -30,24 +30,24 @@ internal sealed class IndexCheck(IRevisionEngine engine, StoreHead head, IndexRo
         foreach (StoreIndex index in head.Indexes)
         {
             byte[]? claimed = null;
-            StoreError error = index.IsEnforced ? CheckPut(index, change, out claimed) : StoreError.None;
-            if (error != StoreError.None || (claimed is not null && rows.CountOf(index, claimed) > 0))
+            IndexRefusal? refusal = index.IsEnforced ? CheckPut(index, change, out claimed) : null;
+            if (refusal is not null || (claimed is not null && rows.CountOf(index, claimed) > 0))
             {
-                return new(error == StoreError.None ? StoreError.UniqueViolation : error, index.Definition.Name);
+                return refusal ?? new(StoreError.UniqueViolation, index.Definition.Name);
             }
         }
 
         return null;
     }
 
-    private StoreError Check(StoreIndex index, IEnumerable<PendingChange> changes)
+    private IndexRefusal? Check(StoreIndex index, IEnumerable<PendingChange> changes)
     {
         Dictionary<ReadOnlyMemory<byte>, long>? added = null;
         foreach (PendingChange change in changes)
         {
-            if (CheckPut(index, change, out byte[]? claimed) is not StoreError.None and var error)
+            if (CheckPut(index, change, out byte[]? claimed) is { } refusal)
             {
-                return error;
+                return refusal;
             }
 
             if (claimed is not null)
@@ -59,7 +59,7 @@ internal sealed class IndexCheck(IRevisionEngine engine, StoreHead head, IndexRo
 
         if (added is null || !IsViolated(index, added))
         {
-            return StoreError.None;
+            return null;
         }
 
         // The request may also free values, as a swap does.
@@ -72,39 +72,48 @@ internal sealed class IndexCheck(IRevisionEngine engine, StoreHead head, IndexRo
             }
         }
 
-        return IsViolated(index, added) ? StoreError.UniqueViolation : StoreError.None;
+        return IsViolated(index, added) ? new(StoreError.UniqueViolation, index.Definition.Name) : null;
     }
 
     private bool IsViolated(StoreIndex index, Dictionary<ReadOnlyMemory<byte>, long> added) =>
         added.Any(each => each.Value > 0 && each.Value + rows.CountOf(index, each.Key.Span) > 1);
 
     // Also gets the unique values that the change newly takes.
-    private StoreError CheckPut(StoreIndex index, in PendingChange change, out byte[]? claimed)
+    private IndexRefusal? CheckPut(StoreIndex index, in PendingChange change, out byte[]? claimed)
     {
         claimed = null;
         IndexDefinition definition = index.Definition;
         if (change.IsDelete || !change.Key.Span.StartsWith(definition.PrefixBytes)
             || !(definition.IsUnique || IndexEncoding.MayBeOversized(definition, change.ValueBytes)))
         {
-            return StoreError.None;
+            return null;
         }
 
         IndexedValues now = IndexEncoding.Encode(definition, After(change), stackalloc byte[IndexEncoding.MaxBytes]);
-        if (!(now.Kind == IndexedKind.Oversized || (now.Kind == IndexedKind.Complete && definition.IsUnique))
-            || IndexEncoding.Encode(definition, Before(change), stackalloc byte[IndexEncoding.MaxBytes]).Bytes
-                .SequenceEqual(now.Bytes))
+        if (!(now.Kind == IndexedKind.Oversized
+            || (definition.IsUnique && (now.Kind == IndexedKind.Complete || now.IsUnknown))))
         {
-            return StoreError.None;
+            return null;
         }
 
-        if (now.Kind == IndexedKind.Oversized)
+        IndexedValues old = IndexEncoding.Encode(definition, Before(change), stackalloc byte[IndexEncoding.MaxBytes]);
+        if (old.Bytes.SequenceEqual(now.Bytes) || (old.IsUnknown && now.IsUnknown))
         {
-            return StoreError.IndexValueTooLarge;
+            return null;
         }
 
-        // A promoted standby or a restored store may have to enforce an index that it has not finished building.
+        // An unknown value may be a duplicate.
+        if (now.Kind != IndexedKind.Complete)
+        {
+            return new(StoreError.IndexValueTooLarge, definition.Name) { IsUnreadable = now.IsUnknown };
+        }
+
+        // A promoted standby or a restored store may have to enforce an index that it has not finished building, or
+        // that has unknown values. Correcting those must stay possible.
         claimed = now.Bytes.ToArray();
-        return index.Phase == IndexPhase.Building ? StoreError.IndexNotReady : StoreError.None;
+        return index.Phase == IndexPhase.Building || (index.HasUnknown && !old.IsUnknown)
+            ? new(StoreError.IndexNotReady, definition.Name)
+            : null;
     }
 
     private byte[]? FreedBy(StoreIndex index, in PendingChange change)

@@ -114,6 +114,11 @@ internal sealed class IndexMachine(IRevisionEngine engine, StoreHead head, Histo
             return (StoreError.None, 0);
         }
 
+        if (definition.Version == 2 && !head.AllowsIndexRules)
+        {
+            return (StoreError.UpgradePending, StoreErrors.ForIndexRules);
+        }
+
         if (!head.AllowsIndexes)
         {
             return (StoreError.UpgradePending, StoreErrors.ForIndexes);
@@ -124,7 +129,7 @@ internal sealed class IndexMachine(IRevisionEngine engine, StoreHead head, Histo
             return (StoreError.NotMergeable, (long)MergeRefusal.UniqueIndex);
         }
 
-        if (head.Indexes.Count(static index => index.IsLive) >= IndexDefinition.MaxPerStore)
+        if (!ShippedIndexes.HasRoom(head.Indexes, definition))
         {
             return (StoreError.TooManyIndexes, IndexDefinition.MaxPerStore);
         }

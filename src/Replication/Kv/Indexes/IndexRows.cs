@@ -74,9 +74,14 @@ internal sealed class IndexRows(IRevisionEngine engine, StoreHead head)
 
         byte[] entry = SystemRows.KeyOf(SystemTable.IndexEntries, index.Slot, values.Bytes, id);
         engine.ReplaceMark(entry, exists: added < 0, added < 0 ? null : new(values.Bytes.Length, 0, 0, 0));
-        return values.Kind == IndexedKind.Oversized ? index with { Oversized = index.Oversized + added }
-            : values.Kind == IndexedKind.Complete && index.Definition.IsUnique ? Claim(index, values.Bytes, added)
-            : index;
+        return values.Kind switch
+        {
+            IndexedKind.Oversized => index with { Oversized = index.Oversized + added },
+            IndexedKind.Unreadable => index with { Unreadable = index.Unreadable + added },
+            IndexedKind.Outdated => index with { Outdated = index.Outdated + added },
+            IndexedKind.Complete when index.Definition.IsUnique => Claim(index, values.Bytes, added),
+            _ => index,
+        };
     }
 
     // The count lets a write check uniqueness with one lookup, which a filter usually answers.

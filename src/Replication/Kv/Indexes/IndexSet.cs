@@ -63,6 +63,8 @@ internal static class IndexSet
             ScannedKeys = index.Scanned,
             DuplicateValues = index.Duplicates,
             OversizedItems = index.Oversized,
+            UnreadableItems = index.Unreadable,
+            OutdatedItems = index.Outdated,
         };
     }
 }

@@ -21,7 +21,7 @@ internal sealed class IndexLookup(string store, EngineSnapshot state, IndexQuery
             StoreError.IndexNotFound, "does not exist. Create it, or compare it with 'replication index list'.");
         if (query.ProblemsOnly)
         {
-            return Duplicated(index, range).Append(IndexEncoding.Oversized.ToArray())
+            return Duplicated(index, range).Concat(IndexEncoding.ProblemMarks)
                 .SelectMany(values => Entries(index, Intersect(range, KeyRange.Prefix(values)))).Select(ItemOf);
         }
 
@@ -30,7 +30,12 @@ internal sealed class IndexLookup(string store, EngineSnapshot state, IndexQuery
             throw Fail(StoreError.IndexNotReady, "is still being built. Retry later.");
         }
 
-        return index is { Oversized: > 0 } or { ReadyAt: 0 } ? throw Invalid()
+        if (index is { Outdated: > 0, Unreadable: 0, Oversized: 0 } and ({ Duplicates: 0 } or { ReadyAt: > 0 }))
+        {
+            throw Fail(StoreError.IndexNotReady, "has items that still lack an upgrade. Retry later.");
+        }
+
+        return index is { Oversized: > 0 } or { HasUnknown: true } or { ReadyAt: 0 } ? throw Invalid()
             : past is null ? Entries(index, range).Select(ItemOf)
             : InPast(index, range, past);
     }
@@ -102,9 +107,9 @@ internal sealed class IndexLookup(string store, EngineSnapshot state, IndexQuery
             byte[]? position = change.Length == 0
                 ? null
                 : IndexEncoding.PositionOf(_definition, change.Key.Span, past.Load(change, withValue: true).Value.Span);
-            if (position.AsSpan().StartsWith(IndexEncoding.Oversized))
+            if (IndexEncoding.IsProblem(position))
             {
-                throw Fail(StoreError.IndexInvalid, "had an oversized item at that revision. Read a later one.");
+                throw Fail(StoreError.IndexInvalid, "could not index an item at that revision. Read a later one.");
             }
 
             if (position is not null && range.Contains(position) && first.Add((position, change))
@@ -122,8 +127,8 @@ internal sealed class IndexLookup(string store, EngineSnapshot state, IndexQuery
 
     private KeyValueStoreException Invalid() => Fail(
         StoreError.IndexInvalid,
-        "is invalid, because items have duplicate values or values that are too large. List them with 'replication "
-        + "index inspect', and change or delete them.");
+        "is invalid, because items have duplicate values, or values that are too large or that it cannot read. List "
+        + "them with 'replication index inspect', and write them again, change them or delete them.");
 
     private KeyValueStoreException Fail(StoreError error, string text) =>
         new(error, $"Store '{store}': index {_definition} {text}") { IndexName = _definition.Name };

@@ -94,6 +94,11 @@ internal sealed class CollectionCommit
         }
         catch (KeyValueStoreException error) when (error.Error == StoreError.UniqueViolation)
         {
+            if (CollectionIndexes.ExplainUnexpected(_written, error) is { } unexpected)
+            {
+                throw unexpected;
+            }
+
             // The refusal does not say whether the other item has reached the level or only its fallback.
             WriteDurability reached = await DurabilityBarrier
                 .WaitAsync(partition, DurabilityBarrier.LevelOf(partition), _operations[0].Key, _basis, token)

@@ -21,10 +21,11 @@ internal sealed class ItemMapper<T>(CollectionKeys keys, ItemCodec<T> codec)
         SessionToken = facts.SessionToken,
     };
 
-    public JsonPage<T> PageOf(IReadOnlyList<KeyValueItem> items, ReadFacts facts, string? continuationToken)
+    public JsonPage<T> PageOf(
+        IReadOnlyList<KeyValueItem> items, ReadFacts facts, string? continuationToken, bool listsUnreadable = false)
     {
         (List<JsonItem<T>> read, List<UnreadableItem> unreadable) =
-            ReadEach(items, item => ItemOf(item, facts), item => item);
+            ReadEach(items, item => ItemOf(item, facts), item => item, listsUnreadable);
         return new()
         {
             Items = read,
@@ -63,7 +64,8 @@ internal sealed class ItemMapper<T>(CollectionKeys keys, ItemCodec<T> codec)
         };
 
     private (List<TResult> Read, List<UnreadableItem> Unreadable) ReadEach<TSource, TResult>(
-        IReadOnlyList<TSource> sources, Func<TSource, TResult> read, Func<TSource, KeyValueItem> itemOf)
+        IReadOnlyList<TSource> sources, Func<TSource, TResult> read, Func<TSource, KeyValueItem> itemOf,
+        bool listsUnreadable = false)
     {
         (List<TResult> results, List<UnreadableItem> unreadable) = (new(sources.Count), []);
         foreach (TSource source in sources)
@@ -72,7 +74,7 @@ internal sealed class ItemMapper<T>(CollectionKeys keys, ItemCodec<T> codec)
             {
                 results.Add(read(source));
             }
-            catch (JsonException error) when (!codec.Options.SkipUnreadableItems)
+            catch (JsonException error) when (!listsUnreadable && !codec.Options.SkipUnreadableItems)
             {
                 throw new JsonException(
                     $"{error.Message} To read past such items, set JsonCollectionOptions.SkipUnreadableItems.",

@@ -22,12 +22,12 @@ public sealed class IndexBackupTests : BackupTestBase
         await BackUpAsync();
 
         await MarkAsync(Email);
-        await Store.CreateIndexAsync(ByTeam);
-        await MarkAsync(Email, ByTeam);
+        await Store.CreateIndexAsync(ByTeam2);
+        await MarkAsync(Email, ByTeam2);
         await BackUpAsync(incremental: true);
 
-        await MarkAsync(Email, ByTeam);
-        await Store.DropIndexAsync(ByTeam);
+        await MarkAsync(Email, ByTeam2);
+        await Store.DropIndexAsync(ByTeam2);
         await BackUpAsync(incremental: true);
         points.Add(((await Store.ListIndexesAsync()).Position.Revision, [Email]));
 

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Replication.Indexing;
 using Replication.Kv;
 using static Replication.TestSupport.TestCluster;
 
@@ -7,6 +8,8 @@ namespace Replication.Tests.Kv.Indexes;
 /// <summary>What indexes must give, worked out from a full scan without the product's encoding.</summary>
 internal static class IndexModel
 {
+    private static readonly object Unknown = new();
+
     public static IndexDefinition Email { get; } =
         new("u/", "email", [new("email", IndexMemberType.String) { IgnoreCase = true }], isUnique: true);
 
@@ -15,7 +18,19 @@ internal static class IndexModel
 
     public static IndexDefinition Seat { get; } = new("u/7", "seat", ByTeam.Members, isUnique: true);
 
-    public static IndexDefinition[] All { get; } = [Email, ByTeam, Seat];
+    public static IndexDefinition Email2 { get; } = Email.ToVersion2();
+
+    /// <summary>Gets an index of version 2 in which a missing team is "t1", and a missing rank is 0.</summary>
+    public static IndexDefinition ByTeam2 { get; } = new(
+        "u/", "by-team", ByTeam.Members, isUnique: false,
+        new ReadingRules(
+            [
+                new([new(true, "", "\"t1\"", "null")], ValueForm.Exact, ReadsQuoted: false, []),
+                new([new(true, "", "0", "null"), new(true, "", "", "")], ValueForm.Double, ReadsQuoted: false, []),
+            ],
+            Upgrades: []));
+
+    public static IndexDefinition[] All { get; } = [Email, ByTeam, Seat, Email2, ByTeam2];
 
     /// <summary>Draws one of few keys, on both sides of <see cref="Fillers"/>.</summary>
     public static string Key(Random random) =>
@@ -30,8 +45,10 @@ internal static class IndexModel
         1 => """{"email":"open@x" """,
         2 => """{"email":7,"team":null}""",
         3 => $$"""{"team":"{{new string('t', random.Next(1000, 1030))}}","pad":"{{new string('p', 5000)}}"}""",
+        4 => """{"email":null,"rank":{"n":1}}""",
+        5 when random.Next(3) == 0 => """{"team":"t0","rank":{}}""",
         _ => $$$"""
-            {"email":"{{{"aA"[random.Next(2)]}}}{{{random.Next(emails)}}}@x","team":"t{{{random.Next(3)}}}",
+            {"email":"{{{"aAéÉ"[random.Next(4)]}}}{{{random.Next(emails)}}}@x","team":"t{{{random.Next(3)}}}",
              "rank":{"n":{{{random.Next(-3, 4)}}}{{{(random.Next(3) == 0 ? ".0" : "")}}}}}
             """,
     };
@@ -83,6 +100,17 @@ internal static class IndexModel
             .Order(StringComparer.Ordinal),
     ];
 
+    /// <summary>Lists the items for which an index of version 2 knows no values.</summary>
+    public static string[] Unreadable(IndexDefinition index, IDictionary<string, string> items) =>
+    [
+        .. items.Where(item => index.Version == 2 && item.Key.StartsWith(index.Prefix, StringComparison.Ordinal)
+                && item.Value != "" && ValuesOf(index, item.Value) is null)
+            .Select(item => item.Key).Order(StringComparer.Ordinal),
+    ];
+
+    public static string[] Unindexed(IndexDefinition index, IDictionary<string, string> items) =>
+        [.. Unreadable(index, items), .. Oversized(index, items)];
+
     /// <summary>Groups the keys by the values that a unique index allows once.</summary>
     public static ILookup<string, string> Claims(IndexDefinition index, IDictionary<string, string> items) =>
         Entries(index, items)
@@ -90,7 +118,7 @@ internal static class IndexModel
             .ToLookup(entry => string.Join(' ', entry.Values), entry => entry.Key);
 
     public static string[] Problems(IndexDefinition index, IDictionary<string, string> items) =>
-        [.. Claims(index, items).Where(keys => keys.Count() > 1).SelectMany(keys => keys), .. Oversized(index, items)];
+        [.. Claims(index, items).Where(keys => keys.Count() > 1).SelectMany(keys => keys), .. Unindexed(index, items)];
 
     public static string[] Expected(
         IndexQuery query, Func<object?[], bool> matches, IDictionary<string, string> items,
@@ -138,9 +166,9 @@ internal static class IndexModel
         }
     }
 
-    // A string takes two more bytes, null one, and the model's numbers far less than the strings' margin.
+    // A string takes two more bytes, and null one. The only number beside a long string is a double, which takes nine.
     private static bool IsOversized(object?[] values) =>
-        values.Sum(value => value is string text ? text.Length + 2 : 1) > 1024;
+        values.Sum(value => value is string text ? text.Length + 2 : value is null ? 1 : 9) > 1024;
 
     private static int Compare(object? left, object? right) => left is string first && right is string second
         ? string.CompareOrdinal(first, second)
@@ -151,7 +179,9 @@ internal static class IndexModel
         try
         {
             return json.StartsWith('{') && json.EndsWith('}') && JsonElement.Parse(json) is var root
-                ? [.. index.Members.Select(member => ValueOf(member, root))]
+                && index.Members.Select(member => ValueOf(index, member, root)).ToArray() is var values
+                && !values.Contains(Unknown)
+                ? values
                 : null;
         }
         catch (JsonException)
@@ -160,22 +190,24 @@ internal static class IndexModel
         }
     }
 
-    private static object? ValueOf(IndexMember member, JsonElement element)
+    private static object? ValueOf(IndexDefinition index, IndexMember member, JsonElement element)
     {
         foreach (string name in member.Path.Split('.'))
         {
             if (!element.TryGetProperty(name, out element))
             {
-                return null;
+                return !index.Equals(ByTeam2) ? null : name switch { "team" => "t1", "rank" => 0m, _ => Unknown };
             }
         }
 
         return (member.Type, element.ValueKind) switch
         {
-            (IndexMemberType.String, JsonValueKind.String) =>
-                member.IgnoreCase ? element.GetString()!.Replace('A', 'a') : element.GetString(),
+            (IndexMemberType.String, JsonValueKind.String) => !member.IgnoreCase ? element.GetString()
+                : index.Version == 1 ? element.GetString()!.Replace('A', 'a')
+                : element.GetString()!.Replace('A', 'a').Replace('É', 'é'),
             (IndexMemberType.Number, JsonValueKind.Number) => decimal.Truncate(element.GetDecimal()),
-            _ => null,
+            (_, JsonValueKind.Null) => null,
+            _ => index.Version == 1 ? null : Unknown,
         };
     }
 }

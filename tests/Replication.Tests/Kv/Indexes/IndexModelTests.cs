@@ -36,7 +36,10 @@ public sealed class IndexModelTests
         }
 
         Assert.Equal(
-            ["IndexNotReady", "IndexValueTooLarge", "UniqueViolation", "lookup", "past", "problems", "switch"],
+            [
+                "IndexNotReady", "IndexValueTooLarge", "UniqueViolation", "lookup 1", "lookup 2", "past 1", "past 2",
+                "problems", "switch", "unreadable",
+            ],
             seen.Order(StringComparer.Ordinal));
     }
 
@@ -245,7 +248,7 @@ public sealed class IndexModelTests
             if (IndexedReplicas.RefusalOf(result) is { } refusal)
             {
                 Assert.Contains((refusal.Error, refusal.IndexName), reasons);
-                seen.Add(refusal.Error.ToString());
+                seen.Add(refusal.Message.Contains("cannot tell") ? "unreadable" : refusal.Error.ToString());
                 return false;
             }
 
@@ -260,8 +263,13 @@ public sealed class IndexModelTests
             IndexDefinition definition = index.Definition;
             (ILookup<string, string> old, ILookup<string, string> now) =
                 (Claims(definition, _items), Claims(definition, after));
+            string[] unknown = Unreadable(definition, _items);
             (StoreError Error, bool Holds)[] rules =
             [
+                (StoreError.IndexValueTooLarge,
+                    definition.IsUnique && Unreadable(definition, after).Except(unknown).Any()),
+                (StoreError.IndexNotReady,
+                    unknown is not [] && now.Any(keys => keys.Except(old[keys.Key]).Except(unknown).Any())),
                 (StoreError.IndexValueTooLarge,
                     Oversized(definition, after).Except(Oversized(definition, _items)).Any()),
                 index.Phase == IndexPhase.Building
@@ -292,22 +300,22 @@ public sealed class IndexModelTests
             }
 
             if (index is not { Phase: IndexPhase.Complete, IsEnforced: true }
-                || Oversized(definition, _items) is not [])
+                || Unindexed(definition, _items) is not [])
             {
                 await Assert.ThrowsAsync<KeyValueStoreException>(() => ReadAsync(query));
                 return;
             }
 
             Assert.Equal(Expected(query, matches, _items), (await ReadAsync(query)).Select(Show));
-            seen.Add("lookup");
+            seen.Add($"lookup {definition.Version}");
             (long revision, Dictionary<string, string> items) = _past[random.Next(_past.Count)];
             HistoryReader history = new(state, (StoreHead)state.Metadata!, new(maxIndexBytes: 1 << 20));
             PastState past =
                 new(state, history, history.FindLast(mark => mark.Revision <= revision) with { Revision = revision });
-            if (Oversized(definition, items) is [])
+            if (Unindexed(definition, items) is [])
             {
                 Assert.Equal(Expected(query, matches, items), (await ReadAsync(query, past)).Select(Show));
-                seen.Add("past");
+                seen.Add($"past {definition.Version}");
             }
             else
             {

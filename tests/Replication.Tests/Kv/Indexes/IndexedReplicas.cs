@@ -20,7 +20,7 @@ internal sealed class IndexedReplicas : IDisposable
     private readonly List<TestEntry> _log = [];
 
     public IndexedReplicas() =>
-        Apply(StoreCommand.Of(StoreCommandKind.BeginSegment, 7, 0, 4096, 64 << 20, 0, 8 << 20, 1000).ToPayload());
+        Apply(StoreCommand.Of(StoreCommandKind.UpgradeToGuarded, 7, 0, 4096, 64 << 20, 0, 8 << 20, 1000).ToPayload());
 
     public StoreHead Head => (StoreHead)((LsmEngine)_steady.Engine).PublishedMetadata!;
 

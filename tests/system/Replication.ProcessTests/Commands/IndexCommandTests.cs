@@ -24,7 +24,8 @@ public sealed class IndexCommandTests : ToolTestBase
         await store.CreateIndexAsync(staff);
 
         string[] lines = Lines(await SucceedAsync("index", "inspect", "mail", "--prefix=u/"));
-        Assert.Matches($"^mail +u/ +{users.Id} +mail:string:ignore-case +yes +invalid +no +3 +1 +1 *$", lines[1]);
+        Assert.Matches(
+            $"^mail +u/ +{users.Id} +1 +mail:string:ignore-case +yes +invalid +no +3 +1 +1 +0 +0 *$", lines[1]);
         Assert.Equal(["duplicate\tu/1\tann", "duplicate\tu/2\tAnn", "oversized\tu/3"], lines[2..]);
         var limited = await RunAsync("index", "inspect", $"--id={users.Id}", "--limit=1", "--json");
         Assert.Equal(

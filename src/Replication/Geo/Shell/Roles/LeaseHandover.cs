@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Geo.State;
+using Replication.Indexing;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Geo.Shell;
@@ -72,5 +73,9 @@ internal static class LeaseHandover
         : request.Sender?.AllowsIndexes != true && (message.Position ?? message.Seed?.At)?.Indexes is not null
             ? throw new LinkException(
                 LinkError.Incompatible, "The source has indexes, which need release 0.5. Finish the standby's upgrade.")
+        : request.Sender?.AllowsIndexRules != true
+            && ShippedIndexes.HasVersion2((message.Position ?? message.Seed?.At)?.Indexes)
+            ? throw new LinkException(
+                LinkError.Incompatible, "The source has indexes that need release 0.6. Finish the standby's upgrade.")
         : message;
 }

@@ -26,7 +26,7 @@ internal sealed class CollectionIndexes
             index.CheckLayout(keys.StoreName, keys.KnownPartitions ?? 1);
         }
 
-        IndexDefinition[] unique = [.. all.Select(index => index.Definition).Where(index => index.IsUnique)];
+        DeclaredIndex[] unique = [.. all.Where(index => index.Definition.IsUnique)];
         (All, Guard) = (all, unique is [] ? null : new(unique, Waits));
     }
 
@@ -34,6 +34,26 @@ internal sealed class CollectionIndexes
 
     public IndexWaits Waits { get; } = new();
 
+    public IndexChoice Choice { get; } = new();
+
     /// <summary>Gets what holds puts back; null if no index is unique.</summary>
     public UniqueGuard? Guard { get; }
+
+    /// <summary>Explains a unique violation of an index that the collections declare only as non-unique, so that their
+    /// code does not expect one. Returns null for any other.</summary>
+    public static KeyValueStoreException? ExplainUnexpected(
+        IEnumerable<CollectionView> collections, KeyValueStoreException violation)
+    {
+        IndexDefinition[] named =
+        [
+            .. collections.SelectMany(view => view.Indexes?.All ?? []).Select(index => index.Definition)
+                .Where(index => index.Name == violation.IndexName),
+        ];
+        return named is [] || Array.Exists(named, index => index.IsUnique) ? null : new(
+            StoreError.UniqueViolation,
+            $"Index {named[0]} is not unique, but the store still has an earlier unique index of that name, which "
+            + "refused this duplicate. Nothing was changed. Once no instance declares that one, find its id with "
+            + $"'replication index list', and run 'replication index drop {named[0].Name} --id ID'.")
+        { IndexName = violation.IndexName };
+    }
 }

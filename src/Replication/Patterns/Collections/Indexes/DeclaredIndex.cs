@@ -1,6 +1,6 @@
 using System.Linq.Expressions;
+using Replication.Indexing;
 using Replication.Kv;
-using Replication.Values;
 
 namespace Replication.Patterns.Collections;
 
@@ -11,31 +11,37 @@ internal sealed class DeclaredIndex
 
     /// <exception cref="ArgumentException">The index cannot work.</exception>
     public DeclaredIndex(
-        string prefix, string name, JsonShape item, LambdaExpression?[] selectors, bool isUnique, bool ignoreCase)
+        string prefix, string name, ItemReader item, LambdaExpression?[] selectors, bool isUnique, bool ignoreCase)
     {
         ArgumentNullException.ThrowIfNull(selectors[0], "first");
-        (string Path, IndexedValue Value)[] members = [.. selectors.OfType<LambdaExpression>().Select(Describe)];
+        (string Path, IndexedValue Value, MemberRule Rule)[] members =
+            [.. selectors.OfType<LambdaExpression>().Select(Describe)];
         _values = Array.ConvertAll(members, member => member.Value);
-        if (ignoreCase && !Array.Exists(_values, value => value.Type == IndexMemberType.String))
+        if (ignoreCase && !Array.Exists(_values, value => value.WrittenType == IndexMemberType.String))
         {
             throw new ArgumentException(
                 $"Index '{name}' has no string member, so it has no case to ignore.", nameof(ignoreCase));
         }
 
         Definition = new(
-            prefix, name,
-            members.Select(member => new IndexMember(member.Path, member.Value.Type)
-            {
-                IgnoreCase = member.Value.HasNoCase || (ignoreCase && member.Value.Type == IndexMemberType.String),
-            }),
+            prefix, name, members.Select(each => MemberOf(each.Path, each.Value.Type, each.Value.HasNoCase)), isUnique,
+            new ReadingRules(Array.ConvertAll(members, member => member.Rule), Upgrades: []));
+        Former = new(
+            prefix, name, members.Select(each => MemberOf(each.Path, each.Value.WrittenType, each.Value.HadNoCase)),
             isUnique);
 
-        (string, IndexedValue) Describe(LambdaExpression selector)
+        IndexMember MemberOf(string path, IndexMemberType type, bool hasNoCase) =>
+            new(path, type) { IgnoreCase = type == IndexMemberType.String && (ignoreCase || hasNoCase) };
+
+        (string, IndexedValue, MemberRule) Describe(LambdaExpression selector)
         {
             try
             {
-                (string path, var property) = MemberPath.Of(selector, item);
-                return (path, new(property));
+                PathStep[] path = MemberPath.Of(selector, item.Info);
+                IndexedValue value = new(path[^1].Property);
+                return (
+                    string.Join('.', path.Select(step => step.Property.Name)), value,
+                    MemberProbe.RuleOf(item, path, value, ignoreCase));
             }
             catch (NotSupportedException error)
             {
@@ -46,11 +52,39 @@ internal sealed class DeclaredIndex
         }
     }
 
+    private DeclaredIndex(IndexedValue[] values, IndexDefinition definition) =>
+        (_values, Definition) = (values, definition);
+
     public IndexDefinition Definition { get; }
+
+    /// <summary>Gets what release 0.5 made of this declaration. Where a store has that index, it serves and enforces
+    /// until <see cref="Definition"/> is ready. Null if it cannot stand in.</summary>
+    public IndexDefinition? Former { get; }
+
+    /// <summary>Gets this index for items that must have had some upgrades. Any other item is a problem of it.
+    /// </summary>
+    public DeclaredIndex Requiring(IReadOnlyCollection<string> upgrades) => upgrades.Count == 0 ? this : new(
+        _values,
+        new(
+            Definition.Prefix, Definition.Name, Definition.Members, Definition.IsUnique,
+            Definition.Rules! with { Upgrades = [.. upgrades] }));
+
+    /// <summary>Finds the index that enforces this declaration, or else the one that will; null if there is none.
+    /// </summary>
+    public IndexInfo? FindIn(IndexListing listing)
+    {
+        (IndexInfo? own, IndexInfo? former) = (listing.Find(Definition), listing.Find(Former));
+        return own is not { IsEnforced: true } && former is { IsEnforced: true } ? former : own ?? former;
+    }
 
     /// <exception cref="ArgumentException">It is unique, and its keys are spread over the partitions.</exception>
     public void CheckLayout(string store, int partitions) =>
         KeyValueChecks.CheckIndex(Definition, new(store, 0, partitions));
+
+    /// <summary>Tells whether a query has a range that its index would order by the names of an enum.</summary>
+    public bool IsAlphabetical(IndexQuery query) => (query.From ?? query.To) is not null
+        && _values[query.Match.Count].IsNamedEnum
+        && query.Index.Members[query.Match.Count].Type == IndexMemberType.String;
 
     /// <exception cref="ArgumentException">The values do not fit the members.</exception>
     public IndexQuery QueryOf(IReadOnlyList<object?> values, IndexRange? range)
@@ -65,13 +99,6 @@ internal sealed class DeclaredIndex
                 nameof(values));
         }
 
-        if (hasRange && _values[values.Count].IsNamedEnum)
-        {
-            throw new ArgumentException(
-                $"Member '{Definition.Members[values.Count].Path}' of index {Definition} is stored by name, so a range "
-                + "would be alphabetical. Look each value up, or store the enum as a number.", nameof(range));
-        }
-
         IndexQuery query = new(Definition)
         {
             Match = [.. values.Select(JsonOf)],
@@ -80,6 +107,13 @@ internal sealed class DeclaredIndex
             ExcludesFrom = range?.ExcludesFrom == true,
             IncludesTo = range?.IncludesTo == true,
         };
+        if (IsAlphabetical(query))
+        {
+            throw new ArgumentException(
+                $"Member '{Definition.Members[values.Count].Path}' of index {Definition} is stored by name, so a range "
+                + "would be alphabetical. Look each value up, or store the enum as a number.", nameof(range));
+        }
+
         _ = query.ToRange();
         return query;
     }

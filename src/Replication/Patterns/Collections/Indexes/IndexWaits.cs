@@ -25,6 +25,20 @@ internal sealed class IndexWaits
     public static bool IsMissing(KeyValueStoreException error) =>
         error.Error is StoreError.IndexNotFound or StoreError.UpgradePending or StoreError.RevisionsUnavailable;
 
+    /// <summary>Lists the indexes of a store; none if it is too old to have any.</summary>
+    public static async ValueTask<IndexListing> ListAsync(
+        IKeyValueStore store, ReadConsistency level, CancellationToken token)
+    {
+        try
+        {
+            return await store.ListIndexesAsync(level, token).ConfigureAwait(false);
+        }
+        catch (KeyValueStoreException error) when (IsMissing(error))
+        {
+            return new([]);
+        }
+    }
+
     /// <summary>Makes calls wait again, because an index has just been created.</summary>
     public void Restart() => _since.Clear();
 

@@ -1,9 +1,13 @@
 using System.Globalization;
+using System.Numerics;
+using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using Replication.Indexing;
 using Replication.Kv;
+using static Replication.Patterns.Collections.SampleJson;
 
 namespace Replication.Patterns.Collections;
 
@@ -11,18 +15,19 @@ namespace Replication.Patterns.Collections;
 /// <remarks>It serializes a sample to learn the type, so that it also knows what a converter writes.</remarks>
 internal sealed class IndexedValue
 {
-    private static readonly DateTimeOffset SampleTime = new(2001, 2, 13, 4, 5, 6, TimeSpan.Zero);
-
-    private static readonly object[] Numbers =
-    [
-        (byte)1, (sbyte)1, (short)1, (ushort)1, 1, 1U, 1L, 1UL, Int128.One, UInt128.One, Half.One, 1F, 1D, 1M,
-    ];
-
-    private static readonly object[] Times = [SampleTime, SampleTime.UtcDateTime, new DateOnly(2001, 2, 13)];
-
-    // A type of the application, such as a typed id, has no sample. Its converter may read one of these.
-    private static readonly string[] Probes =
-        ["1", "\"1\"", "\"00000000-0000-0000-0000-000000000001\"", "\"a@example.com\"", "\"2001-02-13\"", "true"];
+    private static readonly Dictionary<Type, ValueForm> Forms = new()
+    {
+        [typeof(double)] = ValueForm.Double,
+        [typeof(float)] = ValueForm.Single,
+        [typeof(Half)] = ValueForm.Half,
+        [typeof(BFloat16)] = ValueForm.BFloat16,
+        [typeof(decimal)] = ValueForm.Decimal,
+        [typeof(Decimal32)] = ValueForm.Decimal32,
+        [typeof(Decimal64)] = ValueForm.Decimal64,
+        [typeof(Decimal128)] = ValueForm.Decimal128,
+        [typeof(DateTimeOffset)] = ValueForm.Instant,
+        [typeof(TimeOnly)] = ValueForm.TimeOfDay,
+    };
 
     private readonly JsonTypeInfo _info;
     private readonly Type _type;
@@ -33,50 +38,93 @@ internal sealed class IndexedValue
     {
         _type = Nullable.GetUnderlyingType(property.PropertyType) ?? property.PropertyType;
         _info = PropertyConverter.InfoOf(property);
-        _isBuiltIn = property.CustomConverter is null && IsBuiltIn(_info.Converter)
-            && (!_info.Options.TryGetTypeInfo(_type, out JsonTypeInfo? inner) || IsBuiltIn(inner.Converter));
+        _isBuiltIn = property.CustomConverter is null && IsBuiltIn(_info.Converter.GetType())
+            && (!_info.Options.TryGetTypeInfo(_type, out JsonTypeInfo? inner) || IsBuiltIn(inner.Converter.GetType()));
         if (_info.Kind != JsonTypeInfoKind.None || (_isBuiltIn && HoldsAnything(_type)))
         {
             throw new NotSupportedException(
                 $"{_type.Name} is not a string, number, boolean or time. Index a single value of such a type.");
         }
 
-        Type = TypeOf(WriteSample());
+        WrittenType = TypeOf(Samples.FirstOrDefault() is { } sample ? JsonElement.Parse(sample) : default);
+
+        // The combinations of flags that another converter writes cannot be listed.
+        Form = !IsNamedEnum ? (_isBuiltIn ? Forms.GetValueOrDefault(_type) : ValueForm.Exact)
+            : _isBuiltIn || HasEnumConverter(property) ? ValueForm.EnumNames
+            : _type.IsDefined(typeof(FlagsAttribute), inherit: false) ? ValueForm.Exact
+            : ValueForm.ListedNames;
+        Names = Form is ValueForm.EnumNames or ValueForm.ListedNames ? ReadNames() : [];
     }
 
-    public IndexMemberType Type { get; }
+    /// <summary>Gets the type of the JSON, which an index of version 1 has.</summary>
+    public IndexMemberType WrittenType { get; }
+
+    public IndexMemberType Type => Names is [] ? WrittenType : IndexMemberType.Number;
+
+    public ValueForm Form { get; }
+
+    /// <summary>Gets the names that the serializer reads as values of an enum.</summary>
+    public (string Name, Int128 Number)[] Names { get; }
+
+    public IEnumerable<string> Samples => Of(_info);
 
     /// <summary>Gets whether the serializer reads a text in any case as the same value.</summary>
-    public bool HasNoCase => Type == IndexMemberType.String && (_type == typeof(Guid) ? _isBuiltIn
-        : _type.IsEnum && Enum.GetNames(_type) is var names
-            && names.Distinct(StringComparer.OrdinalIgnoreCase).Count() == names.Length);
+    public bool HasNoCase => _type == typeof(Guid) && _isBuiltIn;
 
-    /// <summary>Gets whether the index orders by names, where the application expects the order of numbers.</summary>
-    public bool IsNamedEnum => _type.IsEnum && Type == IndexMemberType.String;
+    /// <summary>Gets whether an index of version 1 ignores the case by itself.</summary>
+    public bool HadNoCase => HasNoCase || (IsNamedEnum && Enum.GetNames(_type) is var names
+        && names.Distinct(StringComparer.OrdinalIgnoreCase).Count() == names.Length);
+
+    public bool IsNamedEnum => _type.IsEnum && WrittenType == IndexMemberType.String;
 
     public string TypeName => _type.Name;
+
+    public object? FromJson(string json) => JsonSerializer.Deserialize(json, _info);
 
     /// <summary>Gets the JSON that an item with this value would have; null if the value has another type.</summary>
     public string? ToJson(object? value) => value switch
     {
-        null => "null",
+        null when _isBuiltIn || (_info.Type == _type && _type.IsValueType) => "null",
+        null => Try(() => JsonSerializer.Serialize(value, _info)) ?? "null",
+        IFormattable number when _isBuiltIn && IsNumber(_type) && IsNumber(value.GetType()) =>
+            number.ToString(null, CultureInfo.InvariantCulture) is var text && char.IsAsciiDigit(text[^1])
+                ? text
+                : Quote(text),
         _ when _type.IsInstanceOfType(value) => JsonSerializer.Serialize(value, _info),
-        IFormattable number when _isBuiltIn && IsIn(Numbers, _type) && IsIn(Numbers, value.GetType()) =>
-            number.ToString(null, CultureInfo.InvariantCulture),
-        IFormattable time when _isBuiltIn && IsIn(Times, _type) && IsIn(Times, value.GetType()) =>
+
+        // As in an assignment, a DateTime without a kind is local time. A date is the same in every time zone.
+        DateTime time when _type == typeof(DateTimeOffset) => ToJson(
+            time == DateTime.MinValue || time == DateTime.MaxValue ? new(time.Ticks, default) : (DateTimeOffset)time),
+        DateTime { Kind: DateTimeKind.Local } time when _type == typeof(DateOnly) =>
+            ToJson(DateTime.SpecifyKind(time, DateTimeKind.Unspecified)),
+        IFormattable time when _isBuiltIn && IsTime(_type) && IsTime(value.GetType()) =>
             $"\"{time.ToString("O", CultureInfo.InvariantCulture)}\"",
         _ => null,
     };
 
-    private static bool IsIn(object[] samples, Type type) => Array.Exists(samples, each => each.GetType() == type);
-
-    private static bool IsBuiltIn(JsonConverter converter) =>
-        converter.GetType().Assembly == typeof(JsonConverter).Assembly;
+    private static bool IsBuiltIn(Type converter) => converter.Assembly == typeof(JsonConverter).Assembly;
 
     private static bool HoldsAnything(Type type) =>
         type == typeof(object) || type == typeof(JsonElement) || type == typeof(JsonDocument)
         || type.IsAssignableTo(typeof(JsonNode)) || type == typeof(byte[]) || type == typeof(Memory<byte>)
         || type == typeof(ReadOnlyMemory<byte>);
+
+    // For a nullable enum, the serializer's own converter hides the one that the attribute names.
+    private bool HasEnumConverter(JsonPropertyInfo property) => property.PropertyType == _type
+        ? IsBuiltIn(_info.Converter.GetType())
+        : (property.AttributeProvider as MemberInfo)?.GetCustomAttribute<JsonConverterAttribute>()?.ConverterType
+            is { } named && (IsBuiltIn(named) || (named.BaseType is { IsAbstract: false } parent && IsBuiltIn(parent)));
+
+    private (string, Int128)[] ReadNames() =>
+    [
+        .. from name in ValuesOfEnum(_type).Select(NameOf).OfType<string>().Concat(Enum.GetNames(_type)).Distinct()
+               .Order(StringComparer.Ordinal)
+           let value = Try(() => FromJson(Quote(name)) as Enum)
+           where value is not null
+           select (name, Int128.Parse(value.ToString("D"), CultureInfo.CurrentCulture)),
+    ];
+
+    private string? NameOf(object value) => Try(() => JsonSerializer.SerializeToElement(value, _info).GetString());
 
     private IndexMemberType TypeOf(JsonElement sample)
     {
@@ -85,11 +133,11 @@ internal sealed class IndexedValue
         {
             JsonValueKind.Number => IndexMemberType.Number,
             JsonValueKind.True or JsonValueKind.False => IndexMemberType.Boolean,
-            _ when isText && IsIn(Times, _type) && sample.TryGetDateTimeOffset(out _) => IndexMemberType.Time,
-            _ when isText && (IsIn(Numbers, _type) || _type.IsEnum)
+            _ when isText && IsTime(_type) && sample.TryGetDateTimeOffset(out _) => IndexMemberType.Time,
+            _ when isText && (IsNumber(_type) || _type.IsEnum)
                 && decimal.TryParse(sample.GetString(), NumberStyles.Float, CultureInfo.InvariantCulture, out _) =>
                 IndexMemberType.Number,
-            _ when isText && (IsIn(Times, _type) || IsIn(Numbers, _type) || _type == typeof(TimeSpan)
+            _ when isText && (IsTime(_type) || IsNumber(_type) || _type == typeof(TimeSpan)
                 || _type == typeof(Version)) => throw new NotSupportedException(
                 $"{_type.Name} is stored as text such as {sample.GetRawText()}, whose order is not that of the values. "
                 + "Store a number, or a time in ISO 8601."),
@@ -100,29 +148,5 @@ internal sealed class IndexedValue
             _ => throw new NotSupportedException(
                 $"The converter of {_type.Name} writes no string, number or boolean. Add a property of such a type."),
         };
-    }
-
-    private JsonElement WriteSample()
-    {
-        IEnumerable<object?> known = _type.IsEnum
-            ? Enum.GetValuesAsUnderlyingType(_type).Cast<object>().Append(0).Select(each => Enum.ToObject(_type, each))
-            : Numbers.Concat(Times).Concat([true, "a", 'a', Guid.Empty, TimeSpan.FromDays(1), TimeOnly.MinValue,
-                new Version(1, 0)]).Where(_type.IsInstanceOfType);
-        return known.Select(value => TryWrite(() => value))
-            .Concat(Probes.Select(json => TryWrite(() => JsonSerializer.Deserialize(json, _info))))
-            .FirstOrDefault(json => json.ValueKind is not (JsonValueKind.Undefined or JsonValueKind.Null));
-    }
-
-    // A converter may throw anything at a value that it does not expect.
-    private JsonElement TryWrite(Func<object?> sample)
-    {
-        try
-        {
-            return JsonSerializer.SerializeToElement(sample(), _info);
-        }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            return default;
-        }
     }
 }

@@ -1,4 +1,5 @@
 using System.Linq.Expressions;
+using Replication.Access;
 using Replication.Kv;
 using Replication.Partitioning;
 using Replication.Patterns.Collections;
@@ -31,7 +32,7 @@ public static class JsonCollectionIndexExtensions
     /// </param>
     /// <param name="second">The member that orders items with the same first one, if any.</param>
     /// <param name="third">The member that orders items with the same first two, if any.</param>
-    /// <param name="ignoreCase">Whether the letters A to Z equal a to z in its strings.</param>
+    /// <param name="ignoreCase">Whether its strings are compared by Unicode simple case folding.</param>
     /// <exception cref="ArgumentException">The index cannot work. The message says why.</exception>
     public static JsonCollection<T> WithIndex<T>(
         this JsonCollection<T> collection, string name, Expression<Func<T, object?>> first,
@@ -57,8 +58,9 @@ public static class JsonCollectionIndexExtensions
     }
 
     /// <summary>Adds the declared indexes that the store's partitions lack. They are built in the background.
-    /// <c>AddJsonCollection</c> does this for you.</summary>
-    /// <exception cref="KeyValueStoreException">The store has 32 indexes, its upgrade to release 0.5 is not finished,
+    /// <c>AddJsonCollection</c> does this for you. An index of release 0.5 that cannot be replaced yet stays in use.
+    /// </summary>
+    /// <exception cref="KeyValueStoreException">The store has 32 indexes, its upgrade to release 0.6 is not finished,
     /// or an index is unique and an active-active link merges its keys.</exception>
     /// <exception cref="WriteFailedException">An index may not exist. Retrying is harmless.</exception>
     public static async Task CreateIndexesAsync<T>(
@@ -68,10 +70,9 @@ public static class JsonCollectionIndexExtensions
         PartitionedStore store = await collection.Keys.OpenAsync(cancellationToken).ConfigureAwait(false);
         foreach (DeclaredIndex index in all)
         {
-            await PartitionCalls.EachAsync<int, IndexInfo>(
+            await PartitionCalls.EachAsync(
                 store.PartitionsOf(collection.Keys.After([])),
-                (at, stop) => store.Partitions[at].CreateIndexAsync(index.Definition, stop), cancellationToken)
-                .ConfigureAwait(false);
+                (at, stop) => CreateAsync(store.Partitions[at], index, stop), cancellationToken).ConfigureAwait(false);
         }
 
         collection.View.Indexes?.Waits.Restart();
@@ -80,6 +81,27 @@ public static class JsonCollectionIndexExtensions
     internal static JsonCollection<T> WithIndexes<T>(this JsonCollection<T> collection, DeclaredIndex[] added) =>
         added is [] ? collection : collection.With(
             collection.View with { Indexes = new(collection.Keys, [.. DeclaredBy(collection), .. added]) });
+
+    private static async ValueTask<IndexInfo> CreateAsync(
+        IKeyValueStore partition, DeclaredIndex index, CancellationToken token)
+    {
+        try
+        {
+            return await partition.CreateIndexAsync(index.Definition, token).ConfigureAwait(false);
+        }
+        catch (Exception error)
+            when (error is AccessDeniedException or KeyValueStoreException { Error: StoreError.UpgradePending })
+        {
+            IndexListing listing =
+                await IndexWaits.ListAsync(partition, ReadConsistency.Linearizable, token).ConfigureAwait(false);
+            if (index.FindIn(listing) is { } existing)
+            {
+                return existing;
+            }
+
+            throw;
+        }
+    }
 
     private static IReadOnlyList<DeclaredIndex> DeclaredBy<T>(JsonCollection<T> collection)
     {
@@ -92,6 +114,6 @@ public static class JsonCollectionIndexExtensions
     {
         ArgumentNullException.ThrowIfNull(collection);
         return collection.WithIndexes(
-            [new(collection.Keys.Prefix, name, collection.Codec.Shape, members, isUnique, ignoreCase)]);
+            [new(collection.Keys.Prefix, name, ItemReader.Of(collection.Codec), members, isUnique, ignoreCase)]);
     }
 }

@@ -1,30 +1,36 @@
 using System.Linq.Expressions;
 using System.Reflection;
-using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
-using Replication.Values;
 
 namespace Replication.Patterns.Collections;
 
-/// <summary>Finds the JSON names of an expression such as <c>order => order.Address.City</c>, without compiling it.
+/// <summary>One property on the way from an item to an indexed member.</summary>
+/// <param name="Owner">The contract of the object that has it.</param>
+/// <param name="Property">The property.</param>
+/// <param name="Code">Its declaration.</param>
+internal sealed record PathStep(JsonTypeInfo Owner, JsonPropertyInfo Property, MemberInfo Code)
+{
+    public override string ToString() => $"{Owner.Type.Name}.{Code.Name}";
+}
+
+/// <summary>Finds the properties of an expression such as <c>order => order.Address.City</c>, without compiling it.
 /// </summary>
 internal static class MemberPath
 {
-    /// <summary>Gets the names joined by dots, and the last property.</summary>
     /// <exception cref="NotSupportedException">An index would miss the member in some items. The message says why.
     /// </exception>
-    public static (string Path, JsonPropertyInfo Property) Of(LambdaExpression selector, JsonShape item)
+    public static PathStep[] Of(LambdaExpression selector, JsonTypeInfo item)
     {
-        List<JsonPropertyInfo> path = [];
+        List<PathStep> path = [];
         foreach (MemberInfo member in MembersOf(selector))
         {
-            JsonShape owner = path is [.., var parent] ? ShapeOf(parent, item.Model) : item;
+            JsonTypeInfo owner = Unwrap(path is [.., var parent] ? InfoOf(parent.Property) : item);
             JsonPropertyInfo property = Find(owner, member);
-            foreach (JsonDerivedType derived in owner.Info!.PolymorphismOptions?.DerivedTypes ?? [])
+            foreach (JsonDerivedType derived in owner.PolymorphismOptions?.DerivedTypes ?? [])
             {
-                JsonPropertyInfo inherited = Find(item.Model.ShapeOf(derived.DerivedType), member);
+                JsonPropertyInfo inherited = Find(owner.Options.GetTypeInfo(derived.DerivedType), member);
                 if (inherited.Name != property.Name || inherited.PropertyType != property.PropertyType
                     || inherited.CustomConverter?.GetType() != property.CustomConverter?.GetType())
                 {
@@ -34,10 +40,10 @@ internal static class MemberPath
                 }
             }
 
-            path.Add(property);
+            path.Add(new(owner, property, member));
         }
 
-        return (string.Join('.', path.Select(property => property.Name)), path[^1]);
+        return [.. path];
     }
 
     /// <summary>Gets the expression as its author wrote it, without the conversion to object.</summary>
@@ -45,6 +51,12 @@ internal static class MemberPath
         selector.Body is UnaryExpression { NodeType: ExpressionType.Convert } boxing && boxing.Type == typeof(object)
             ? boxing.Operand
             : selector.Body;
+
+    /// <summary>Gets the contract that has the properties of a nullable struct.</summary>
+    public static JsonTypeInfo Unwrap(JsonTypeInfo info) =>
+        info.Kind != JsonTypeInfoKind.None && Nullable.GetUnderlyingType(info.Type) is { } inner
+            ? info.Options.GetTypeInfo(inner)
+            : info;
 
     private static Stack<MemberInfo> MembersOf(LambdaExpression selector)
     {
@@ -61,19 +73,20 @@ internal static class MemberPath
 
         return at is ParameterExpression && members.Count > 0 ? members : throw new NotSupportedException(
             "The store reads the stored JSON, and runs no code. Name a property, as in 'order => order.Address.City'. "
-            + "To index a computed value, add a property for it.");
+            + MemberProbe.InsteadOfComputed);
     }
 
-    private static JsonShape ShapeOf(JsonPropertyInfo parent, JsonModel model) => parent switch
+    private static JsonTypeInfo InfoOf(JsonPropertyInfo parent) => parent switch
     {
         { CustomConverter: not null } => throw new NotSupportedException(
             $"A converter writes '{parent.Name}', so the names inside it are unknown. Add a property for the value."),
-        _ when model.PreservesReferences => throw new NotSupportedException(
-            $"With a ReferenceHandler, '{parent.Name}' may be stored as a reference. Index a member of the item."),
-        _ => model.ShapeOf(parent.PropertyType),
+        { Options.ReferenceHandler: { } handler } when handler != ReferenceHandler.IgnoreCycles =>
+            throw new NotSupportedException(
+                $"With a ReferenceHandler, '{parent.Name}' may be stored as a reference. Index a member of the item."),
+        _ => parent.Options.GetTypeInfo(parent.PropertyType),
     };
 
-    private static JsonPropertyInfo Find(JsonShape owner, MemberInfo member)
+    private static JsonPropertyInfo Find(JsonTypeInfo owner, MemberInfo member)
     {
         string subject = $"{owner.Type.Name}.{member.Name}";
         if (owner.Kind != JsonTypeInfoKind.Object)
@@ -83,43 +96,32 @@ internal static class MemberPath
                 + "JSON. Add a property for the value.");
         }
 
-        IList<JsonPropertyInfo> all = owner.Info!.Properties;
+        IList<JsonPropertyInfo> all = owner.Properties;
         JsonPropertyInfo? property =
             all.FirstOrDefault(each => ((each.AttributeProvider as MemberInfo)?.Name ?? each.Name) == member.Name);
-        if (property is not { Get: not null, IsExtensionData: false })
+        if (property is not { Get: not null, IsExtensionData: false } || IsNeverWritten(property))
         {
             throw new NotSupportedException(
                 $"{subject} is not stored. Make it a public property without [JsonIgnore], or add [JsonInclude].");
         }
 
-        string? problem = OmissionOf(property) ?? (property.Name.Contains('.') || property.Name == ""
+        string? problem = property.Name.Contains('.') || property.Name == ""
             ? $"has the JSON name '{property.Name}', but dots separate the names of a path. Rename it"
             : all.FirstOrDefault(each => each != property && each.Get is not null
-                && Ascii.EqualsIgnoreCase(each.Name, property.Name)) is { } twin
+                && each.Name.Equals(property.Name, StringComparison.OrdinalIgnoreCase)) is { } twin
             ? $"is stored as '{property.Name}' beside '{twin.Name}', and an index ignores the case of names. Rename one"
-            : null);
+            : null;
         return problem is null ? property : throw new NotSupportedException($"{subject} {problem}.");
     }
 
-    // Leaving out a null does no harm, because a missing member counts as null.
-    private static string? OmissionOf(JsonPropertyInfo property)
+    // Leaving out some values does no harm, because the index gives a missing member the value that it is read as.
+    private static bool IsNeverWritten(JsonPropertyInfo property)
     {
         JsonSerializerOptions options = property.Options;
         var code = property.AttributeProvider as MemberInfo;
-        JsonIgnoreCondition? own = code?.GetCustomAttribute<JsonIgnoreAttribute>(inherit: false)?.Condition;
-        bool ignoresReadOnly = code is FieldInfo ? options.IgnoreReadOnlyFields : options.IgnoreReadOnlyProperties;
-        const string Remedy = "Mark it [JsonIgnore(Condition = JsonIgnoreCondition.Never)]";
-        return (own ?? options.DefaultIgnoreCondition) switch
-        {
-            JsonIgnoreCondition.Always or JsonIgnoreCondition.WhenWriting => $"is not stored. {Remedy}",
-            JsonIgnoreCondition.WhenWritingDefault when property.PropertyType.IsValueType
-                && Nullable.GetUnderlyingType(property.PropertyType) is null =>
-                $"is left out when it has its default value, which the index would take for null. {Remedy}",
-            _ when own is not null => null,
-            _ when property.ShouldSerialize is not null =>
-                "has a ShouldSerialize condition, and the index would take an omitted value for null. Remove it",
-            _ when property.Set is null && ignoresReadOnly => $"is read-only, so the options leave it out. {Remedy}",
-            _ => null,
-        };
+        return code?.GetCustomAttribute<JsonIgnoreAttribute>(inherit: false)?.Condition is { } own
+            ? own is JsonIgnoreCondition.Always or JsonIgnoreCondition.WhenWriting
+            : property is { Set: null, ShouldSerialize: null }
+                && (code is FieldInfo ? options.IgnoreReadOnlyFields : options.IgnoreReadOnlyProperties);
     }
 }

@@ -7,7 +7,7 @@ namespace Replication.Patterns.Collections;
 /// <remarks>It remembers a position at which they were enforced, and each put names that position. A store that a
 /// failover has left without the indexes lacks the position too, and refuses the put. Unique indexes lie in one
 /// partition, so one position is enough.</remarks>
-internal sealed class UniqueGuard(IndexDefinition[] indexes, IndexWaits waits)
+internal sealed class UniqueGuard(DeclaredIndex[] indexes, IndexWaits waits)
 {
     private volatile Proof? _proof;
 
@@ -76,23 +76,17 @@ internal sealed class UniqueGuard(IndexDefinition[] indexes, IndexWaits waits)
             return known.Position;
         }
 
-        IndexListing listing;
-        try
+        IndexListing listing =
+            await IndexWaits.ListAsync(partition, ReadConsistency.Linearizable, token).ConfigureAwait(false);
+        foreach (DeclaredIndex index in indexes)
         {
-            listing = await partition.ListIndexesAsync(ReadConsistency.Linearizable, token).ConfigureAwait(false);
-        }
-        catch (KeyValueStoreException error) when (IndexWaits.IsMissing(error))
-        {
-            listing = new([]);
-        }
-
-        foreach (IndexDefinition index in indexes)
-        {
-            IndexInfo? info = listing.Indexes.FirstOrDefault(each => each.Definition.Equals(index));
+            IndexInfo? info = index.FindIn(listing);
             if (info is not { IsEnforced: true })
             {
                 waits.Wanted.Raise();
-                throw info is null ? waits.Missing(partition.Name, index) : NotEnforced(partition.Name, info);
+                throw info is null
+                    ? waits.Missing(partition.Name, index.Definition)
+                    : NotEnforced(partition.Name, info);
             }
         }
 
@@ -104,7 +98,7 @@ internal sealed class UniqueGuard(IndexDefinition[] indexes, IndexWaits waits)
         StoreError.IndexNotReady,
         $"Store '{store}' does not enforce unique index {info.Definition} yet, so nothing was written. "
         + (info.State == IndexState.Invalid
-            ? "Existing items have duplicate values, or values that are too large. List them with "
+            ? "Existing items have duplicate values, or values that it cannot index. List them with "
                 + $"Index(\"{info.Definition.Name}\").GetProblemsAsync() or 'replication index inspect'. Delete them, "
                 + "or change them through WithoutIndexes()."
             : "It is still being built. Retry later."))
