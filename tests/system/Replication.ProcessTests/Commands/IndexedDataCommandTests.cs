@@ -42,6 +42,24 @@ public sealed class IndexedDataCommandTests : ToolTestBase
     });
 
     [Fact]
+    public Task Broken_json_from_a_program_is_reported_and_listed() => WithDevAsync(["--nodes=1"], async () =>
+    {
+        using ReplicationClient client = Connect();
+        RemoteKeyValueStore store = client.KeyValueStore("kv");
+        await store.CreateIndexAsync(ByCity);
+        await store.CreateIndexAsync(ByCity.ToVersion2());
+        await store.PutStringAsync("u/1", "{city:Rome}");
+
+        ProgramResult doctor = await RunAsync("doctor");
+        Assert.True(doctor.ExitCode == 16 && doctor.Output.Contains("not JSON", StringComparison.Ordinal), $"{doctor}");
+        Assert.Contains("unreadable\tu/1", Lines(await SucceedAsync("index", "inspect")));
+        await FailAsync(9, ByCity.ToVersion2().Id, "index", "find", "city", "Rome");
+
+        await SucceedAsync("put", "u/1", """{"city":"Rome"}""");
+        Assert.Equal("u/1\n", await SucceedAsync("index", "find", "city", "Rome", "--keys-only"));
+    });
+
+    [Fact]
     public Task Items_are_found_by_values_and_a_range() => WithDevAsync(["--nodes=1"], async () =>
     {
         using ReplicationClient client = Connect();
