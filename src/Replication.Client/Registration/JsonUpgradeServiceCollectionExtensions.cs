@@ -16,7 +16,7 @@ public static class JsonUpgradeServiceCollectionExtensions
     /// that was last written without this upgrade.</param>
     /// <param name="downgrade">Sets the old members from the new ones in each write, for older instances.</param>
     /// <param name="sets">The JSON members that <paramref name="upgrade"/> may change; null for any. Indexes on these
-    /// wait until every item has the upgrade.</param>
+    /// wait until every item has the upgrade. A collection with a unique index must name them.</param>
     /// <param name="removes">The old JSON members, such as <c>address.street</c>, once no instance needs them.</param>
     /// <returns>The services.</returns>
     /// <exception cref="ArgumentException">The upgrade cannot work. The message says why.</exception>

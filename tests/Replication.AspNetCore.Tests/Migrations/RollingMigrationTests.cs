@@ -147,8 +147,8 @@ public sealed class RollingMigrationTests : Applications
 
         Assert.Equal(
             expected, (await savers.GetPageAsync(1000)).Items.ToDictionary(item => item.Id, item => item.Value));
-        JsonPage<Saver> found = await RetryAsync(
-            () => savers.Index("by-last-name").GetPageAsync(["L1"]), error => error is KeyValueStoreException);
+        savers.View.Indexes!.Waits.Limit = Patience;
+        JsonPage<Saver> found = await savers.Index("by-last-name").GetPageAsync(["L1"]);
         Assert.Equal(
             expected.Where(each => each.Value.LastName == "L1").Select(each => each.Key).Order(StringComparer.Ordinal),
             found.Items.Select(item => item.Id));

@@ -125,6 +125,45 @@ public sealed class UpgradePassTests : StoredJson
         Assert.Equal(0, (await other.UpgradeItemsAsync()).Upgraded + (await New().UpgradeItemsAsync()).Upgraded);
     }
 
+    [Fact]
+    public async Task An_index_on_a_new_member_answers_only_while_no_item_lacks_the_upgrade()
+    {
+        JsonCollection<Saver> savers = Items<Saver>().WithIndex("last", saver => saver.LastName)
+            .WithUpgrade("split", Names.Split, Names.Join, sets: ["firstName", "lastName"])
+            .WithUniqueIndex("balance", saver => saver.Balance);
+        await Old.AddAsync("1", new("Ada Byron", 1));
+        await savers.CreateIndexesAsync();
+        Assert.Equal(new("Ada", "Byron", 1), (await savers.Index("balance").GetAsync([1]))!.Value);
+
+        foreach (string last in (string[])["Byron", "King"])
+        {
+            await Old.UpsertAsync("1", new($"Ada {last}", 1));
+            savers.View.Indexes!.Waits.Limit = TimeSpan.Zero;
+            var error =
+                await Assert.ThrowsAsync<KeyValueStoreException>(() => savers.Index("last").GetPageAsync([last]));
+            Assert.Equal(StoreError.IndexNotReady, error.Error);
+
+            await savers.UpgradeItemsAsync();
+            await PassesAsync(async () => Assert.Single((await savers.Index("last").GetPageAsync([last])).Items));
+        }
+    }
+
+    [Fact]
+    public async Task A_unique_index_on_a_new_member_admits_no_duplicate_in_the_old_shape()
+    {
+        Assert.Contains(
+            "'sets'", Assert.Throws<ArgumentException>(() => New().WithUniqueIndex("a", s => s.Balance)).Message);
+        JsonCollection<Saver> savers = Items<Saver>().WithUniqueIndex("last", saver => saver.LastName)
+            .WithUpgrade("split", Names.Split, Names.Join, sets: ["firstName", "lastName"]);
+        await Old.AddAsync("1", new("Ada Byron", 1));
+        await savers.CreateIndexesAsync();
+
+        await savers.UpgradeItemsAsync();
+
+        Assert.Equal("last", (await savers.AddAsync("2", new("George", "Byron", 0))).IndexName);
+        await Assert.ThrowsAsync<ArgumentException>(() => Old.AddAsync("2", new("George Byron", 0)));
+    }
+
     private JsonCollection<Saver> New(int rate = 500) =>
         Items<Saver>(new JsonCollectionOptions { UpgradesPerSecond = rate })
             .WithUpgrade("split", Names.Split, Names.Join);

@@ -78,9 +78,12 @@ public static class JsonCollectionIndexExtensions
         collection.View.Indexes?.Waits.Restart();
     }
 
-    internal static JsonCollection<T> WithIndexes<T>(this JsonCollection<T> collection, DeclaredIndex[] added) =>
-        added is [] ? collection : collection.With(
-            collection.View with { Indexes = new(collection.Keys, [.. DeclaredBy(collection), .. added]) });
+    internal static JsonCollection<T> WithIndexes<T>(this JsonCollection<T> collection, DeclaredIndex[] added)
+    {
+        DeclaredIndex[] all =
+            [.. DeclaredBy(collection).Concat(added).Select(index => collection.Codec.Upgrades?.Bind(index) ?? index)];
+        return all is [] ? collection : collection.With(collection.View with { Indexes = new(collection.Keys, all) });
+    }
 
     private static async ValueTask<IndexInfo> CreateAsync(
         IKeyValueStore partition, DeclaredIndex index, CancellationToken token)

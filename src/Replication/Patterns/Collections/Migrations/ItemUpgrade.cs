@@ -48,6 +48,8 @@ internal sealed class ItemUpgrade
 
     public Action<JsonObject> Upgrade { get; }
 
+    public bool NamesMembers => _sets is not null;
+
     public Action<JsonObject>? Downgrade { get; }
 
     /// <summary>Gets the paths of the old members; none before the remove step.</summary>

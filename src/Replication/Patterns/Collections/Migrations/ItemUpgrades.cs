@@ -35,6 +35,25 @@ internal sealed class ItemUpgrades(
     public static string HashOf(IEnumerable<string?> texts) =>
         Convert.ToHexStringLower(XxHash3.Hash(Encoding.UTF8.GetBytes(string.Join('\0', texts))));
 
+    /// <summary>Makes an index require the upgrades that may change its members.</summary>
+    /// <exception cref="ArgumentException">It is unique, and an upgrade does not say what it changes.</exception>
+    public DeclaredIndex Bind(DeclaredIndex index)
+    {
+        // A unique index refuses items that lack its upgrades, so a guess would stop the writes of older instances.
+        if (index.Definition.IsUnique && Array.Find(all, each => !each.NamesMembers) is { } open)
+        {
+            throw new ArgumentException(
+                $"Upgrade '{open.Name}' may change the members of unique index {index.Definition}, which would then "
+                + "refuse the writes of older instances. Name the JSON members that it changes in 'sets'.");
+        }
+
+        return index.Requiring(
+        [
+            .. all.Where(each => index.Definition.Members.Any(member => each.MaySet(member.Path)))
+                .Select(each => each.Name),
+        ]);
+    }
+
     /// <summary>Brings a stored item to the current shape.</summary>
     /// <exception cref="JsonException">It is not a JSON object, or a function has thrown.</exception>
     /// <exception cref="NotSupportedException">A function makes a change that upgrades may not make.</exception>
