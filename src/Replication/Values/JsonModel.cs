@@ -82,10 +82,11 @@ internal sealed class JsonModel(JsonSerializerOptions options, JsonTypeInfo? own
 
     private static void WriteDefaults(JsonTypeInfo info)
     {
-        foreach (JsonPropertyInfo property in info.Properties.Where(each => PrivateState.ConditionOf(
-            each.AttributeProvider) is JsonIgnoreCondition.WhenWritingNull or JsonIgnoreCondition.WhenWritingDefault))
+        foreach (JsonPropertyInfo property in info.Properties.Where(each => each.ShouldSerialize is not null
+            && PrivateState.ConditionOf(each.AttributeProvider) != JsonIgnoreCondition.WhenWriting))
         {
-            property.ShouldSerialize = null;
+            Func<object, object?, bool> condition = property.ShouldSerialize!;
+            property.ShouldSerialize = (owner, value) => condition(owner, value) || !PrivateState.HasData(value);
         }
     }
 

@@ -220,8 +220,8 @@ internal sealed class JsonShape(JsonModel model, Type type, JsonTypeInfo? info)
         bool isSkipped = IsSkipped(property);
         bool isPopulated = (property.ObjectCreationHandling ?? Info!.PreferredPropertyObjectCreationHandling
             ?? Model.Options.PreferredObjectCreationHandling) == JsonObjectCreationHandling.Populate
-            && Info!.CreateObject is not null && shape.Kind != JsonTypeInfoKind.None && !shape.Type.IsValueType
-            && !property.IsExtensionData;
+            && (Info!.CreateObject ?? PrivateState.ConstructorOf(Info)) is not null
+            && shape.Kind != JsonTypeInfoKind.None && !shape.Type.IsValueType && !property.IsExtensionData;
         ReadBack back = default;
         if (property.Get is { } get && (code is null || !PrivateState.IsIgnored(code)))
         {

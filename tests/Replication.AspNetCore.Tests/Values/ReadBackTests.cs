@@ -15,6 +15,8 @@ namespace Replication.AspNetCore.Tests.Values;
 public sealed partial class ReadBackTests
 {
     private static readonly JsonSerializerOptions Plain = new(JsonSerializerOptions.Web);
+    private static readonly JsonSerializerOptions Populating =
+        new() { PreferredObjectCreationHandling = JsonObjectCreationHandling.Populate };
 
     [Fact]
     public void An_unreadable_member_is_named()
@@ -40,14 +42,18 @@ public sealed partial class ReadBackTests
     }
 
     [Fact]
-    public void A_private_constructor_behind_a_getter_is_called() => Assert.Equal(5, Copy(new Holder(5)).Part.Number);
+    public void A_private_constructor_is_called_behind_a_getter_and_its_list_does_not_grow()
+    {
+        Hidden copy = Copy(new Holder(5), Populating).Part;
+
+        Assert.Equal(5, Copy(new Holder(5)).Part.Number);
+        Assert.Equal([1], copy.Marks);
+    }
 
     [Fact]
     public void A_getter_comes_back_exactly_whatever_its_initial_value()
     {
-        Stamped copy = Copy(
-            new Stamped(TimeSpan.FromHours(2)),
-            new() { PreferredObjectCreationHandling = JsonObjectCreationHandling.Populate });
+        Stamped copy = Copy(new Stamped(TimeSpan.FromHours(2)), Populating);
 
         Assert.Equal((TimeSpan.FromHours(2), 1), (copy.At.Offset, copy.Node?.Id));
     }
@@ -76,7 +82,7 @@ public sealed partial class ReadBackTests
         Assert.Equal("{'plan':'trial','wantsMail':true}", Write(new Profile(), omitting));
         Assert.Equal(new Profile { Plan = null }, Copy(new Profile { Plan = null }, omitting));
         Assert.False(Copy(new Profile { WantsMail = false }).WantsMail);
-        Assert.Equal(0, Copy(new Defaulted(0), omitting).Retries);
+        Assert.Equal(0, Copy(new Defaulted(0)).Retries);
         Assert.False(Copy(new Profile { WantsMail = false }, ReadBackJson.Default.Options).WantsMail);
         Assert.Contains(
             "'wantsMail':false", Write<object>(new Profile { WantsMail = false }, use: ValueUse.Message),
@@ -215,6 +221,7 @@ public sealed partial class ReadBackTests
 
     private sealed record Noted(int Amount, string Note) : Payment(Amount);
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     private sealed record Defaulted(int Retries = 3);
 
     private sealed record Cart(Parcel[] Parcels) : IEvent
@@ -350,6 +357,8 @@ public sealed partial class ReadBackTests
         }
 
         public int Number { get; private set; }
+
+        public List<int> Marks { get; set; } = [1];
 
         public static Hidden Of(int number) => new() { Number = number };
     }
