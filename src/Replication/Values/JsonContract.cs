@@ -156,9 +156,20 @@ internal sealed class JsonContract
     private static ShapeMember? FindUnreadable(JsonPart part) => part.Shape.PartsOf(part.Json)
         .Where(inner => inner.Member?.IsAssigned != false).OrderBy(inner => inner.Declared.Info is null)
         .Where(inner => inner.Declared.Info is null
-            ? !CanRead(part.Shape, $"{{\"{inner.Name}\":{inner.Json.GetRawText()}}}")
+            ? !CanRead(part.Shape, Alone(inner))
             : !CanRead(inner.Declared, inner.Json.GetRawText()))
-        .Select(inner => FindUnreadable(inner) ?? inner.Member).FirstOrDefault();
+        .Select(inner => FindUnreadable(inner) ?? inner.Member).FirstOrDefault() ?? FindUnassignable(part);
+
+    // A value may be readable by itself, but not into its member, for example if that is populated.
+    private static ShapeMember? FindUnassignable(JsonPart part) =>
+        (part.Shape.DerivedFor(part.Json) ?? part.Shape) is { Kind: JsonTypeInfoKind.Object } owner
+        && CanRead(owner, "{}")
+            ? part.Shape.PartsOf(part.Json).Where(inner => !CanRead(owner, Alone(inner)))
+                .Select(inner => inner.Member).FirstOrDefault()
+            : null;
+
+    private static string Alone(JsonPart member) =>
+        $"{{\"{JsonEncodedText.Encode(member.Name)}\":{member.Json.GetRawText()}}}";
 
     private Loss? TryWrite(JsonTypeInfo writer, object? value, ValueUse use, int depth, out byte[] json)
     {

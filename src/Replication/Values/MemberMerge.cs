@@ -71,9 +71,10 @@ internal sealed class MemberMerge
                 return;
             }
 
-            if (kept.HasMembers && part.Json.ValueKind == JsonValueKind.Object)
+            JsonProperty[] omitted = [.. OmittedStructs(part, kept)];
+            if ((kept.HasMembers || omitted is not []) && part.Json.ValueKind == JsonValueKind.Object)
             {
-                AddMembers(part, kept);
+                AddMembers(part, kept, omitted);
             }
         }
 
@@ -85,11 +86,35 @@ internal sealed class MemberMerge
         }
     }
 
-    private void AddMembers(JsonPart part, KeptValue kept)
+    // The options may leave out a struct whose known members have their defaults. It still has the unknown ones.
+    private IEnumerable<JsonProperty> OmittedStructs(JsonPart part, KeptValue kept)
+    {
+        JsonShape shape = part.Shape.DerivedFor(part.Json) ?? part.Shape;
+        foreach ((string name, KeptValue inner) in kept.Inner)
+        {
+            if (shape.Type.IsInstanceOfType(part.Instance) && shape.Find(name) is { Get: { } get } member
+                && member.Shape is { Kind: JsonTypeInfoKind.Object, Type.IsValueType: true, Info: { } info }
+                && part.Json.Member(name).ValueKind == JsonValueKind.Undefined && get(part.Instance) is { } value)
+            {
+                byte[] json =
+                [
+                    .. "{\""u8, .. JsonEncodedText.Encode(name).EncodedUtf8Bytes, .. "\":"u8,
+                    .. JsonSerializer.SerializeToUtf8Bytes(value, info), .. "}"u8,
+                ];
+                using JsonDocument document = shape.Model.Parse(json);
+                MemberMerge merge = new(_unknown, json, _withConverted);
+                merge.Visit(new(name, document.RootElement.Member(name), member.Shape, member, value), inner);
+                _placed.UnionWith(merge._placed);
+                yield return shape.Model.ParseOwn(merge._edits.ToArray()).EnumerateObject().First();
+            }
+        }
+    }
+
+    private void AddMembers(JsonPart part, KeptValue kept, JsonProperty[] omitted)
     {
         HashSet<string> written = part.Json.Names();
         JsonShape shape = part.Shape.DerivedFor(part.Json) ?? part.Shape;
-        JsonProperty[] first = [.. kept.First.Where(IsMissing)], last = [.. kept.Last.Where(IsMissing)];
+        JsonProperty[] first = [.. kept.First.Where(IsMissing)], last = [.. omitted, .. kept.Last.Where(IsMissing)];
         if (written.Any(part.Shape.IsMetadata))
         {
             (first, last) = ([], [.. first, .. last]);

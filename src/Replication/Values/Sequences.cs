@@ -20,6 +20,10 @@ internal static class Sequences
     public static bool IsEmpty(object? value) =>
         value is IEnumerable items and not string && !items.Cast<object>().Any();
 
+    /// <summary>Gets whether a struct cannot be enumerated, such as a default immutable array.</summary>
+    public static bool IsUnset(object value) => value is ValueType and IEnumerable items
+        && Attempt.Run(items, each => each.GetEnumerator(), out _) is not null;
+
     public static Type? ElementOf(Type type) => InterfaceOf(type, typeof(IEnumerable<>))?.GenericTypeArguments[0];
 
     public static bool AreEqual(object? left, object? right) => Equals(left, right)

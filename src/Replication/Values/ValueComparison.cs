@@ -56,6 +56,7 @@ internal sealed class ValueComparison(PublicMembers members)
             { Info: { } info } when WritesLeaves && (shape.IsLeaf || value is ValueType and IEnumerable) =>
                 JsonOf(value, info, null).ValueKind == JsonValueKind.Undefined ? Changed : null,
             { IsLeaf: true } => AreEqual(value, copy) ? null : CompareConverted(value, copy, shape.Info),
+            _ when Sequences.IsUnset(value) || Sequences.IsUnset(copy) => value.Equals(copy) ? null : Changed,
             { Kind: JsonTypeInfoKind.Union } => CompareCases(value, copy, shape),
             { IsUntyped: true } when copy is JsonElement or JsonNode => Completed is not null
                 || shape.Model.ShapeOf(type) is { Kind: JsonTypeInfoKind.None, Info: not null } ? null : Changed,
@@ -92,6 +93,12 @@ internal sealed class ValueComparison(PublicMembers members)
     private static bool HaveSameJson(object value, object copy, JsonTypeInfo? info, string? member) =>
         JsonOf(value, info, member) is var json
         && (AreEqual(json, JsonOf(copy, info, member)) || !AreEqual(json, JsonOf(value, info, member)));
+
+    // A serializer may change the type of what it reads, but a member that it skips has only its initial value.
+    private static bool HasOtherType(ValueMember unwritten, object owner, object ownerCopy) =>
+        unwritten.IsAssigned && Attempt.OrDefault(() =>
+            (unwritten.Get!(owner)?.GetType(), unwritten.Get(ownerCopy)?.GetType()) is ({ } type, { } other)
+            && type != other && !(Sequences.IsSequence(type) && Sequences.IsSequence(other)));
 
     // The application's converter chooses the precision of a time or a fraction.
     private Loss? CompareConverted(object value, object copy, JsonTypeInfo? info) =>
@@ -194,7 +201,7 @@ internal sealed class ValueComparison(PublicMembers members)
                 && !HaveSameJson(owner, ownerCopy, ownerShape!.Info, known.Name) ? Changed : null);
 
         // A member whose value changes by itself reads the clock.
-        bool isKept = loss is null || member.MayDiffer?.Invoke(ownerCopy) == true
+        bool isKept = loss is null || (!WritesLeaves && member.MayDiffer?.Invoke(ownerCopy) == true)
             || (known is { IsExtensionData: true } && !member.HasData(owner) && !member.HasData(ownerCopy))
             || (HasCopy && Compare(value, get(owner), known?.Shape) is not null);
         _computedLevels -= member.IsAssigned ? 0 : 1;
@@ -204,7 +211,7 @@ internal sealed class ValueComparison(PublicMembers members)
 
     private ValueMember? FindUnwritten(ValueMember[] unwritten, object value, object copy) =>
         Array.Find(unwritten, member => HasCopy && value.GetType() == copy.GetType()
-            ? CompareMember(member, value, copy, null) is not null
+            ? CompareMember(member, value, copy, null) is not null || HasOtherType(member, value, copy)
             : !WritesLeaves && member.IsAssigned && member.HasData(value));
 
     private Loss? CompareCollections(IEnumerable value, IEnumerable copy, JsonShape? shape)
