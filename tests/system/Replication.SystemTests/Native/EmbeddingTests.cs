@@ -87,6 +87,21 @@ public sealed class EmbeddingTests
         await Wait.UntilAsync(async () => (await http.GetStringAsync("/events")).Contains("placed"));
     }
 
+    [Fact]
+    [Trait("Size", "Full")]
+    public async Task A_fixed_sample_of_generated_types_keeps_the_guarantees()
+    {
+        const string Name = "Replication.GeneratedApp";
+        string source = Path.Combine(Tool.RepositoryRoot, "artifacts/native/Sample.g.cs");
+        (await Tool.RunAsync("dotnet", [Path.Combine(AppContext.BaseDirectory, $"{Name}.dll"), "write", source]))
+            .AssertSuccess();
+
+        ToolResult result = await Tool.RunAsync(await NativeBuild.PublishAsync($"tests/system/{Name}", Name), []);
+
+        result.AssertSuccess();
+        Assert.Contains("300 pairs", result.Lines);
+    }
+
     private static IEnumerable<Type> ClassesIn(Type type) =>
         type.IsClass && type.Namespace!.StartsWith("Replication", StringComparison.Ordinal)
             ? type.GetProperties(BindingFlags.Public | BindingFlags.Instance)

@@ -1,0 +1,40 @@
+using System.Globalization;
+using Xunit.Abstractions;
+
+namespace Replication.Generated;
+
+/// <summary>Typed values come back, old releases erase nothing, and lookups equal scans.</summary>
+public sealed class GeneratedTests(ITestOutputHelper output)
+{
+    private const int DefaultSeeds = 60;
+
+    [Fact]
+    public async Task Generated_types_and_their_versions_keep_the_guarantees()
+    {
+        int seeds = Setting("GENERATED_SEEDS", DefaultSeeds);
+
+        Report report =
+            await Report.RunAsync(Enumerable.Range(Setting("GENERATED_FIRST_SEED", 1), seeds), TypeEmitter.Emit);
+
+        output.WriteLine($"{report}\n{Environment.CpuUsage.TotalTime.TotalSeconds:F0} s of CPU time");
+        Assert.False(report.HasFaults, "The output has the faults. GENERATED_FIRST_SEED starts at a seed.");
+        string[] situations =
+        [
+            "writes accepted", "writes refused", "unknown members kept", "unreadable items overwritten",
+            "indexes compared", "indexes invalid", "indexes refused",
+        ];
+        Assert.All(seeds < DefaultSeeds ? [] : situations, each => Assert.True(report[each] > 0, $"No {each}."));
+    }
+
+    // These seeds depend on the generator. They make the serializer throw without naming a member.
+    [Fact]
+    public async Task Rare_refusals_name_their_member()
+    {
+        Report report = await Report.RunAsync([342, 483, 879], TypeEmitter.Emit);
+
+        Assert.False(report.HasFaults, report.ToString());
+    }
+
+    private static int Setting(string name, int fallback) =>
+        Environment.GetEnvironmentVariable(name) is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : fallback;
+}
