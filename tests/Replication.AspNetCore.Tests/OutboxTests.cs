@@ -101,8 +101,12 @@ public sealed class OutboxTests : Applications
     {
         (IKeyValueStore store, IReplicatedLog log, JsonCollection<int> numbers) = await OpenAsync();
         await numbers.AddAsync("a", 0, Events(1));
-        InterceptedStore unrenewed = new(store) { AfterKeepAlive = token => Task.Delay(Timeout.Infinite, token) };
+
+        // A slow acquisition needs a keep-alive itself.
+        int delay = 0;
+        InterceptedStore unrenewed = new(store) { AfterKeepAlive = token => Task.Delay(delay, token) };
         await using LockHandle held = await unrenewed.AcquireLockAsync("relay", TimeSpan.FromSeconds(2));
+        delay = Timeout.Infinite;
         await UntilAsync(() => held.Lease.Remaining < TimeSpan.FromSeconds(1));
 
         await MoveAsync(new Hooked(store, () => log.AppendJsonAsync(0)), log, held);
