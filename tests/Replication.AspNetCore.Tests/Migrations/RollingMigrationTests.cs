@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Recipes;
-using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests.Migrations;
 
