@@ -74,7 +74,7 @@ public class Client<T> : Client
 
     protected JsonSerializerOptions? Options { get; private set; }
 
-    private JsonTypeInfo<T> TypeInfo => (JsonTypeInfo<T>)Options!.GetTypeInfo(typeof(T));
+    private JsonTypeInfo<T> TypeInfo => Options!.GetTypeInfo<T>();
 
     private JsonCollection<T> Items => _items ??= new(
         Node.Store, Prefix, new JsonCollectionOptions { SerializerOptions = Options, SkipUnreadableItems = true })

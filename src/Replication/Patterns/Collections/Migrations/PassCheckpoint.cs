@@ -35,7 +35,7 @@ internal sealed record PassCheckpoint
         try
         {
             return !json.IsEmpty && JsonSerializer.Deserialize(json, PassJson.Default.PassCheckpoint) is
-                { Version: 1, After: not null } found && found.HistoryId == historyId ? found : new();
+            { Version: 1, After: not null } found && found.HistoryId == historyId ? found : new();
         }
         catch (JsonException)
         {
