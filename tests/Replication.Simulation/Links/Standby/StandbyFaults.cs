@@ -29,6 +29,15 @@ internal sealed class StandbyFaults(GeoWorld world, StandbyOperator commands)
         }
     };
 
+    /// <summary>Crashes the leaders of some claims, so that their successors must finish the promotion.</summary>
+    public void InterruptClaims(Site site) => site.Standby!.Changed += before =>
+    {
+        if (!_isOver && before.Claim is null && site.Standby.Record.Claim is not null && Chance(0.25))
+        {
+            world.After(world.Random.LogBetween(1, 100), () => GeoFaults.Crash(world, site.Leader?.Process.Node));
+        }
+    };
+
     public void Step()
     {
         if (world.Random.Chance(world.West.Standby!.Role is null ? 0.3 : 0.06))

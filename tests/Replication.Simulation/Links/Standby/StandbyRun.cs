@@ -60,7 +60,9 @@ internal sealed class StandbyRun
         _world.RunFor(_world.Random.Between(1_000, 2_500));
         StandbyFaults faults = new(_world, _operator);
         faults.HideSwitchovers(_world.East);
+        faults.InterruptClaims(_world.East);
         faults.HideSwitchovers(_world.West);
+        faults.InterruptClaims(_world.West);
 
         // The other runs disturb the first copy. These spend more of their time with the guarantee of an arbiter.
         bool armsFirst = _world.Mode == FailoverMode.Arbiter && _world.Random.Chance(0.7);
