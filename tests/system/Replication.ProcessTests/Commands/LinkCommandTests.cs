@@ -65,6 +65,8 @@ public sealed class LinkCommandTests : ToolTestBase
         await WithDevAsync(["--nodes", "1"], async () =>
         {
             await SucceedAsync("link", "create", "dr", "--source", source);
+            await ForAsync(
+                () => SucceedAsync("link", "status"), status => !status.Contains("copying", StringComparison.Ordinal));
             string[] failover = ["link", "failover", "dr", "--yes", "--epoch"];
 
             Assert.Matches("^This .* link epoch 2,.* tokens have epoch 20 ", await SucceedAsync([.. failover, "20"]));
