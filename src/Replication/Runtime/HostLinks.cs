@@ -19,6 +19,7 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
     private static readonly KeyValuePair<string, object?> Managed = new(MetricNames.LinkManaged, "true");
 
     private readonly CancellationTokenSource _stop = new();
+    private readonly ProbeTurns _probes = new();
 
     public CancellationToken Stopping => _stop.Token;
 
@@ -48,6 +49,7 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
             Sending = parts.Memory.LinkSending,
             Receiving = parts.Memory.LinkReceiving,
             Arriving = parts.Memory.LinkArriving,
+            Probes = _probes,
             ClockDrift = parts.Options.ClockDriftMax,
             WriteTimeout = parts.Options.WriteTimeout,
             ReadTimeout = parts.Options.ReadTimeout,

@@ -1,6 +1,7 @@
 using Replication.Cluster.Standby;
 using Replication.Geo;
 using Replication.Geo.State;
+using Replication.Primitives;
 using Replication.Simulation.Links;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
@@ -82,6 +83,54 @@ public sealed class StandbyScenarios
         scene.Await(() => scene.Commands.LastSwitchover is not null);
 
         Assert.Equal(GeoRole.Draining, scene.East.Groups[1].State.Role);
+    });
+
+    [Fact]
+    public Task A_slow_switchover_goes_on_while_groups_catch_up() => Scene.Play(groups: 12, script: scene =>
+    {
+        scene.BeginSwitchover();
+        List<SiteGroup> silent = scene.World.Network.Silent;
+        for (silent.AddRange(scene.East.Groups.Skip(1).SkipLast(1)); silent.Count > 0; silent.RemoveAt(0))
+        {
+            scene.World.RunFor(1_500);
+            Assert.Equal((GeoRole.Draining, GeoRole.Standby), (scene.Primary.Role, scene.Standby.Role));
+        }
+
+        scene.Await(() => scene.Commands.LastSwitchover is not null);
+        Assert.Equal(1, scene.Standby.Promotion!.Attempt);
+    });
+
+    [Fact]
+    public Task A_switchover_is_called_off_when_no_further_group_catches_up() => Scene.Play(groups: 5, script: scene =>
+    {
+        scene.BeginSwitchover();
+        scene.World.Network.Silent.Add(scene.East.Groups[1]);
+        scene.Wait(8);
+
+        Assert.Equal((GeoRole.Primary, GeoRole.Standby), (scene.Primary.Role, scene.Standby.Role));
+    });
+
+    // Ten times the groups take ten times as long, so a linear switchover must scan them a tenth as often.
+    [Theory]
+    [InlineData(2, 400)]
+    [InlineData(20, 40)]
+    public Task A_switchover_scans_many_groups_less_often(int stores, int maxScans) => Scene.Play(scene =>
+    {
+        ListedStore[] padding =
+            [.. Enumerable.Range(0, stores).Select(n => new ListedStore($"large{n}", GroupKind.KeyValueStore, 100))];
+        scene.Commands.Update(scene.West, new() { Exclude = [.. padding.Select(store => store.Name)] });
+        scene.Await(() => scene.Primary.Excluded.Length == stores);
+        SimulatedStandbyNode standby = scene.West.Standby!.Running.Single();
+        standby.Padding = padding;
+        scene.BeginSwitchover();
+        scene.World.Network.Silent.Add(scene.East.Groups[1]);
+        scene.Wait(1);
+        int before = standby.Scans;
+
+        scene.Wait(3);
+
+        Assert.Equal(GeoRole.Draining, scene.Primary.Role);
+        Assert.InRange(standby.Scans - before, 1, maxScans);
     });
 
     [Fact]
@@ -220,10 +269,10 @@ public sealed class StandbyScenarios
         public StandbyRecord Standby => West.Standby!.Record;
 
         // A pool thread has no synchronization context.
-        public static Task Play(Action<Scene> script) => Task.Run(() =>
+        public static Task Play(Action<Scene> script, int groups = 3) => Task.Run(() =>
         {
             SimulationConfig config =
-                GeoProfile.DrawStandby(2) with { Nodes = 1, Groups = 3, ClockDriftPartsPerMillion = 200_000 };
+                GeoProfile.DrawStandby(2) with { Nodes = 1, Groups = groups, ClockDriftPartsPerMillion = 200_000 };
             GeoWorld world = new(new SimulationCase(config, FaultPlan.None), FailoverMode.Arbiter);
             StandbySite.AddTo(world);
             Scene scene = new(world, new(world, new(world)));

@@ -120,7 +120,7 @@ internal sealed class SimulatedLinkTransport(GeoWorld world, Site home, NodeProc
 
     private void Send(Exchange exchange, Reply reply)
     {
-        if (exchange.IsClosed || process.IsGone
+        if (exchange.IsClosed || process.IsGone || world.Network.Silent.Contains(exchange.Group)
             || world.Network.DelayOf(exchange.Peer, home, isReply: true) is not { } delay)
         {
             exchange.IsClosed = true;

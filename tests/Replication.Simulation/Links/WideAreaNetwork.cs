@@ -19,6 +19,9 @@ internal sealed class WideAreaNetwork(RandomStream random, bool isNarrow)
     /// <summary>Gets the sites that are cut off from all others.</summary>
     public List<Site> Isolated { get; } = [];
 
+    /// <summary>Gets the groups whose links get no replies.</summary>
+    public List<SiteGroup> Silent { get; } = [];
+
     /// <summary>Gets or sets the probability, for each of them, of a loss, a long delay and a duplicate.</summary>
     public double FaultRate { get; set; }
 

@@ -16,15 +16,18 @@ internal sealed record CatalogPlan(
     /// <param name="wasRemoved">Tells whether the node has removed a group. It must never host that one again, because
     /// it has forgotten its votes.</param>
     /// <param name="incarnation">The node's incarnation.</param>
+    /// <param name="store">The only store to plan for, of which <paramref name="hosted"/> then has the groups.</param>
     public static CatalogPlan Of(
-        CatalogState catalog, IEnumerable<GroupRecord> hosted, Func<GroupId, bool> wasRemoved, int incarnation)
+        CatalogState catalog, IEnumerable<GroupRecord> hosted, Func<GroupId, bool> wasRemoved, int incarnation,
+        string? store = null)
     {
         // Absence proves nothing: the state may be old, or a recovery may have lost the creation.
         ILookup<bool, GroupRecord> isRemoved = hosted.ToLookup(group => catalog.Removed.Contains(group.Id));
         Dictionary<string, GroupRecord> kept = isRemoved[false].ToDictionary(each => each.Name, StringComparer.Ordinal);
         List<GroupRecord> create = [];
         List<string> conflicts = [];
-        foreach (GroupRecord wanted in catalog.Groups.Values.Select(change => change.In(incarnation).Group))
+        IEnumerable<CatalogChange> listed = store is null ? catalog.Groups.Values : catalog.GroupsOf(store);
+        foreach (GroupRecord wanted in listed.Select(change => change.In(incarnation).Group))
         {
             // The placement agent creates placed groups.
             if (wasRemoved(wanted.Id) || (wanted.IsPlaced && !kept.ContainsKey(wanted.Name)))

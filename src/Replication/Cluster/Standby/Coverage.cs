@@ -18,13 +18,16 @@ internal static class Coverage
         : null;
 
     /// <summary>Lists the primary's stores that need a link here. A failover must not let them look empty.</summary>
-    public static IEnumerable<ListedStore> Awaited(StandbyRecord record, ClusterFacts? primary, ClusterFacts own) =>
-        (primary?.Stores ?? record.Awaited).Where(store =>
+    public static IEnumerable<ListedStore> Awaited(StandbyRecord record, ClusterFacts? primary, ClusterFacts own)
+    {
+        ILookup<string, ListedStore> present = (record.IsSource ? own.Stores : []).ToLookup(store => store.Name);
+        return (primary?.Stores ?? record.Awaited).Where(store =>
             store.Kind != GroupKind.StateMachine && !record.Excludes(store.Name)
             && primary?.Find(store.Name) is not ({ IsActiveActive: true } or { IsOtherCopy: true })
             && !Array.TrueForAll(
-                (record.IsSource ? Array.Find(own.Stores, each => each.Name == store.Name) ?? store : store).Groups,
+                present[store.Name].FirstOrDefault(store).Groups,
                 group => own.Find(group) is { Link: not null } or { IsActiveActive: true }));
+    }
 
     /// <summary>Describes every group of either cluster.</summary>
     /// <param name="record">This cluster's record.</param>

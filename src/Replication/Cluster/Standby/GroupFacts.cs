@@ -71,7 +71,7 @@ internal sealed record GroupEntry(long Stamp, TimeSpan? Rpo, bool IsCurrent, Gro
 /// <summary>The stores of a cluster, and the facts of those groups whose leaders replied. Immutable.</summary>
 internal sealed class ClusterFacts
 {
-    private readonly SortedDictionary<string, GroupFacts> _groups = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, GroupFacts> _groups = new(StringComparer.Ordinal);
 
     public ClusterFacts(ListedStore[] stores, IEnumerable<GroupFacts> groups)
     {
@@ -84,6 +84,8 @@ internal sealed class ClusterFacts
             {
                 _groups[group.Name] = group;
             }
+
+            AllowsIndexRules |= group.State.AllowsIndexRules;
         }
     }
 
@@ -91,7 +93,12 @@ internal sealed class ClusterFacts
 
     public ListedStore[] Stores { get; }
 
-    public IEnumerable<GroupFacts> Groups => _groups.Values;
+    /// <summary>Gets the facts in the order of the groups' names.</summary>
+    public IEnumerable<GroupFacts> Groups =>
+        field ??= [.. _groups.Values.OrderBy(group => group.Name, StringComparer.Ordinal)];
+
+    /// <summary>Gets whether any group has passed the gate for index rules, and so the cluster has.</summary>
+    public bool AllowsIndexRules { get; }
 
     /// <summary>Gets what the nodes reported about themselves.</summary>
     public string[] Problems { get; init; } = [];
@@ -109,7 +116,9 @@ internal sealed class ClusterFacts
             .Order(StringComparer.Ordinal),
     ];
 
-    public long[] Stamps => [.. Groups.Select(group => group.Stamp)];
+    public long[] Stamps => [.. _groups.Values.Select(group => group.Stamp)];
+
+    private ILookup<long, GroupFacts> ByStamp => field ??= _groups.Values.ToLookup(group => group.Stamp);
 
     public GroupFacts? Find(string group) => _groups.GetValueOrDefault(group);
 
@@ -120,7 +129,7 @@ internal sealed class ClusterFacts
     /// <summary>Completes the entries of a reply to a request that had these <see cref="Stamps"/>.</summary>
     public IEnumerable<GroupFacts> Resolve(IEnumerable<GroupEntry> entries)
     {
-        ILookup<long, GroupFacts> known = Groups.ToLookup(group => group.Stamp);
+        ILookup<long, GroupFacts> known = ByStamp;
         return
             from entry in entries
             let facts = entry.Facts ?? known[entry.Stamp].FirstOrDefault()

@@ -163,8 +163,7 @@ internal static class GroupRules
             PeerAllowsIndexes = true,
 
             // Any group shows that its cluster has passed the gate, so a new store need not wait for its copy.
-            PeerAllowsIndexRules = group.Head.Has(Feature.IndexRules)
-                && group.Peer?.Groups.Any(other => other.State.AllowsIndexRules) == true,
+            PeerAllowsIndexRules = group.Head.Has(Feature.IndexRules) && group.Peer is { AllowsIndexRules: true },
         };
         return cluster.IsFollower || state.Find(link.Name) is not null
             ? link with { Name = LinkRules.SpareName(link), Id = cluster.Pair ^ link.Self.ClusterId.GetHashCode() }

@@ -78,10 +78,11 @@ internal sealed record StandbyRecord(long Version, long Pair, GeoRole Role, long
     [JsonIgnore]
     public bool IsSource => Role is GeoRole.Primary or GeoRole.Draining;
 
-    public bool Excludes(string group) => Excluded.Length > 0 && Excluded.Contains(PartitionName.StoreOf(group));
+    public bool Excludes(string group) =>
+        Excluded.Length > 0 && NameSets.Of(Excluded).Contains(PartitionName.StoreOf(group));
 
     public bool Awaits(string group) =>
-        Awaited.Length > 0 && PartitionName.StoreOf(group) is var name && Array.Exists(Awaited, s => s.Name == name);
+        Awaited.Length > 0 && NameSets.Of(Awaited).Contains(PartitionName.StoreOf(group));
 
     public ClusterRole ToRole() => new(Role, Epoch, IsPaired ? Peer : null)
     {

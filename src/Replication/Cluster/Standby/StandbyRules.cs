@@ -1,11 +1,15 @@
 using Replication.Geo;
 using Replication.Geo.State;
+using Replication.Primitives;
 
 namespace Replication.Cluster.Standby;
 
 /// <summary>The decisions about a cluster's role, as pure functions. ADR 0047 says why they are safe.</summary>
 internal static class StandbyRules
 {
+    private const int Drained = 1;
+    private const int CaughtUp = 2;
+
     /// <summary>Tells whether a message comes from the other cluster of this one's pair.</summary>
     public static bool IsPeer(StandbyRecord own, StandbyMessage message) =>
         own.IsPaired && own.Peer!.ClusterId == message.From && own.Pair == message.Record?.Pair;
@@ -128,14 +132,12 @@ internal static class StandbyRules
     /// <summary>Tells whether the primary has stopped every group for a switchover, and the standby has all of each.
     /// </summary>
     public static bool IsDrained(StandbyRecord own, long attempt, ClusterFacts primary, ClusterFacts standby) =>
-        primary.Names.Where(name => !own.Excludes(name)).All(name => primary.Find(name) switch
-        {
-            { IsOtherCopy: true } => true,
-            { State: { Role: GeoRole.Draining, Position: var last } drained } when drained.Attempt == attempt =>
-                standby.Find(name) is { HasData: true, State: { Role: GeoRole.Standby, Position: var copied } }
-                && (copied.Point, copied.SegmentId) == (last.Point, last.SegmentId),
-            _ => false,
-        });
+        DrainStepsOf(own, attempt, primary, standby).All(steps => steps == CaughtUp);
+
+    /// <summary>Measures a switchover's progress: a step for each drained group, and one for each complete copy.
+    /// </summary>
+    public static int CountDrainSteps(StandbyRecord own, long attempt, ClusterFacts primary, ClusterFacts standby) =>
+        DrainStepsOf(own, attempt, primary, standby).Sum();
 
     /// <summary>Tells whether the former primary of a switchover, and each of its groups, has left the drain.</summary>
     public static bool HasYielded(StandbyRecord own, StandbyRecord peer, ClusterFacts former) =>
@@ -154,7 +156,7 @@ internal static class StandbyRules
             { LeaseTerms: var terms } => terms == own.Terms.Number
                 && (standby.Find(name) is { Link: not null, HasData: true } or { IsEmpty: false, Link: null }
                     or { Problem: not null }
-                    || Array.Exists(own.Gaps, gap => gap.Store.Groups.Contains(name))),
+                    || NameSets.Of(own.Gaps).Contains(PartitionName.StoreOf(name))),
         });
 
     /// <summary>Gets the worst recovery point of the groups that have a copy; null if that of any is unknown.</summary>
@@ -167,6 +169,17 @@ internal static class StandbyRules
         ];
         return all.Contains(null) ? null : all.Max();
     }
+
+    private static IEnumerable<int> DrainStepsOf(
+        StandbyRecord own, long attempt, ClusterFacts primary, ClusterFacts standby) =>
+        primary.Names.Where(name => !own.Excludes(name)).Select(name => primary.Find(name) switch
+        {
+            { IsOtherCopy: true } => CaughtUp,
+            { State: { Role: GeoRole.Draining, Position: var last } drained } when drained.Attempt == attempt =>
+                standby.Find(name) is { HasData: true, State: { Role: GeoRole.Standby, Position: var copied } }
+                && (copied.Point, copied.SegmentId) == (last.Point, last.SegmentId) ? CaughtUp : Drained,
+            _ => 0,
+        });
 
     private static StandbyRecord ObserveRole(StandbyRecord own, StandbyRecord peer) => own.Role switch
     {

@@ -67,6 +67,8 @@ internal sealed record LinkEnvironment(Guid ClusterId, ILinkTransport? Transport
     /// <summary>Gets the budget for new changes, which must not wait behind long copies.</summary>
     public LinkBudget Arriving { get; init; } = LinkBudget.Unlimited;
 
+    public ProbeTurns Probes { get; init; } = new();
+
     public double ClockDrift { get; init; } = 0.1;
 
     public TimeSpan WriteTimeout { get; init; } = TimeSpan.FromSeconds(10);

@@ -132,9 +132,16 @@ internal sealed class LinkContacts(LinkedReplica replica)
         Link link, LinkPosition own, CancellationToken cancellationToken)
     {
         LinkMessage request = new(LinkCall.Probe, link.Name) { WantsSegments = true };
-        PeerState peer = (await CallAsync(link, request, cancellationToken).ConfigureAwait(false)).Sender!;
+        PeerState peer = (await CallInTurnAsync(link, request, cancellationToken).ConfigureAwait(false)).Sender!;
         return (peer, LinkRules.CutOf(own, peer.Position));
     }
+
+    /// <summary>Calls the other end. A managed link first waits for one of the node's <see cref="ProbeTurns"/>.
+    /// </summary>
+    public ValueTask<LinkMessage> CallInTurnAsync(Link link, LinkMessage request, CancellationToken token) =>
+        link.IsManaged
+            ? replica.Environment.Probes.RunAsync(() => CallAsync(link, request, token), token)
+            : CallAsync(link, request, token);
 
     public async Task<GroupProfile> DescribeAsync(
         ClusterAddress at, string group, CancellationToken cancellationToken) =>

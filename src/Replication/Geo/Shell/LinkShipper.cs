@@ -85,6 +85,11 @@ internal sealed class LinkShipper(LinkedReplica replica)
             cursor = batch.Position ?? cursor;
             idleAt = batch.Position is null ? idleAt : replica.Group.Now + IdleTime;
             yield return batch;
+            if (batch.Position is null && link.IsManaged && replica.State.Role == GeoRole.Draining)
+            {
+                // Nothing follows, and the group may have to wait for thousands of others.
+                yield break;
+            }
 
             // The batch stays in memory until the next message replaces it.
             if (batch.IsDone && !memory.KeepsOthersWaiting)

@@ -241,7 +241,7 @@ internal sealed class LinkedGroup
         {
             if (_replica.IsLeader && _replica.State.ManagedLink is { } link && LinkRules.Ships(_replica.State, link))
             {
-                await _contacts.ProbeAsync(link, _stop).ConfigureAwait(false);
+                await _contacts.CallInTurnAsync(link, new(LinkCall.Probe, link.Name), _stop).ConfigureAwait(false);
             }
         }
         catch (Exception error)

@@ -136,6 +136,10 @@ internal sealed class HostedGroups : IDisposable
     /// <summary>Finds a group; null if there is none of that name.</summary>
     public HostedGroup? Find(string name) => _groups.GetValueOrDefault(name);
 
+    /// <summary>Finds the group of a store or log, or its partitions.</summary>
+    public IEnumerable<HostedGroup> OfStore(string name) =>
+        _groups.Where(each => PartitionName.StoreOf(each.Key) == name).Select(each => each.Value);
+
     public void Add(HostedGroup group)
     {
         if (group.Record.IsCatalog)

@@ -54,9 +54,22 @@ internal sealed class SimulatedStandbyNode : IStandbyNode
     public StandbyRecord? Record => Copy.Record;
 
     // Every group runs from the start, but an agent sees only those that are listed.
-    public IEnumerable<LinkedGroup> Groups => _groups.Where(group => Lists(group.Replica.Group.Name));
+    public IEnumerable<LinkedGroup> Groups
+    {
+        get
+        {
+            Scans++;
+            return _groups.Where(group => Lists(group.Replica.Group.Name));
+        }
+    }
 
-    public ListedStore[] Stores => Copy.Stores;
+    /// <summary>Gets how often the agent has gone over all groups.</summary>
+    public int Scans { get; private set; }
+
+    /// <summary>Gets or sets stores that are listed but not simulated, to make a cluster look large.</summary>
+    public ListedStore[] Padding { get; set; } = [];
+
+    public ListedStore[] Stores => Padding is [] ? Copy.Stores : [.. Copy.Stores, .. Padding];
 
     public IEnumerable<NodeId> Peers => _site.Running.Where(node => node != this).Select(node => node.Id);
 
@@ -148,7 +161,7 @@ internal sealed class SimulatedStandbyNode : IStandbyNode
         }
 
         long reads = _replica.TableReads;
-        (StandbyRecord? record, ListedStore[] stores) = (Record, Stores);
+        (StandbyRecord? record, ListedStore[] stores) = (Record, Copy.Stores);
         using var state = (EngineSnapshot)_catalog.Machine.RevisionEngine!.CaptureSnapshot();
         foreach (Row row in state.Rows(KeySpace.User, default, default))
         {

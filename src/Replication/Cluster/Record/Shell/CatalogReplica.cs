@@ -4,6 +4,7 @@ using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 using Replication.Storage.Identity;
 
 namespace Replication.Cluster.Record.Shell;
@@ -113,11 +114,40 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
     public bool IsCatchingUp() => Interlocked.Exchange(ref _isCatchingUp, false);
 
     /// <summary>Makes this node's groups match <see cref="State"/>.</summary>
-    public Task ReconcileAsync(CancellationToken token) => ReconcileAsync(_ => true, token);
+    public Task ReconcileAsync(CancellationToken token) => ReconcileAsync(name: null, token);
 
-    /// <summary>Reconciles one name, so that its caller does not get the errors of others.</summary>
-    public Task ReconcileAsync(string name, CancellationToken token) =>
-        ReconcileAsync(group => PartitionName.StoreOf(group.Name) == name, token);
+    /// <summary>Reconciles one name, so that its caller gets neither the errors nor the work of others. Null means all.
+    /// </summary>
+    public async Task ReconcileAsync(string? name, CancellationToken token)
+    {
+        await _reconciling.WaitAsync(token).ConfigureAwait(false);
+        try
+        {
+            CatalogState state = State;
+            IEnumerable<HostedGroup> hosted = name is null ? host.Groups.All : host.Groups.OfStore(name);
+            CatalogPlan plan = CatalogPlan.Of(
+                state, hosted.Select(group => group.Record), host.Records.IsRemoved, host.Incarnation, name);
+            string[] conflicts = [.. plan.Conflicts.Where(each => !WillBeReplaced(state, each))];
+            foreach (string conflict in conflicts.Except(_conflicts))
+            {
+                host.Logger.CatalogNameConflict(conflict);
+            }
+
+            _conflicts = [.. conflicts, .. _conflicts.Where(other => !IsWanted(other))];
+            IEnumerable<GroupRecord> deleted =
+                plan.Remove.Concat(host.Records.Freed.Where(freed => state.Removed.Contains(freed.Id)));
+            await Task.WhenAll(deleted.Where(old => IsWanted(old.Name))
+                .Select(old => host.Changes.RemoveAsync(old.Name, old.Id))).WaitAsync(token).ConfigureAwait(false);
+            await Task.WhenAll(plan.Create.Select(host.Changes.CreateListedAsync)).WaitAsync(token)
+                .ConfigureAwait(false);
+        }
+        finally
+        {
+            _reconciling.Release();
+        }
+
+        bool IsWanted(string group) => name is null || PartitionName.StoreOf(group) == name;
+    }
 
     // A witness applies nothing, so only what it has heard shows that older releases are shut out.
     private bool MayTell(NodeId peer) => !State.HasPlaced || host.SpeaksPlacement(peer);
@@ -126,32 +156,4 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
     private bool WillBeReplaced(CatalogState state, string name) => state.HasRecord
         && host.Groups.Find(name) is { } own && own.Id != state.Groups[name].Group.Id
         && !CatalogContext.HasLog(own) && host.Groups.Kinds.WasDefined(own.Id);
-
-    private async Task ReconcileAsync(Func<GroupRecord, bool> isWanted, CancellationToken token)
-    {
-        await _reconciling.WaitAsync(token).ConfigureAwait(false);
-        try
-        {
-            CatalogState state = State;
-            CatalogPlan plan = CatalogPlan.Of(
-                state, host.Groups.All.Select(group => group.Record), host.Records.IsRemoved, host.Incarnation);
-            string[] conflicts = [.. plan.Conflicts.Where(name => !WillBeReplaced(state, name))];
-            foreach (string name in conflicts.Except(_conflicts))
-            {
-                host.Logger.CatalogNameConflict(name);
-            }
-
-            _conflicts = conflicts;
-            IEnumerable<GroupRecord> deleted =
-                plan.Remove.Concat(host.Records.Freed.Where(freed => state.Removed.Contains(freed.Id)));
-            await Task.WhenAll(deleted.Where(isWanted).Select(old => host.Changes.RemoveAsync(old.Name, old.Id)))
-                .WaitAsync(token).ConfigureAwait(false);
-            await Task.WhenAll(plan.Create.Where(isWanted).Select(host.Changes.CreateListedAsync)).WaitAsync(token)
-                .ConfigureAwait(false);
-        }
-        finally
-        {
-            _reconciling.Release();
-        }
-    }
 }

@@ -89,8 +89,8 @@ public sealed class StandbyCluster
 
     /// <summary>Makes this standby the primary without losing a write, and the primary its standby. It is refused
     /// while a group that is not excluded has no copy. Does nothing on a primary.</summary>
-    /// <remarks>It returns once the former primary's groups copy from this cluster. If that takes more than about 10 s
-    /// after the promotion, it returns all the same, and the status shows what is missing.</remarks>
+    /// <remarks>It returns once the former primary's groups copy from this cluster. If none of them has started to
+    /// for about 10 s, it returns all the same, and the status shows what is missing.</remarks>
     public async Task<ClusterPromotion> SwitchoverAsync(CancellationToken cancellationToken = default) =>
         (await FinishAsync(new(StandbyCall.Switchover), cancellationToken).ConfigureAwait(false)).Promotion!;
 

@@ -12,13 +12,14 @@ namespace Replication.Cluster.Standby.Shell;
 internal sealed class ClusterSwitchover(
     StandbyContext context, GroupSurvey survey, PeerContact contact, ArbiterClient arbiter)
 {
+    // The time starts again whenever another group has drained or caught up.
     private static readonly TimeSpan CatchUpTime = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(20);
 
     // By then a working standby has taken over or given up.
     private static readonly TimeSpan MaxDrainTime = CatchUpTime + TimeSpan.FromSeconds(2);
 
-    private (long Attempt, Instant Since) _seen;
+    private (long Attempt, int Steps, Instant At) _progress;
 
     /// <summary>On the standby: checks that it can take over, and stops the primary. Returns the attempt.</summary>
     public async Task<long> BeginAsync(StandbyRecord record, CancellationToken cancellationToken)
@@ -80,7 +81,7 @@ internal sealed class ClusterSwitchover(
                 return StandbyMessage.Reply with { Jobs = jobs };
             }
 
-            await context.DelayAsync(Poll, cancellationToken).ConfigureAwait(false);
+            await context.DelayAsync(context.Paced(Poll), cancellationToken).ConfigureAwait(false);
         }
 
         await context.ChangeAsync(Drained, cancellationToken).ConfigureAwait(false);
@@ -103,17 +104,17 @@ internal sealed class ClusterSwitchover(
             return StandbyContext.Idle;
         }
 
-        _seen = _seen.Attempt == attempt ? _seen : (attempt, context.Now);
         if (!context.IsLeader)
         {
+            _progress = default;
             return StandbyContext.Interval / 4;
         }
 
-        TimeSpan waited = context.Now - _seen.Since;
+        TimeSpan waited = TimeWithoutProgress(record, attempt);
         if (record.Role == GeoRole.Draining)
         {
             await ResumeIfDueAsync(record, waited, cancellationToken).ConfigureAwait(false);
-            return StandbyContext.Interval / 4;
+            return context.Paced(StandbyContext.Interval / 4);
         }
 
         if (waited > CatchUpTime || record is not { Role: GeoRole.Standby, Claim: null })
@@ -125,7 +126,22 @@ internal sealed class ClusterSwitchover(
             await TryPromoteAsync(record, attempt, cancellationToken).ConfigureAwait(false);
         }
 
-        return Poll;
+        return context.Paced(Poll);
+    }
+
+    // Only a new high counts, so groups that vanish from a survey and return cannot keep the writes stopped.
+    private TimeSpan TimeWithoutProgress(StandbyRecord record, long attempt)
+    {
+        (ClusterFacts own, ClusterFacts peer) = (survey.Last, contact.View?.Facts ?? ClusterFacts.None);
+        int steps = record.IsSource
+            ? StandbyRules.CountDrainSteps(record, attempt, own, peer)
+            : StandbyRules.CountDrainSteps(record, attempt, peer, own);
+        if (_progress.Attempt != attempt || steps > _progress.Steps)
+        {
+            _progress = (attempt, steps, context.Now);
+        }
+
+        return context.Now - _progress.At;
     }
 
     // Writes stop only for a standby that could take them, and is close. Returns the primary's record.
@@ -166,7 +182,8 @@ internal sealed class ClusterSwitchover(
                             + (behind.Problem ?? "Retry when it has caught up.")));
             }
 
-            await context.DelayAsync(StandbyContext.Interval / 4, cancellationToken).ConfigureAwait(false);
+            await context.DelayAsync(context.Paced(StandbyContext.Interval / 4), cancellationToken)
+                .ConfigureAwait(false);
         }
     }
 

@@ -9,7 +9,8 @@ namespace Replication.Cluster.Standby.Shell;
 internal sealed class CoverageLoop(
     StandbyContext context, GroupSurvey survey, PeerContact contact, ArbiterClient arbiter)
 {
-    private const int ParallelCreations = 16;
+    // Each batch makes the catalog's agents go over all groups.
+    private const int ParallelCreations = 64;
 
     private readonly Dictionary<string, string> _failures = new(StringComparer.Ordinal);
 
@@ -46,7 +47,7 @@ internal sealed class CoverageLoop(
 
         ListedStore[] missing =
         [
-            .. record.Awaited.Where(store => !own.Stores.Any(each => each.Name == store.Name)
+            .. record.Awaited.Where(store => !NameSets.Of(own.Stores).Contains(store.Name)
                 && context.Node.RefusalOf(store) is null
                 && (record.IsSource || view?.Facts.Find(store.Groups[0]) is { Link: not null })),
         ];
@@ -62,7 +63,7 @@ internal sealed class CoverageLoop(
 
         return record is { Awaited: [], IsFailingBack: false } || record.Gaps.Length > 0
             ? StandbyContext.Interval
-            : StandbyContext.Interval / 4;
+            : context.Paced(StandbyContext.Interval / 4);
     }
 
     // A group takes the terms once its nodes have their leases, so arming the primary then stops no writes.
@@ -85,7 +86,8 @@ internal sealed class CoverageLoop(
         CopyGap[] gaps = primary is null
             ? Array.FindAll(
                 record.Gaps,
-                gap => !record.Excludes(gap.Store.Name) && (!record.IsSource || awaited.Contains(gap.Store)))
+                gap => !record.Excludes(gap.Store.Name)
+                    && (!record.IsSource || NameSets.Of(awaited).Contains(gap.Store.Name)))
             :
             [
                 .. from store in primary.Stores

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
 using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Geo;
@@ -11,13 +12,18 @@ namespace Replication.Cluster.Standby.Shell;
 
 /// <summary>Carries out the <see cref="GroupRules"/> for the groups that this node leads. One loop runs the rounds.
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
 internal sealed class GroupFollower(StandbyContext context, PeerContact contact)
 {
+    // Thousands of groups at once would queue their work ahead of the heartbeats, which then time out.
+    private const int MaxParallel = 128;
+
     // A group that has no leader when the record changes gets one soon.
     private static readonly TimeSpan FastFor = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Fast = TimeSpan.FromMilliseconds(100);
 
     private readonly ConcurrentDictionary<string, bool> _busy = new(1, 0, StringComparer.Ordinal);
+    private readonly SemaphoreSlim _turns = new(MaxParallel);
     private (long Version, Instant At) _changed;
     private (long Terms, Instant Since)? _leased;
 
@@ -37,15 +43,16 @@ internal sealed class GroupFollower(StandbyContext context, PeerContact contact)
         foreach (LinkedGroup group in context.Node.Groups)
         {
             // Each group proceeds alone, so that one without a quorum delays no other.
-            if (group.Replica.IsLeader && IsDue(group, record, leasedTerms)
-                && _busy.TryAdd(group.Replica.Group.Name, true))
+            string name = group.Replica.Group.Name;
+            if (group.Replica.IsLeader && !_busy.ContainsKey(name) && IsDue(group, record, leasedTerms)
+                && _busy.TryAdd(name, true))
             {
                 _ = context.Environment.Spawn(() => FollowAsync(group, leasedTerms, stop));
             }
         }
 
         return Task.FromResult(
-            now - _changed.At < FastFor ? Fast : record.IsPaired ? StandbyContext.Interval : FastFor);
+            now - _changed.At < FastFor ? context.Paced(Fast) : record.IsPaired ? StandbyContext.Interval : FastFor);
     }
 
     private static bool IsEmpty(LinkedReplica replica) => replica.Read((state, _) => replica.Data.IsEmpty(state));
@@ -86,6 +93,7 @@ internal sealed class GroupFollower(StandbyContext context, PeerContact contact)
     private async Task FollowAsync(LinkedGroup group, long leasedTerms, CancellationToken stop)
     {
         LinkedReplica replica = group.Replica;
+        await _turns.WaitAsync(CancellationToken.None).ConfigureAwait(false);
         try
         {
             for (GroupStep? step = null; step?.Action != GroupAction.Register && replica.IsLeader;)
@@ -115,6 +123,7 @@ internal sealed class GroupFollower(StandbyContext context, PeerContact contact)
         finally
         {
             _busy.TryRemove(replica.Group.Name, out _);
+            _turns.Release();
         }
     }
 
@@ -166,7 +175,7 @@ internal sealed class GroupFollower(StandbyContext context, PeerContact contact)
         (LinkedReplica replica, Link link) = (group.Replica, before.ManagedLink!);
         replica.RequireUnusedEpoch();
         bool isSwitchover = record.Promotion is { Attempt: > 0 } && before.Role == GeoRole.Standby;
-        bool keepsLeases = isSwitchover && record.Promotion!.Leased.Contains(replica.Group.Name)
+        bool keepsLeases = isSwitchover && NameSets.Of(record.Promotion!.Leased).Contains(replica.Group.Name)
             && await LeaseHandover.TryCopyAsync(replica, group.Contacts, before, link, stop).ConfigureAwait(false);
         bool isSet = await replica
             .TrySetAsync(next, stop, LinkStep.Promote, replica.NextRandom(), keepsLeases, isSwitchover)

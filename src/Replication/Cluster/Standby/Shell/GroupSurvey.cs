@@ -14,6 +14,9 @@ internal sealed class GroupSurvey(StandbyContext context, JobTurns jobs)
     private readonly GroupReporter _reporter = new(context);
     private volatile ClusterFacts _last = ClusterFacts.None;
 
+    /// <summary>Gets the result of this node's last survey.</summary>
+    public ClusterFacts Last => _last;
+
     /// <summary>Returns as soon as every group has been reported.</summary>
     public Task<ClusterFacts> RunAsync(CancellationToken cancellationToken, bool confirms = false) =>
         RunAsync(new(StandbyCall.Survey) { Confirms = confirms }, needsAllNodes: false, cancellationToken);

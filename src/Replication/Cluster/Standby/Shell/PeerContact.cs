@@ -23,6 +23,7 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
 {
     private volatile PeerView? _last;
     private volatile Hashed _stores = new([], 0);
+    private volatile Task _refresh = Task.CompletedTask;
 
     /// <summary>Gets the last heartbeat with the other cluster of the current pair; null if there was none.</summary>
     public PeerView? View => _last is { } last && StandbyRules.IsPeer(context.Record, last.Reply) ? last : null;
@@ -121,8 +122,9 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
     {
         if (context.Now - View?.SentAt < 2 * StandbyContext.Interval)
         {
-            await context.WaitAsync(TryBeatAsync(), StandbyContext.Interval / 2, cancellationToken)
-                .ConfigureAwait(false);
+            // A slow heartbeat outlasts its caller's wait, and further ones would only slow it down.
+            Task beat = _refresh is { IsCompleted: false } running ? running : _refresh = TryBeatAsync();
+            await context.WaitAsync(beat, StandbyContext.Interval / 2, cancellationToken).ConfigureAwait(false);
         }
 
         async Task TryBeatAsync()
@@ -163,7 +165,7 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
         // A drained group starts to copy only when a heartbeat shows that its successor is promoted.
         bool isDraining = record.Role == GeoRole.Draining
             || ManagedLinks().Any(each => each.Group.Replica.State is { Role: GeoRole.Draining, Attempt: > 0 });
-        return isDraining ? StandbyContext.Interval / 4 : StandbyContext.Interval;
+        return isDraining ? context.Paced(StandbyContext.Interval / 4) : StandbyContext.Interval;
     }
 
     public async Task<StandbyMessage> ServeAsync(StandbyMessage request, CancellationToken cancellationToken)

@@ -29,6 +29,7 @@ internal sealed class StandbyContext(IStandbyNode node, StandbySettings? setting
 
     private const int MaxAttempts = 5;
 
+    private static readonly TimeSpan PollTimePerGroup = TimeSpan.FromMicroseconds(250);
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     private readonly ConcurrentDictionary<StandbyJob, string> _problems = new(1, 0);
@@ -143,6 +144,12 @@ internal sealed class StandbyContext(IStandbyNode node, StandbySettings? setting
     }
 
     public long NextRandom() => HistorySegments.IdOf(Interlocked.Increment(ref _random), Environment.Entropy);
+
+    /// <summary>Gets the pause between two looks at all groups, which is at most <see cref="Interval"/>.</summary>
+    /// <remarks>Both a look and the change that it waits for take longer with more groups. With a fixed pause, the
+    /// total would be quadratic.</remarks>
+    public TimeSpan Paced(TimeSpan least) => new(Math.Clamp(
+        PollTimePerGroup.Ticks * node.Stores.Sum(store => store.Partitions ?? 1), least.Ticks, Interval.Ticks));
 
     public Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
         node.Catalog.DelayAsync(delay, cancellationToken);

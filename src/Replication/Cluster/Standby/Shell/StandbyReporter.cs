@@ -79,18 +79,28 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
                 : new(StandbyCall.AwaitPromotion) { Attempt = attempt };
         }
 
+        int? waitingAtFirst = null;
         for (Instant end = context.Now + MaxGroupWait; ;)
         {
             ClusterFacts own = await survey.RunAsync(cancellationToken).ConfigureAwait(false);
             bool isServing = record.Terms.Arbiter is null
                 || context.Environment.Cluster.HasLease(record.Terms.Number, context.Now);
-            if (context.Now >= end || (isServing && own.Names.All(name => record.Excludes(name)
-                || own.Find(name) is { Link: null } or { HasData: false } or { State.Role: GeoRole.Primary })))
+            int waiting = own.Names.Count(name => !record.Excludes(name)
+                && own.Find(name) is not ({ Link: null } or { HasData: false } or { State.Role: GeoRole.Primary }));
+            waitingAtFirst ??= waiting;
+            if (context.Now >= end || (isServing && waiting == 0))
             {
+                if (waiting > 0 && waiting < waitingAtFirst)
+                {
+                    return new(StandbyCall.AwaitPromotion) { Attempt = attempt, Stalls = stalls };
+                }
+
+                int draining = CountDrainingPeers();
                 if (attempt > 0 && stalls < MaxWaitsForFormerPrimary
                     && !await AwaitFormerPrimaryAsync(record, cancellationToken).ConfigureAwait(false))
                 {
-                    return new(StandbyCall.AwaitPromotion) { Attempt = attempt, Stalls = stalls + 1 };
+                    stalls = CountDrainingPeers() < draining ? 0 : stalls + 1;
+                    return new(StandbyCall.AwaitPromotion) { Attempt = attempt, Stalls = stalls };
                 }
 
                 string[] unavailable =
@@ -103,8 +113,10 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
                 return StandbyMessage.Reply with { Promotion = new(record.Epoch, record.Promotion?.Rpo, unavailable) };
             }
 
-            await context.DelayAsync(Poll, cancellationToken).ConfigureAwait(false);
+            await context.DelayAsync(context.Paced(Poll), cancellationToken).ConfigureAwait(false);
         }
+
+        int CountDrainingPeers() => contact.View?.Facts.Groups.Count(each => each.State.Role == GeoRole.Draining) ?? 0;
     }
 
     /// <summary>Waits a moment for a failback, and gives up on one that only fails.</summary>
@@ -152,7 +164,7 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
                 return true;
             }
 
-            await context.DelayAsync(Poll, cancellationToken).ConfigureAwait(false);
+            await context.DelayAsync(context.Paced(Poll), cancellationToken).ConfigureAwait(false);
         }
 
         return false;
