@@ -9,10 +9,11 @@ internal static class GeoRules
     public static readonly TimeSpan MaxRpo = TimeSpan.FromMinutes(1);
 
     // Only the leader talks to the other cluster. StandbyRules covers the links of a standby cluster.
-    public static IEnumerable<Finding> Check(GroupReport view) => view.Status.Role == GroupStatus.Types.Role.Leader
-        ? view.Links.Where(link => !link.IsManaged || link.IsPaused).Select(link => FindingOf(view, link))
-            .OfType<Finding>()
-        : [];
+    public static IEnumerable<Finding> Check(GroupReport view, GroupReport? earlier) =>
+        view.Status.Role == GroupStatus.Types.Role.Leader
+            ? view.Links.Where(link => !link.IsManaged || link.IsPaused).Select(link => FindingOf(view, link, earlier))
+                .OfType<Finding>()
+            : [];
 
     /// <summary>Names the groups without a copy in a cluster that protects others by single links.</summary>
     public static IEnumerable<Finding> FindUnlinked(Survey survey, Func<string, bool> isExamined)
@@ -50,7 +51,11 @@ internal static class GeoRules
 
     private static bool IsProtected(GroupReport view) => !view.IsActiveActive && view.Links.Any(link => link.IsWhole);
 
-    private static Finding? FindingOf(GroupReport view, LinkReport link)
+    // A primary does not ask an edge for its recovery point.
+    private static bool IsUnproven(GroupReport? view, string name) => view is { IsActiveActive: false }
+        && view.Links.Any(link => link.Name == name && link is { IsWhole: true, HasRpoMs: false });
+
+    private static Finding? FindingOf(GroupReport view, LinkReport link, GroupReport? earlier)
     {
         string store = Amounts.Argument(Survey.StoreOf(view));
         string arguments = $"{link.Name} --{(view.Kind == GroupReport.Types.Kind.Log ? "log" : "store")} {store}";
@@ -85,10 +90,15 @@ internal static class GeoRules
             _ when link.Error.Length > 0 || rpo > MaxRpo => (
                 link.Error.Length > 0 ? "fails" : "is behind",
                 "Run 'replication link status' and 'replication doctor' on both clusters, and check the network "
-                    + "between them. A failover now would lose the writes within the RPO."
+                    + "between them. A failover now "
+                    + (link.HasRpoMs ? "would lose the writes within the RPO." : "could lose any number of writes.")
                     + (view.GeoRole != LinkRole.Standby || link.Error.Length == 0 ? ""
                         : " If the primary was restored or has other addresses, run "
                             + $"'replication link update {arguments} --source ADDRESSES'.")),
+            _ when IsUnproven(view, link.Name) && IsUnproven(earlier, link.Name) => (
+                "has no known complete copy",
+                "Wait if 'replication link status' on the standby shows that it is copying a snapshot. Otherwise run "
+                    + "'replication doctor' on both clusters."),
             _ => null,
         };
         return problem is not var (state, remedy) ? null : new(

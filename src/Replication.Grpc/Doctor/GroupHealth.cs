@@ -82,6 +82,9 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     public string WhyCutOff(int node) => ConnectionRules.Reason(after, view.Status.Leader.NodeId, node)
         + ConnectionRules.Reason(after, node, view.Status.Leader.NodeId);
 
+    /// <inheritdoc cref="Liveness.IsGivenUp"/>
+    public bool IsGivenUp(int node) => after.IsGivenUp(node);
+
     /// <inheritdoc cref="RecordRules.IsNamedAsLost"/>
     public bool IsNamedAsLost(int node) => RecordRules.IsNamedAsLost(after, node);
 

@@ -14,7 +14,8 @@ internal static class GroupRules
     { ChangesCluster = true };
 
     public static IEnumerable<Finding> Check(GroupHealth group) =>
-        Leader(group).Concat(Tolerance(group)).Concat(Replicas(group)).Concat(GeoRules.Check(group.View))
+        Leader(group).Concat(Tolerance(group)).Concat(Replicas(group))
+            .Concat(GeoRules.Check(group.View, group.Earlier))
             .Concat(IsRestoring(group.View) ? [UnfinishedRestore] : [])
             .Select(finding => finding with { Groups = [group.Name] });
 
@@ -113,7 +114,14 @@ internal static class GroupRules
     {
         // Beside fewer than three voters, a learner that works would not help.
         Member[] voters = [.. group.Members.Where(member => member.Role != Member.Types.Role.Learner)];
-        if ((voters.Length < 3 ? voters : group.Members).Any(member => !group.WorkingNodes.Contains(member.NodeId)))
+        int[] failed = [.. (voters.Length < 3 ? voters : group.Members).Select(member => member.NodeId)
+            .Except(group.WorkingNodes)];
+        if (failed.Length > 0 && Array.TrueForAll(failed, group.IsGivenUp) && group.ClusterRecovery is null)
+        {
+            return "Add nodes with 'replication node add ADDRESS'. Until then, restart no node.";
+        }
+
+        if (failed.Length > 0)
         {
             return group.ClusterRecovery is { } recovery
                 ? $"Start the members that are down, and restart no other node. If they are lost for good, {recovery}"

@@ -49,7 +49,7 @@ internal static class PlacementRules
             FindingKind.UnderReplicated, Severity.Warning,
             $"Working replicas: {working} of {placed.Replicas}."
                 + (down.Length > 0 ? $" No response from {Amounts.Nodes(down)}." : ""),
-            down.Length > 0
+            !Array.TrueForAll(down, survey.IsGivenUp)
                 ? HowToRepair(survey, placed, down)
                 : $"{HowToGrow(survey, placed)} The missing replicas are then created automatically.")
         { Nodes = down, Groups = [placed.Group] };
@@ -58,13 +58,15 @@ internal static class PlacementRules
     private static string HowToRepair(Survey survey, GroupPlacement placed, int[] down)
     {
         bool hasMajority = placed.Nodes.Count > 2 * down.Length;
-        return "Start the node. If it is lost for good, "
+        int[] stopped = Array.FindAll(down, node => !survey.IsGivenUp(node));
+        string subject = stopped.Length == down.Length ? "the node" : Amounts.Nodes(stopped);
+        return $"Start {subject}. If it is lost for good, "
             + (RecordRules.RecoveryOf(survey) ?? (RecordRules.RecordOf(survey) is not null, hasMajority) switch
             {
-                (true, true) => $"run 'replication node replace {down[0]} ADDRESS'"
+                (true, true) => $"run 'replication node replace {stopped[0]} ADDRESS'"
                     + (HasSpareNode(survey, placed) ? ", or 'node drain' to do without it." : "."),
-                (true, false) => RecordRules.RecoveryWithout(down),
-                (false, true) => $"replace its replicas with 'replication node drain {down[0]}'.",
+                (true, false) => RecordRules.RecoveryWithout(stopped),
+                (false, true) => $"replace its replicas with 'replication node drain {stopped[0]}'.",
                 (false, false) => "see 'Recovery' in the manual.",
             });
     }
@@ -78,7 +80,7 @@ internal static class PlacementRules
         [
             .. survey.Placement.Nodes
                 .Where(node => !node.Member.IsWitness && !node.IsDraining && !Works(survey, node.Id))
-                .Select(node => node.Id.Value),
+                .Select(node => node.Id.Value).Where(node => !survey.IsGivenUp(node)),
         ];
         MoveInfo? blocked = survey.Placement.Blocked.FirstOrDefault(
             move => move.Group == placed.Group && move.Reason == MoveReason.MissingReplica);

@@ -16,9 +16,15 @@ internal sealed class Precautions(Survey before, Survey after)
     // A restart affects all groups, also those that the examination leaves out.
     private GroupHealth[] Groups => field ??= [.. after.Groups.Select(view => new GroupHealth(before, after, view))];
 
+    private ILookup<string, int> GivenUpMembers => field ??=
+        (from view in after.Groups
+         from member in Survey.MembersOf(view)
+         where after.IsGivenUp(member.NodeId) && !RecordRules.IsLost(after, view)
+         select (view.Status.Group, member.NodeId)).ToLookup(each => each.Group, each => each.NodeId);
+
     public Finding Apply(Finding finding) => ObstacleOf(finding) is { } obstacle
         ? finding with { Remedy = $"{finding.Meanwhile} {obstacle}".TrimStart() }
-        : finding with { Remedy = finding.Remedy + Cost(finding.Stops) };
+        : finding with { Remedy = finding.Remedy + Cost(finding.Stops) + Exceptions(finding) };
 
     // A recovery passes through states without a leader, and with one voter.
     private static bool IsEffectOfRecovery(FindingKind kind) => kind is FindingKind.NoLeader
@@ -67,6 +73,17 @@ internal sealed class Precautions(Survey before, Survey after)
         int[] voters = [.. after.Placement.Nodes.Where(n => n.Role != MemberRole.Learner).Select(n => n.Id.Value)];
         int[] working = Array.FindAll(voters, id => !after.IsDown(id));
         return working.Length < voters.Length && working.Contains(node) && working.Length == (voters.Length / 2) + 1;
+    }
+
+    // A group lists a node that was given up until another takes its place, so "the members" may include it.
+    private string Exceptions(Finding finding)
+    {
+        int[] givenUp = !IsEffectOfRecovery(finding.Kind) ? [] :
+        [
+            .. finding.Groups.SelectMany(name => GivenUpMembers[name]).Concat(finding.Nodes.Where(after.IsGivenUp))
+                .Distinct().Order(),
+        ];
+        return givenUp is [] ? "" : $" A recovery gave up {Amounts.Nodes(givenUp)}, which must never run again.";
     }
 
     // No repair avoids this outage. That of a single node goes without saying.

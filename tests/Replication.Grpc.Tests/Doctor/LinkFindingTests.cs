@@ -99,6 +99,20 @@ public sealed class LinkFindingTests : TwoSiteTest
         Assert.DoesNotContain((await East.Client.ExamineAsync()).Findings, finding => finding.Kind == HeldRetention);
     }
 
+    [Fact]
+    public void A_link_without_a_known_copy_is_a_finding_if_that_lasts()
+    {
+        Api.V1.GroupReport view = new()
+        {
+            Status = new() { Group = "kv", Role = Api.V1.GroupStatus.Types.Role.Leader },
+            Members = new(),
+            Links = { new Api.V1.LinkReport { Name = "dr", IsWhole = true } },
+        };
+
+        Assert.Empty(GeoRules.Check(view, earlier: null));
+        Assert.Matches("no known complete copy", Assert.Single(GeoRules.Check(view, earlier: view)).Evidence);
+    }
+
     private static Task ExcludeLogAsync(Site site) => site.Client.Standby.UpdateAsync(new() { Exclude = ["log"] });
 
     private async Task FollowAsync()

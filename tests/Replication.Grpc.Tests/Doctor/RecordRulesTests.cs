@@ -69,6 +69,26 @@ public sealed class RecordRulesTests
         Assert.All(findings, each => Assert.Contains("node add ADDRESS", each.Remedy, StringComparison.Ordinal));
     }
 
+    [Theory]
+    [InlineData(new[] { 1, 2, 3 }, "^Add nodes with 'replication node add")]
+    [InlineData(new[] { 1, 2, 3, 4, 5 }, "^Add nodes with 'replication node add")]
+    [InlineData(new[] { 1, 2, 3, 5, 6 }, "^Start node 6. .*node replace 6 ")]
+    public void A_node_that_was_given_up_is_never_to_be_started(int[] holders, string remedy)
+    {
+        PlacementReport placement = new() { Version = 1 };
+        placement.Groups.Add(new PlacementReport.Types.Group { Name = "orders", Nodes = { holders }, Replicas = 5 });
+        Grpc.Api.V1.NodeReport report = new() { Record = new() { Version = 1, LostNodes = { 3, 4 } } };
+        report.Placement = placement;
+        int[] running = [1, 2, 5];
+        Survey survey =
+            new([.. running.Select(id => new SurveyedNode(id, "", Surveys.NodeState.Reported) { Report = report })]);
+
+        Finding finding = new Precautions(survey, survey)
+            .Apply(Assert.Single(PlacementRules.Check(survey, survey, [new(survey, survey, survey.Groups[0])])));
+
+        Assert.Matches($"{remedy}.*gave up nodes? 3.*must never run again", finding.Remedy);
+    }
+
     private static string Check(params ClusterRecord?[] records) => string.Concat(
         RecordRules.Check(SurveyOf(records), SurveyOf(records), []).Concat(RecoveryRules.FindingsOf(SurveyOf(records)))
             .Select(f => $"{f.Kind} {string.Concat(f.Nodes)}"));
