@@ -27,7 +27,7 @@ internal static class NodeSettingKeys
             .Select(key => key with { Flat = $"Backup{key.Flat}" }),
         .. SettingKey.Of(typeof(StandbyOptions).GetProperties(), "Host:Standby:")
             .Select(key => key with { Flat = $"Standby{key.Flat}" }),
-        new("StandbyMaxLag", "Host:Standby:MaxLag", typeof(TimeSpan)),
+        new("StandbyMaxLag", "Host:Standby:MaxLag", typeof(TimeSpan)) { AllowsNone = true },
         .. SettingKey.Of(typeof(GrpcTransportOptions).GetProperties(), "Transport:"),
         new("RequireClientCertificate", "Transport:RequireClientCertificate", typeof(bool)),
         .. SettingKey.OfCertificates("Transport:"),

@@ -133,7 +133,7 @@ internal static class LinkText
         { "peerRole", NameOf(link.PeerRole) },
         DataText.Property("prefix", link.Prefix.Span),
         { "arbiter", link.Arbiter?.Cluster.ToString() },
-        { "maxLagMs", Milliseconds(link.Arbiter?.MaxLag) },
+        { "maxLagMs", Milliseconds(link.Arbiter?.LagLimit) },
         { "paused", link.IsPaused },
         { "lag", link.Lag },
         { "rpoMs", Milliseconds(link.Rpo) },

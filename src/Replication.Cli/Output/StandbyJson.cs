@@ -10,6 +10,7 @@ internal static class StandbyJson
     public static JsonObject Of(StandbyStatus status) => new()
     {
         ["cluster"] = status.ClusterId,
+        ["name"] = status.Name,
         ["role"] = NameOf(status.Role),
         ["epoch"] = status.Epoch,
         ["acceptsWrites"] = status.AcceptsWrites,
@@ -18,16 +19,20 @@ internal static class StandbyJson
         ["rpoMs"] = Milliseconds(status.Rpo),
         ["peer"] = status.Peer?.ToString(),
         ["peerCluster"] = status.Peer?.ClusterId,
+        ["peerName"] = status.PeerName,
         ["peerRole"] = NameOf(status.PeerRole),
+        ["peerEpoch"] = status.PeerEpoch,
+        ["peerStale"] = StandbyText.IsPeerStale(status),
         ["sinceContactMs"] = Milliseconds(status.SinceContact),
         ["arbiter"] = status.Arbiter is not { } arbiter ? null : new JsonObject
         {
             ["endpoints"] = $"{arbiter.Cluster}",
             ["store"] = arbiter.Store,
             ["leaseMs"] = Milliseconds(arbiter.LeaseDuration),
-            ["maxLagMs"] = Milliseconds(arbiter.MaxLag),
+            ["maxLagMs"] = Milliseconds(arbiter.LagLimit),
         },
         ["automaticFailover"] = status.FailsOverAutomatically,
+        ["failoverObstacle"] = status.FailoverObstacle,
         ["excluded"] = status.Excluded.ToJsonArray(),
         ["problems"] = status.Problems.ToJsonArray(),
         ["unprotectedOutboxes"] = OutboxesOf(status),

@@ -19,10 +19,17 @@ internal static class StandbyText
         _ => "machine",
     };
 
+    /// <summary>Tells whether the other cluster was last seen as a primary that has been replaced since.</summary>
+    public static bool IsPeerStale(StandbyStatus status) =>
+        status.PeerRole is GeoRole.Primary or GeoRole.Draining && status.PeerEpoch < status.Epoch;
+
+    public static string PeerOf(StandbyStatus status) =>
+        status.PeerName is { } name ? $"{name} ({status.Peer})" : $"{status.Peer}";
+
     public static string Summary(StandbyStatus status) => status.Peer is null
-        ? $"Cluster {status.ClusterId} has neither a standby nor a primary"
+        ? $"Cluster {status.Name ?? $"{status.ClusterId}"} has neither a standby nor a primary"
             + (status.AcceptsWrites ? "." : " yet, and accepts no writes.")
-        : $"Cluster {status.ClusterId}: {LinkText.NameOf(status.Role)}"
+        : $"Cluster {status.Name ?? $"{status.ClusterId}"}: {LinkText.NameOf(status.Role)}"
             + (status.IsFollower ? " that cannot take over" : "") + (status.IsFailingBack ? ", failing back" : "")
             + (status is { Role: GeoRole.Primary, AcceptsWrites: false } ? " that accepts no writes now" : "")
             + $", epoch {status.Epoch}. Worst RPO: {LinkText.Duration(status.Rpo)}.";
@@ -76,37 +83,50 @@ internal static class StandbyText
             : [$"Divergence reports: {GroupNames.Join(withReports)}. 'link divergence' prints and deletes them."]);
     }
 
-    private static IEnumerable<string> Header(StandbyStatus status)
+    public static IEnumerable<string> Header(StandbyStatus status)
     {
         yield return Summary(status);
         if (status.Peer is not null)
         {
-            yield return $"Other cluster: {status.Peer}, " + (status.SinceContact is null
+            yield return $"Other cluster: {PeerOf(status)}, " + (status.SinceContact is null
                 ? "no contact yet."
                 : $"{LinkText.NameOf(status.PeerRole) ?? "without a role"} at the last contact, "
-                    + $"{LinkText.Duration(status.SinceContact)} ago.");
+                    + $"{LinkText.Duration(status.SinceContact)} ago.{Precedence(status)}");
             yield return status.Arbiter is not { } arbiter
                 ? "Arbiter: none. A failover needs a command."
                 : $"Arbiter: {arbiter.Cluster}, store '{arbiter.Store}', lease "
                     + LinkText.Duration(arbiter.LeaseDuration)
-                    + (arbiter.MaxLag is null ? "" : $", maximum lag {LinkText.Duration(arbiter.MaxLag)}")
-                    + $". Automatic failover is {(status.FailsOverAutomatically ? "on" : "off")}.";
+                    + (arbiter.LagLimit is { } limit ? $", maximum lag {LinkText.Duration(limit)}" : ", any lag")
+                    + ". Automatic failover is "
+                    + (status.FailsOverAutomatically ? "on." : $"off. {status.FailoverObstacle}".TrimEnd());
         }
 
         yield return $"Groups: {(status.Groups.Count == 0 ? "none" : Counts(status.Groups))}.";
     }
 
+    private static string Precedence(StandbyStatus status) => status switch
+    {
+        _ when IsPeerStale(status) => $" That is stale: it was replaced after epoch {status.PeerEpoch}.",
+        { Role: GeoRole.Primary, PeerRole: GeoRole.Primary } when status.PeerEpoch == status.Epoch =>
+            " Both were promoted to the same epoch, so neither has replaced the other.",
+        _ => "",
+    };
+
     private static string[] Row(IGrouping<string, GroupCopy> row)
     {
         GroupCopy[] copied = [.. row.Where(group => group.State == CopyState.Copied)];
+
+        // A partition without a copy lacks writes of any age.
+        bool isPartial = row.Any(LacksCopy);
         return
         [
             row.Key,
             NameOf(row.First().Kind),
             $"{row.Count()}",
             row.All(group => group.State == row.First().State) ? NameOf(row.First().State) : Counts(row),
-            copied is [] ? "-" : copied.Any(group => group.Lag is null) ? "unknown" : $"{copied.Sum(g => g.Lag)}",
-            copied is [] ? "-" : LinkText.Duration(copied.Any(g => g.Rpo is null) ? null : copied.Max(g => g.Rpo)),
+            copied is [] ? "-" : isPartial || copied.Any(g => g.Lag is null) ? "unknown" : $"{copied.Sum(g => g.Lag)}",
+            copied is [] ? "-"
+                : LinkText.Duration(isPartial || copied.Any(g => g.Rpo is null) ? null : copied.Max(g => g.Rpo)),
         ];
     }
 

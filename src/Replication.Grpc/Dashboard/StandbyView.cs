@@ -28,10 +28,13 @@ internal sealed record StandbyView(string Role, long Epoch, IReadOnlyList<string
 
     private (Condition Health, string Status)? ClusterRating { get; init; }
 
+    private bool IsRpoUnknown { get; init; }
+
     // It follows from the lists, so that it tells nothing about the groups that a viewer does not see.
     private (Condition Health, string Status) Rating => ClusterRating
         ?? (Problems.Count > 0 ? (Condition.Warning, "Needs attention")
             : Unprotected.Count > 0 || Outboxes.Count > 0 ? (Condition.Warning, "Partly protected")
+            : IsRpoUnknown ? (Condition.Warning, "RPO unknown")
             : Rpo > HighRpo ? (Condition.Warning, "Behind")
             : (Condition.Ok, "Protected"));
 
@@ -45,6 +48,7 @@ internal sealed record StandbyView(string Role, long Epoch, IReadOnlyList<string
             Unprotected = [.. report.Copies.Where(copy => copy.State != CopyState.Copied).Select(ViewOf)],
             Outboxes = [.. report.UnprotectedOutboxes.Select(outbox => new OutboxView(outbox.Store, outbox.Log))],
             Problems = report.Problems,
+            IsRpoUnknown = !report.HasRpoMs && report.Copies.Count > 0,
             ClusterRating = report.IsFailingBack ? (Condition.Warning, "Failing back")
                 : report.Role == LinkRole.Fenced ? (Condition.Critical, "Fenced")
                 : !report.IsCurrent ? (Condition.Idle, "Not reported")

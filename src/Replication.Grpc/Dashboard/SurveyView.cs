@@ -151,6 +151,7 @@ internal static class SurveyView
             : link.PeerRole == LinkRole.Fenced ? (Condition.Warning, "Peer fenced")
             : group.GeoRole == LinkRole.Draining ? (Condition.Warning, "Switching")
             : group.IsSeeding ? (Condition.Warning, "Seeding")
+            : link is { IsWhole: true, HasRpoMs: false } ? (Condition.Warning, "RPO unknown")
             : link.RpoMs > HighRpoMs ? (Condition.Warning, "Behind")
             : (Condition.Ok, "Replicating");
         string direction = group.IsActiveActive ? "both" : (group.GeoRole, link.PeerRole) switch

@@ -100,7 +100,7 @@ internal static class StandbyRules
             "Run 'replication doctor' on that cluster, and check the network between them. If it is lost for good, "
                 + (isPrimary
                     ? "run 'replication standby delete' here, and 'replication standby create' on a new cluster."
-                    : "run 'replication standby failover' here, which loses the writes within the RPO."));
+                    : "run 'replication standby failover' here. Its --dry-run shows what that loses."));
     }
 
     private static Finding? Problems(ProtectionReport report) => report.Problems.Count == 0 ? null : new(

@@ -22,7 +22,9 @@ internal static class LinkRequests
         Source = Read(request.Source),
         Target = Read(request.Target),
         Arbiter = Read(request.Arbiter),
-        MaxLag = request.HasMaxLagMs ? DurationOf(request.MaxLagMs, "max_lag_ms") ?? Timeout.InfiniteTimeSpan : null,
+        MaxLag = !request.HasMaxLagMs ? null
+            : request.MaxLagMs is 0 or -1 ? Timeout.InfiniteTimeSpan
+            : DurationOf(request.MaxLagMs, "max_lag_ms"),
         DiscardDivergentWrites = request.DiscardDivergentWrites,
     };
 
@@ -63,7 +65,7 @@ internal static class LinkRequests
     private static LinkArbiter Read(CreateLinkRequest.Types.Arbiter arbiter) =>
         new(Read(arbiter.Cluster ?? new()), arbiter.Store, DurationOf(arbiter.LeaseMs, "lease_ms") ?? TimeSpan.Zero)
         {
-            MaxLag = DurationOf(arbiter.MaxLagMs, "max_lag_ms"),
+            MaxLag = arbiter.MaxLagMs == -1 ? Timeout.InfiniteTimeSpan : DurationOf(arbiter.MaxLagMs, "max_lag_ms"),
         };
 
     [return: NotNullIfNotNull(nameof(cluster))]

@@ -84,8 +84,8 @@ public static class MetricNames
     /// <summary>Gauge, on the catalog's leader: 0 if the other cluster has been silent for 10 s, else 1.</summary>
     public const string StandbyUp = "replication.standby.up";
 
-    /// <summary>Gauge, seconds, on the catalog's leader: the worst RPO of the copied groups. Absent while unknown.
-    /// </summary>
+    /// <summary>Gauge, seconds, on the catalog's leader: the worst RPO. Absent while it is unknown, or a group that is
+    /// not excluded has no copy.</summary>
     public const string StandbyRpo = "replication.standby.rpo";
 
     /// <summary>Gauge, on the catalog's leader: 1 if a group has no known copy on the standby, else 0.

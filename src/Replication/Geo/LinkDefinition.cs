@@ -28,8 +28,31 @@ public sealed record LinkDefinition(string Name, ClusterAddress Source)
 /// <param name="LeaseDuration">From 1 s to 1 hour. An outage of the arbiter this long stops writes.</param>
 public sealed record LinkArbiter(ClusterAddress Cluster, string Store, TimeSpan LeaseDuration)
 {
-    /// <summary>Gets the longest period of writes that an automatic failover may lose; null for no limit. The period
-    /// runs until the primary's lease ends, so it must be at least twice <see cref="LeaseDuration"/>. A standby whose
-    /// lag is higher or unknown waits for the primary or an operator.</summary>
-    public TimeSpan? MaxLag { get; init; }
+    private static readonly TimeSpan MinDefaultLag = TimeSpan.FromMinutes(1);
+
+    /// <summary>Gets the longest period of writes that an automatic failover may lose. A standby whose lag is higher or
+    /// unknown waits for the primary or an operator. The default, null, is the larger of a minute and three leases.
+    /// </summary>
+    /// <remarks>The period runs until the primary's lease ends, so it must be at least twice
+    /// <see cref="LeaseDuration"/>. <see cref="Timeout.InfiniteTimeSpan"/> allows any loss, and reads back as
+    /// <see cref="TimeSpan.MaxValue"/>.</remarks>
+    public TimeSpan? MaxLag
+    {
+        get;
+
+        // A node of release 0.5 refuses a negative limit.
+        init => field = value == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : value;
+    }
+
+    /// <summary>Gets the limit in effect; null for none.</summary>
+    internal TimeSpan? LagLimit => MaxLag == TimeSpan.MaxValue
+        ? null
+        : MaxLag ?? (3 * LeaseDuration > MinDefaultLag ? 3 * LeaseDuration : MinDefaultLag);
+
+    /// <summary>Says why a lag, which is null if unknown, rules out an automatic failover; null if it does not.
+    /// </summary>
+    internal string? ExcessOf(TimeSpan? lag) => LagLimit is not { } limit || lag <= limit
+        ? null
+        : $"the lag is {(lag is { } known ? $"{Math.Ceiling(known.TotalSeconds)} s" : "unknown")}, and the limit is "
+            + $"{limit.TotalSeconds} s.";
 }

@@ -24,6 +24,10 @@ internal static partial class Quantities
             : throw new FormatException($"it is too long; {DurationForm}");
     }
 
+    /// <summary>Parses a duration, or <c>none</c> as <see cref="Timeout.InfiniteTimeSpan"/>.</summary>
+    public static TimeSpan DurationOrNone(string text) =>
+        text.Trim().Equals("none", StringComparison.OrdinalIgnoreCase) ? Timeout.InfiniteTimeSpan : Duration(text);
+
     public static long Size(string text) => Terms(text, SizeForm) is [Term term]
         ? Whole(term, BytesOf(term.Unit), long.MaxValue, SizeForm)
         : throw new FormatException(SizeForm);

@@ -13,6 +13,9 @@ internal sealed record SettingKey(string Flat, string Nested, Type Type)
     /// being ignored.</summary>
     public bool Protects { get; init; }
 
+    /// <summary>Gets whether a duration may be <c>none</c>, for no limit.</summary>
+    public bool AllowsNone { get; init; }
+
     /// <summary>Lists the numbers, durations, flags and texts of an options class.</summary>
     public static IEnumerable<SettingKey> Of(PropertyInfo[] options, string prefix) =>
         from property in options
@@ -55,7 +58,7 @@ internal sealed record SettingKey(string Flat, string Nested, Type Type)
 
     private object Read(string text) => Type.GetTypeCode(Type) switch
     {
-        _ when Type == typeof(TimeSpan) => Quantities.Duration(text),
+        _ when Type == typeof(TimeSpan) => AllowsNone ? Quantities.DurationOrNone(text) : Quantities.Duration(text),
         _ when Type.IsEnum => text.Replace("dry-run", "DryRun", StringComparison.OrdinalIgnoreCase),
         TypeCode.Boolean => SettingText.Flag(text),
         TypeCode.Double => Quantities.Ratio(text),

@@ -36,6 +36,9 @@ public sealed class StandbyRulesTests
     public void One_cause_gives_one_short_finding_for_any_number_of_groups()
     {
         Expect(Healthy, "Protected");
+        Expect(
+            Healthy with { Rpo = null, Groups = Groups(name => new(name, GroupKind.ReplicatedLog, CopyState.Copied)) },
+            "RPO unknown", LaggingStandby);
         Expect(Healthy with { Role = null, Peer = null }, null);
         Expect(Failing with { Role = null, Peer = null }, null, StandbyProblem);
         Expect(Failing with { PeerRole = GeoRole.Fenced }, "Needs attention", StandbyProblem);

@@ -67,14 +67,34 @@ public sealed class ArbiterScenarios
     });
 
     [Fact]
+    public Task A_restarted_standby_takes_over_if_any_lag_is_allowed() => Play(world =>
+    {
+        Run(world, world.West, node => node.Links.Operator.UpdateAsync(
+            new(GeoWorld.Link) { MaxLag = Timeout.InfiniteTimeSpan }));
+        world.East.Cluster.Nodes[0].Kill();
+        GeoFaults.Crash(world, world.West.Cluster.Nodes[0]);
+
+        Assert.True(IsPromoted(world));
+    });
+
+    [Fact]
     public Task A_restarted_standby_does_not_take_its_unknown_lag_for_low() => Play(world =>
     {
-        LimitLag(world);
         world.East.Cluster.Nodes[0].Kill();
         GeoFaults.Crash(world, world.West.Cluster.Nodes[0]);
 
         Assert.False(IsPromoted(world));
-        Assert.Matches("lag is unknown", ErrorOf(world));
+        Assert.Matches("lag is unknown, and the limit is 60 s", ErrorOf(world));
+    });
+
+    [Fact]
+    public Task A_former_primary_replaces_a_successor_that_is_lost_after_the_switchover() => Play(world =>
+    {
+        GeoOperator.Call(world, world.West, "switchover", links => links.SwitchoverAsync(GeoWorld.Link));
+        Assert.True(world.RunFor(10_000, () => world.East.State.Role == GeoRole.Standby));
+        world.Network.Isolated.Add(world.West);
+
+        Assert.True(world.RunFor(40_000, () => world.East.State.Role == GeoRole.Primary));
     });
 
     [Fact]

@@ -251,6 +251,65 @@ public sealed class StandbyScenarios
         scene.Await(() => scene.Primary.Role == GeoRole.Fenced && scene.Standby.IsSource);
     });
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public Task A_restarted_standby_takes_over_only_if_any_lag_is_allowed(bool allowsAny) => Scene.Play(scene =>
+    {
+        TimeSpan? limit = allowsAny ? Timeout.InfiniteTimeSpan : null;
+        scene.Commands.Update(scene.West, new() { Arbiter = scene.Standby.Terms.Arbiter! with { MaxLag = limit } });
+        scene.Await(() => scene.Standby is { Terms.Number: 2, IsArmed: true });
+        scene.World.Network.Isolated.Add(scene.East);
+        GeoFaults.Crash(scene.World, scene.West.Cluster.Nodes[0]);
+
+        Assert.Equal(allowsAny, scene.World.RunFor(25_000, () => scene.Standby.IsSource));
+        Assert.True(allowsAny || scene.Obstacle.Contains("the lag is unknown", StringComparison.Ordinal));
+    });
+
+    [Theory]
+    [InlineData(45, true)]
+    [InlineData(80, false)]
+    public Task By_default_a_standby_takes_over_with_a_lag_of_up_to_a_minute(int seconds, bool isDue) =>
+        Scene.Play(scene =>
+        {
+            scene.West.Cluster.Nodes[0].Clock.SetRate(scene.World.Timeline.Now, -100_000);
+            scene.Cut(scene.East, scene.West);
+            scene.Wait(seconds);
+            Assert.Equal(isDue, scene.Obstacle.Length == 0);
+            scene.World.Network.Isolated.Add(scene.East);
+
+            Assert.Equal(isDue, scene.World.RunFor(20_000, () => scene.Standby.IsSource));
+        });
+
+    [Fact]
+    public Task Leaders_that_have_restarted_use_the_proofs_of_the_other_replicas() => Scene.Play(
+        scene =>
+        {
+            scene.Wait(3);
+            scene.World.Network.Isolated.Add(scene.East);
+            scene.Cut(scene.West, scene.Arbiter);
+            GeoFaults.Crash(scene.World, scene.West.Cluster.Nodes[0]);
+            GeoFaults.Crash(scene.World, scene.West.Cluster.Nodes[1]);
+            scene.West.Cluster.Nodes[2].PauseUntil(scene.World.Timeline.Now + (5_000 * GeoWorld.Millisecond));
+            scene.Wait(7);
+            Assert.Null(scene.West.Groups[1].Leader!.Links.Staleness);
+
+            scene.World.Network.Cuts.Clear();
+
+            scene.Await(() => scene.Standby.IsSource);
+        },
+        nodes: 3);
+
+    [Fact]
+    public Task A_former_primary_replaces_a_successor_that_is_lost_after_the_switchover() => Scene.Play(scene =>
+    {
+        scene.BeginSwitchover();
+        scene.Await(() => scene.Standby.IsSource);
+        scene.World.Network.Isolated.Add(scene.West);
+
+        scene.Await(() => scene.Primary is { Role: GeoRole.Primary, Epoch: > 2 });
+    });
+
     private sealed class Scene(GeoWorld world, StandbyOperator commands)
     {
         public GeoWorld World => world;
@@ -268,11 +327,15 @@ public sealed class StandbyScenarios
 
         public StandbyRecord Standby => West.Standby!.Record;
 
+        /// <summary>Gets why the cluster that is the standby at first would not take over; empty if it would.</summary>
+        public string Obstacle =>
+            string.Concat(West.Standby!.Running.Select(node => node.Agent.LastStatus?.FailoverObstacle));
+
         // A pool thread has no synchronization context.
-        public static Task Play(Action<Scene> script, int groups = 3) => Task.Run(() =>
+        public static Task Play(Action<Scene> script, int groups = 3, int nodes = 1) => Task.Run(() =>
         {
             SimulationConfig config =
-                GeoProfile.DrawStandby(2) with { Nodes = 1, Groups = groups, ClockDriftPartsPerMillion = 200_000 };
+                GeoProfile.DrawStandby(2) with { Nodes = nodes, Groups = groups, ClockDriftPartsPerMillion = 200_000 };
             GeoWorld world = new(new SimulationCase(config, FaultPlan.None), FailoverMode.Arbiter);
             StandbySite.AddTo(world);
             Scene scene = new(world, new(world, new(world)));

@@ -7,9 +7,16 @@ namespace Replication.Simulation.Links;
 /// <summary>Sends the commands of an operator. It does not wait for them, so they overlap and repeat.</summary>
 internal sealed class GeoOperator(GeoWorld world, GeoClients clients)
 {
+    /// <summary>After how many repairs without a primary the operator stops waiting for an automatic failover.
+    /// </summary>
+    public const int Patience = 20;
+
+    private int _waits;
+
     /// <summary>Does what the link cannot do by itself to get back to a primary and a standby.</summary>
     public void Repair()
     {
+        _waits = world.Find(GeoRole.Primary) is null ? _waits + 1 : 0;
         if (world.West.State.Version == 0)
         {
             Call(world, world.West, "create", links => links.CreateAsync(world.Definition));
@@ -25,6 +32,11 @@ internal sealed class GeoOperator(GeoWorld world, GeoClients clients)
         else if (world.Find(GeoRole.Standby) is null)
         {
             Promote(world.Ends[world.Random.Below(2)], isForced: true);
+        }
+        else if (_waits > Patience && world.Mode == FailoverMode.Arbiter)
+        {
+            // A standby that has restarted does not know its lag.
+            Promote(world.Find(GeoRole.Standby), isForced: true);
         }
     }
 

@@ -41,6 +41,31 @@ public sealed class LinkTruthTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_second_primary_claims_no_copy_in_a_cluster_that_follows_the_first()
+    {
+        Site[] sites = await Task.WhenAll(_sites.AddAsync("east"), _sites.AddAsync("west"), _sites.AddAsync("south"));
+        (Site east, Site west, Site south) = (sites[0], sites[1], sites[2]);
+        await west.FollowAsync(east);
+        await south.FollowAsync(east, south.From(east, "second"));
+        east.IsCutOff = true;
+        await Task.WhenAll(west.Links.FailoverAsync(Site.Link), south.Links.FailoverAsync("second"));
+        await south.Store.PutAsync("own", "1");
+        east.IsCutOff = false;
+        await east.UntilAsync(status => status.Role == GeoRole.Fenced);
+        await east.Links.FailbackAsync(Site.Link);
+        await west.UntilAsync(status => status.Links is [{ Rpo: not null, Error: null }]);
+
+        await south.UntilAsync(status => status.Links is
+            [{ PeerRole: GeoRole.Standby, Rpo: null, Lag: null, Error: { } error }]
+            && error.Contains("follows http://west", StringComparison.Ordinal));
+
+        // The error gives these steps.
+        await south.Links.DeleteAsync("second");
+        await south.Links.CreateAsync(south.From(west, "second") with { DiscardDivergentWrites = true });
+        Assert.Equal(1, Assert.Single(south.Status.Reports).Changes);
+    }
+
+    [Fact]
     public async Task An_edge_reports_what_it_discards_and_keeps_following()
     {
         Site[] sites = await Task.WhenAll(_sites.AddAsync("east"), _sites.AddAsync("west"), _sites.AddAsync("shop"));

@@ -34,7 +34,7 @@ public sealed class LinkUpdateTests
         await west.Links.UpdateAsync(new(Site.Link) { Target = east.Move() });
         await east.Links.UpdateAsync(new(Site.Link) { MaxLag = Timeout.InfiniteTimeSpan });
         await AssertCopiesAsync(east, west, Site.Link);
-        Assert.Null(west.Status.Links[0].Arbiter!.MaxLag);
+        Assert.Equal(TimeSpan.MaxValue, west.Status.Links[0].Arbiter!.MaxLag);
     }
 
     [Fact]

@@ -8,8 +8,8 @@ namespace Replication.Cli.Commands;
 internal static class ArbiterOptions
 {
     public static readonly Option<TimeSpan?> MaxLag = CommandLine.Option<TimeSpan?>(
-        "--max-lag", "DURATION", "the highest lag at which the standby promotes itself, or 'none'",
-        text => text == "none" ? Timeout.InfiniteTimeSpan : Quantities.Duration(text));
+        "--max-lag", "DURATION", "the highest lag of an automatic failover, or 'none' (1min or 3 leases)",
+        text => Quantities.DurationOrNone(text));
 
     private static readonly Option<IReadOnlyList<string>> Cluster =
         LinkCreateCommand.Addresses("--arbiter", "a third cluster, for automatic failover");
@@ -31,8 +31,8 @@ internal static class ArbiterOptions
         ClusterAddress? cluster = LinkCreateCommand.ClusterOf(context, Cluster);
         (string? store, TimeSpan? lease) = (parsed.GetValue(Store), parsed.GetValue(Lease));
         TimeSpan? lag = parsed.GetValue(MaxLag) ?? current?.MaxLag;
-        lag = lag == Timeout.InfiniteTimeSpan ? null : lag;
-        bool changesLag = parsed.GetValue(MaxLag) is not null && (current is not null || lag is not null);
+        bool changesLag =
+            parsed.GetValue(MaxLag) is not null && (current is not null || lag != Timeout.InfiniteTimeSpan);
         if (cluster is null && store is null && lease is null && !changesLag)
         {
             return null;

@@ -57,15 +57,22 @@ internal static class PromotionCommands
             yield break;
         }
 
-        yield return $"A failover makes this cluster the primary. Writes that it has not received from {status.Peer} "
-            + "are lost; a later 'standby failback' there lists them.";
+        yield return "A failover makes this cluster the primary. Writes that it has not received from "
+            + $"{StandbyText.PeerOf(status)} are lost; a later 'standby failback' there lists them.";
         yield return "There is no common cut: each store, log and partition keeps its own prefix of the writes.";
         foreach (string line in StandbyText.Findings(status))
         {
             yield return line;
         }
 
-        if (status.Groups.Any(StandbyText.LacksCopy))
+        GroupCopy[] lacking = [.. status.Groups.Where(StandbyText.LacksCopy)];
+        if (lacking.Where(group => group.Revision is not null).Select(group => group.Name).ToArray() is [_, ..] old)
+        {
+            yield return "These continue from the data that they have here, which may lack writes of any age: "
+                + $"{GroupNames.Join(old)}.";
+        }
+
+        if (lacking.Any(group => group.Revision is null))
         {
             yield return "A group without a complete copy serves nothing until a failback fills it, or 'standby update "
                 + "--empty' empties it.";

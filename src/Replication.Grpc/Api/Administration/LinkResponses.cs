@@ -35,7 +35,7 @@ internal static class LinkResponses
 
         if (link.Rpo is { } rpo)
         {
-            report.RpoMs = (long)rpo.TotalMilliseconds;
+            report.RpoMs = (long)Math.Ceiling(rpo.TotalMilliseconds);
         }
 
         if (link.SinceContact is { } silence)

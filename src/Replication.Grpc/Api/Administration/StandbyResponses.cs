@@ -19,6 +19,9 @@ internal static class StandbyResponses
             PeerRole = LinkResponses.RoleOf(status.PeerRole),
             Arbiter = status.Arbiter is null ? null : Of(status.Arbiter),
             FailsOverAutomatically = status.FailsOverAutomatically,
+            FailoverObstacle = status.FailoverObstacle ?? "",
+            Name = status.Name ?? "",
+            PeerName = status.PeerName ?? "",
             IsFollower = status.IsFollower,
             IsFailingBack = status.IsFailingBack,
             AcceptsWrites = status.AcceptsWrites,
@@ -26,6 +29,11 @@ internal static class StandbyResponses
             Problems = { status.Problems },
             UnprotectedOutboxes = { status.UnprotectedOutboxes.Select(Of) },
         };
+        if (status.PeerEpoch is { } epoch)
+        {
+            response.PeerEpoch = epoch;
+        }
+
         if (status.SinceContact is { } silence)
         {
             response.SinceContactMs = Milliseconds(silence);
@@ -106,7 +114,7 @@ internal static class StandbyResponses
         Cluster = Of(arbiter.Cluster),
         Store = arbiter.Store,
         LeaseMs = Milliseconds(arbiter.LeaseDuration),
-        MaxLagMs = Milliseconds(arbiter.MaxLag ?? TimeSpan.Zero),
+        MaxLagMs = arbiter.LagLimit is null ? -1 : Milliseconds(arbiter.MaxLag ?? TimeSpan.Zero),
     };
 
     // Rounding down could claim that nothing was lost.

@@ -103,6 +103,12 @@ internal sealed class ClusterFacts
     /// <summary>Gets what the nodes reported about themselves.</summary>
     public string[] Problems { get; init; } = [];
 
+    /// <inheritdoc cref="StandbyMessage.FailoverProblem"/>
+    public string? FailoverProblem { get; init; }
+
+    /// <summary>Gets the recovery point of each replica of the groups for which the survey asked.</summary>
+    public GroupLag[] ReplicaLags { get; init; } = [];
+
     /// <summary>Gets whether some node can take no more data.</summary>
     public bool IsFull { get; init; }
 

@@ -57,6 +57,9 @@ internal sealed record StandbyMessage(StandbyCall Call)
     /// <summary>Gets the sender's record. Every contact can therefore fence a replaced primary.</summary>
     public StandbyRecord? Record { get; init; }
 
+    /// <summary>Gets the name of the sending cluster; null if it has none.</summary>
+    public string? ClusterName { get; init; }
+
     public NodeList? Nodes { get; init; }
 
     public KeyValueLimits? Limits { get; init; }
@@ -85,6 +88,14 @@ internal sealed record StandbyMessage(StandbyCall Call)
     public bool IsFull { get; init; }
 
     public string[]? Problems { get; init; }
+
+    /// <summary>Gets what keeps a standby's leader from watching the primary's lease, or from taking over.</summary>
+    public string? FailoverProblem { get; init; }
+
+    /// <summary>Gets the groups for which a survey wants the <see cref="Lags"/> of every replica.</summary>
+    public string[]? Unproven { get; init; }
+
+    public GroupLag[]? Lags { get; init; }
 
     /// <summary>Gets the switchover that is drained or awaited; 0 for a failover.</summary>
     public long Attempt { get; init; }

@@ -159,17 +159,6 @@ internal static class StandbyRules
                     || NameSets.Of(own.Gaps).Contains(PartitionName.StoreOf(name))),
         });
 
-    /// <summary>Gets the worst recovery point of the groups that have a copy; null if that of any is unknown.</summary>
-    public static TimeSpan? WorstRpo(StandbyRecord own, ClusterFacts groups)
-    {
-        TimeSpan?[] all =
-        [
-            .. groups.Names.Where(name => !own.Excludes(name)).Select(groups.Find)
-                .Where(group => group is null or { Link: not null, HasData: true }).Select(group => group?.State.Rpo),
-        ];
-        return all.Contains(null) ? null : all.Max();
-    }
-
     private static IEnumerable<int> DrainStepsOf(
         StandbyRecord own, long attempt, ClusterFacts primary, ClusterFacts standby) =>
         primary.Names.Where(name => !own.Excludes(name)).Select(name => primary.Find(name) switch

@@ -207,7 +207,7 @@ internal sealed class LinkUpdater(LinkedReplica replica, LinkContacts contacts)
         arbiter = arbiter with
         {
             Cluster = Pin(update.Arbiter ?? arbiter.Cluster, arbiter.Cluster.ClusterId, "arbiter"),
-            MaxLag = update.MaxLag == Timeout.InfiniteTimeSpan ? null : update.MaxLag ?? arbiter.MaxLag,
+            MaxLag = update.MaxLag ?? arbiter.MaxLag,
         };
         LinkChecks.Validate(new LinkDefinition(link.Name, link.Peer) { Arbiter = arbiter });
         await contacts.DescribeAsync(arbiter.Cluster, arbiter.Store, cancellationToken).ConfigureAwait(false);

@@ -42,7 +42,8 @@ internal sealed class PeerWatch(LinkedReplica replica, RecoveryPoint recoveryPoi
     public void Replied(Link link, PeerState peer, Instant sentAt)
     {
         // A standby that has stopped, or does not know its recovery point yet, may still have what it had.
-        Proof? proof = peer.Rpo is { } rpo ? new(rpo, sentAt, replica.State.Epoch, peer.Position.Revision)
+        Proof? proof = peer.FollowsAnother(link) ? null
+            : peer.Rpo is { } rpo ? new(rpo, sentAt, replica.State.Epoch, peer.Position.Revision)
             : ProofAfter(link, peer.Position);
         _contacts[link.Id] = new(sentAt, peer, proof);
         _replies[link.Id] = new(sentAt, replica.Group.Now, peer);
@@ -97,7 +98,7 @@ internal sealed class PeerWatch(LinkedReplica replica, RecoveryPoint recoveryPoi
         long? lag = head.Geo.Role == GeoRole.Standby
             ? (isSource && head.HasData && last is { Peer.Ships: true } ? last.Peer.Position.Revision - head.Revision
                 : null)
-            : head.Revision - last?.Peer.Needs;
+            : head.Revision - CopiedBy(last?.Peer, link);
         lag = head.WritesIn(lag);
         return new LinkStatus(link.Name, link.Peer)
         {
@@ -120,6 +121,10 @@ internal sealed class PeerWatch(LinkedReplica replica, RecoveryPoint recoveryPoi
                 ?? LinkHealth.PeerProblem(head.Geo, link, last?.Peer, replica.Environment.Limits),
         };
     }
+
+    // While it copies a snapshot, a standby needs the history after a revision that it does not have yet.
+    private static long? CopiedBy(PeerState? peer, Link link) =>
+        peer is not null && peer.Needs == peer.Position.Revision && !peer.FollowsAnother(link) ? peer.Needs : null;
 
     private TimeSpan? OwnRpo(GeoState state) =>
         state.StoppedAfter is not null && recoveryPoint.ProvenAt is { } at ? replica.Since(at) : recoveryPoint.Age;

@@ -43,6 +43,10 @@ internal static class LinkHealth
             // Two primaries in different epochs fence each other.
             { Role: GeoRole.Primary } =>
                 $"{link.Peer} is a primary too. Run 'link failover --force' on the one to keep.",
+            _ when peer.FollowsAnother(link) =>
+                $"{link.Peer} follows {peer.Primary}, and copies nothing from this cluster. Run 'link delete' here. If "
+                + $"{peer.Primary} is the primary to keep, then run 'link create --yes' here with it as the source, "
+                + "which moves the writes that it lacks into a report.",
             { Role: GeoRole.Fenced } and ({ IsFailingBack: false } or { IsFailingBack: null, Needs: null }) =>
                 $"{link.Peer} is fenced and copies nothing. Check 'link status' there.",
             { Problem: { } problem } => $"{link.Peer} cannot copy: {problem}",

@@ -76,4 +76,8 @@ internal sealed record PeerState(
     /// <summary>Gets whether it copies nothing until an operator acts.</summary>
     [JsonIgnore]
     public bool RefusesToCopy => this is { Role: GeoRole.Primary } or { Role: GeoRole.Fenced, IsFailingBack: false };
+
+    /// <summary>Tells whether its source is a third cluster, so that its progress says nothing about a link.</summary>
+    /// <param name="link">This cluster's end of the link.</param>
+    public bool FollowsAnother(Link link) => Primary is { } source && source.ClusterId != link.Self.ClusterId;
 }

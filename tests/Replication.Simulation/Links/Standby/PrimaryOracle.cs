@@ -71,7 +71,7 @@ internal sealed class PrimaryOracle
             return;
         }
 
-        foreach (GroupCopy copy in status.Groups.Where(copy => copy.State == CopyState.Copied))
+        foreach (GroupCopy copy in status.Groups.Where(copy => copy.State != CopyState.Excluded))
         {
             SiteGroup store = standby.Groups.First(group => group.Name == copy.Name);
             RequireCopied(store, startedAt, copy.Rpo, "standby-rpo", $"the status of {site.Name}");
@@ -117,7 +117,7 @@ internal sealed class PrimaryOracle
             site.Cluster.Probes.Reached(Probe.ClusterFailedBack);
         }
 
-        // A new standby is a stranger if a heartbeat overtakes the reply to its request to join.
+        // A new standby is a stranger if the reply to its request to join is lost or very late.
         if (now is { Role: GeoRole.Fenced, IsStranger: false } && _world.Mode == FailoverMode.None)
         {
             Violate("standby-switchover", $"{site.Name} is fenced, although there was no failover");

@@ -9,6 +9,7 @@ namespace Replication.Simulation.Links;
 internal sealed class StandbyOperator(GeoWorld world, PrimaryOracle oracle)
 {
     private readonly List<(NodeProcess Process, Task Call)> _calls = [];
+    private int _waits;
 
     /// <summary>Gets whether a command is still under way.</summary>
     public bool IsBusy => _calls.Exists(call => !call.Process.IsGone && !call.Call.IsCompleted);
@@ -19,6 +20,7 @@ internal sealed class StandbyOperator(GeoWorld world, PrimaryOracle oracle)
     /// <summary>Does what the clusters cannot do by themselves to get back to a primary and a standby.</summary>
     public void Repair()
     {
+        _waits = world.Ends.All(site => site.Standby!.Record is { IsSource: false, Claim: null }) ? _waits + 1 : 0;
         if (world.West.Standby!.Role is null)
         {
             Create();
@@ -34,6 +36,12 @@ internal sealed class StandbyOperator(GeoWorld world, PrimaryOracle oracle)
         {
             // The terms were replaced while neither cluster was the primary, so no arbiter knows one.
             Failover(world.East, new() { IsPrimaryStopped = true });
+        }
+        else if (_waits > GeoOperator.Patience
+            && world.Ends.FirstOrDefault(site => site.Standby!.Record.IsArmed) is { } waiting)
+        {
+            // A standby that has restarted does not know its lag.
+            Failover(waiting, new());
         }
         else if (world.Ends.All(site => site.Standby!.Record is { Role: GeoRole.Primary, Epoch: var epoch }
             && epoch == world.West.Standby.Record.Epoch))
@@ -84,9 +92,12 @@ internal sealed class StandbyOperator(GeoWorld world, PrimaryOracle oracle)
     public void ReplaceTerms(Site site)
     {
         TimeSpan lease = TimeSpan.FromMilliseconds(world.Random.Between(1_500, 4_000));
+
+        // Without a limit, a standby also takes over right after a restart.
+        TimeSpan? maxLag = lease.Milliseconds % 2 == 0 ? Timeout.InfiniteTimeSpan : null;
         Update(site, site.Standby!.Record.Terms.Arbiter is not null && world.Random.Chance(0.2)
             ? new() { RemovesArbiter = true }
-            : new() { Arbiter = world.Definition.Arbiter! with { LeaseDuration = lease } });
+            : new() { Arbiter = world.Definition.Arbiter! with { LeaseDuration = lease, MaxLag = maxLag } });
     }
 
     public void Update(Site site, StandbyUpdate update) =>

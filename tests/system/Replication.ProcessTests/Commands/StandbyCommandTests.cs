@@ -47,6 +47,33 @@ public sealed class StandbyCommandTests : ToolTestBase
             StandbyText.Findings(new(Guid.Empty, GeoRole.Standby, 1, groups)));
     }
 
+    [Fact]
+    public void The_header_names_the_clusters_the_stale_primary_and_why_failover_is_off()
+    {
+        StandbyStatus status = new(Guid.Empty, GeoRole.Primary, 3, [])
+        {
+            Name = "west",
+            AcceptsWrites = true,
+            Peer = new([new("http://e:1")]),
+            PeerName = "east",
+            PeerRole = GeoRole.Primary,
+            PeerEpoch = 1,
+            SinceContact = TimeSpan.FromSeconds(30),
+            Arbiter = new(new([new("http://n:1")]), "kv", TimeSpan.FromSeconds(30)),
+            FailoverObstacle = "A reason.",
+        };
+
+        Assert.Equal(
+            [
+                "Cluster west: primary, epoch 3. Worst RPO: unknown.",
+                "Other cluster: east (http://e:1), primary at the last contact, 30s ago. That is stale: it was "
+                    + "replaced after epoch 1.",
+                "Arbiter: http://n:1, store 'kv', lease 30s, maximum lag 90s. Automatic failover is off. A reason.",
+                "Groups: none.",
+            ],
+            StandbyText.Header(status));
+    }
+
     private async Task RehearseAsync(string[] east, string[] west)
     {
         await FailAsync(2, "--source is missing", ["standby", "create", .. west]);

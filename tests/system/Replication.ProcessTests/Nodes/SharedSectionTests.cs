@@ -83,6 +83,13 @@ public sealed class SharedSectionTests : IDisposable
                 host.LeaseDuration,
             ])));
 
+    [Theory]
+    [InlineData("'StandbyMaxLag': 'none'")]
+    [InlineData("'Host': { 'Standby': { 'MaxLag': 'none' } }")]
+    public void Both_read_that_any_lag_is_allowed(string keys) => Assert.All(
+        [ByTool(Shop + keys).Host, ByNode(Shop + keys).Host],
+        host => Assert.Equal(Timeout.InfiniteTimeSpan, host.Standby.MaxLag));
+
     [Fact]
     public void An_empty_certificate_does_not_turn_on_tls() =>
         Assert.Null(ByNode(Shop + "'Certificate': ''").Transport.CertificateFiles);

@@ -9,11 +9,22 @@ namespace Replication.Geo;
 /// <param name="Groups">Every store, log, partition and state machine of either cluster, in order of name.</param>
 public sealed record StandbyStatus(Guid ClusterId, GeoRole? Role, long Epoch, IReadOnlyList<GroupCopy> Groups)
 {
+    /// <summary>Gets the name of the cluster that was asked; null if it has only an id.</summary>
+    public string? Name { get; init; }
+
     /// <summary>Gets the other cluster; null if there is none.</summary>
     public ClusterAddress? Peer { get; init; }
 
+    /// <summary>Gets the other cluster's name; null if it has none, or neither a contact nor the settings gave it.
+    /// </summary>
+    public string? PeerName { get; init; }
+
     /// <summary>Gets the other cluster's role at the last contact; null if there was none.</summary>
     public GeoRole? PeerRole { get; init; }
+
+    /// <summary>Gets the other cluster's epoch at the last contact; null if there was none. Of two primaries, the one
+    /// with the lower epoch has been replaced.</summary>
+    public long? PeerEpoch { get; init; }
 
     /// <summary>Gets the time since the last contact; null if there was none since the node started.</summary>
     public TimeSpan? SinceContact { get; init; }
@@ -21,9 +32,12 @@ public sealed record StandbyStatus(Guid ClusterId, GeoRole? Role, long Epoch, IR
     /// <summary>Gets the arbiter; null for none.</summary>
     public LinkArbiter? Arbiter { get; init; }
 
-    /// <summary>Gets whether the standby would take over by itself. That needs an arbiter and a first copy of every
-    /// group.</summary>
+    /// <summary>Gets whether the standby would take over by itself. That needs an arbiter, a first copy of every
+    /// group, and a known lag within <see cref="LinkArbiter.MaxLag"/>.</summary>
     public bool FailsOverAutomatically { get; init; }
+
+    /// <summary>Gets why the standby would not take over by itself; null if it would.</summary>
+    public string? FailoverObstacle { get; init; }
 
     /// <summary>Gets whether this is a further standby, which follows the primary but cannot take over.</summary>
     public bool IsFollower { get; init; }
@@ -37,7 +51,8 @@ public sealed record StandbyStatus(Guid ClusterId, GeoRole? Role, long Epoch, IR
     /// <summary>Gets the excluded names.</summary>
     public IReadOnlyList<string> Excluded { get; init; } = [];
 
-    /// <summary>Gets the worst recovery point of the copied groups; null if that of any is unknown.</summary>
+    /// <summary>Gets the worst recovery point of the groups that are not excluded; null if any of them has no
+    /// copy, or an unknown recovery point.</summary>
     public TimeSpan? Rpo { get; init; }
 
     /// <summary>Gets what concerns the whole cluster and needs attention, each with its remedy.</summary>
@@ -97,7 +112,7 @@ public sealed record UnprotectedOutbox(string Store, string Log);
 /// <summary>The result of a cluster's switchover or failover.</summary>
 /// <param name="Epoch">The new primary's epoch.</param>
 /// <param name="Rpo">Only writes acknowledged within this time before the promotion, or after it by an isolated old
-/// primary, can be missing. Zero for a switchover; null if unknown.</param>
+/// primary, can be missing. Zero for a switchover; null if unknown, or if a group had no copy.</param>
 /// <param name="Unavailable">The groups that had no complete copy. Each serves nothing until it is filled or emptied.
 /// </param>
 public sealed record ClusterPromotion(long Epoch, TimeSpan? Rpo, IReadOnlyList<string> Unavailable);

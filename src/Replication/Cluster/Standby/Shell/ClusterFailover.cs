@@ -9,7 +9,8 @@ namespace Replication.Cluster.Standby.Shell;
 /// <remarks>The grant and the end of the promises prevent two primaries. The other rules prevent a promotion that loses
 /// writes needlessly.</remarks>
 internal sealed class ClusterFailover(
-    StandbyContext context, GroupSurvey survey, PeerContact contact, ArbiterClient arbiter, Promises promises)
+    StandbyContext context, GroupSurvey survey, PeerContact contact, ArbiterClient arbiter, Promises promises,
+    NodeLease lease)
 {
     // After an outage of the arbiter, the primary may have to time out on a dead connection before it can renew.
     private static readonly TimeSpan MinGrace = TimeSpan.FromSeconds(5);
@@ -232,39 +233,55 @@ internal sealed class ClusterFailover(
         }
 
         ClusterFacts own = await survey.RunAsync(cancellationToken).ConfigureAwait(false);
-        if (IsDue(record, own, end))
+        if (await IsDueAsync(record, own, surveyedAt: now, end, cancellationToken).ConfigureAwait(false))
         {
             FailoverClaim claim = new(StandbyRules.FailoverEpoch(record, own, owner.Epoch), IsForced: false);
             await context.TrySetAsync(record with { Claim = claim }, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private bool IsDue(StandbyRecord record, ClusterFacts own, Instant end)
+    private async Task<bool> IsDueAsync(
+        StandbyRecord record, ClusterFacts own, Instant surveyedAt, Instant end, CancellationToken cancellationToken)
     {
-        (LinkArbiter terms, Instant now) = (record.Terms.Arbiter!, context.Now);
+        (LinkArbiter terms, PeerView? peer) = (record.Terms.Arbiter!, contact.View);
 
         // A primary that has stopped but can be reached hands over what it has.
-        if (contact.View is { Record.IsSource: true } primary && end - primary.SentAt < terms.LeaseDuration / 2)
+        if (peer is not null && end - peer.SentAt < terms.LeaseDuration / 2)
         {
-            bool isComplete = primary.SentAt >= end && own.Groups.All(copy => copy.Link is null
-                || primary.Facts.Find(copy.Name)?.State.Position.Revision <= copy.State.Position.Revision);
-            if (isComplete || now < end + MinOutage)
+            bool isComplete = peer.SentAt >= end && TakeoverRules.HasEverything(record, own, peer.Facts);
+            if (isComplete || (peer.Record.IsSource && context.Now < end + MinOutage))
             {
                 return isComplete;
             }
         }
 
+        GroupLag[] behind =
+        [
+            .. TakeoverRules.LagsOf(record, own, peer?.Facts, surveyedAt - peer?.SentAt)
+                .Select(lag => lag.AtMost(surveyedAt - lease.RenewedAt)).Where(lag => ExcessOf(lag) is not null),
+        ];
+        if (behind is [])
+        {
+            return true;
+        }
+
+        // A leader that has just restarted has no proof, but the other replicas may.
+        ILookup<string, TimeSpan?> proofs = (await survey
+            .AskReplicasAsync(Array.ConvertAll(behind, lag => lag.Name), cancellationToken).ConfigureAwait(false))
+            .ReplicaLags.ToLookup(lag => lag.Name, lag => lag.Rpo);
+        return ExcessOf(TakeoverRules.Worst(behind.Select(lag => lag.AtMost(proofs[lag.Name].Min())))) is not { } excess
+            ? true
+            : throw Waiting($"{excess} Bring the primary back, or run 'standby failover' to accept the loss.");
+
         // The primary has acknowledged nothing since its lease ended, so that time adds no loss.
-        TimeSpan? lag = StandbyRules.WorstRpo(record, own) - (now - end);
-        return terms.MaxLag is not { } limit || lag <= limit ? true : throw Waiting(
-            $"the lag is {(lag is { } known ? $"{Math.Ceiling(known.TotalSeconds)} s" : "unknown")}, and the limit is "
-            + $"{limit.TotalSeconds} s. Bring the primary back, or run 'standby failover' to accept the loss.");
+        string? ExcessOf(GroupLag lag) =>
+            TakeoverRules.ExcessOf(terms, lag with { Rpo = lag.Rpo - (surveyedAt - end) });
     }
 
     private StandbyRecord Promoted(StandbyRecord record, long epoch, ClusterFacts own, Instant surveyedAt)
     {
         TimeSpan? rpo = record.Role != GeoRole.Standby ? null
-            : StandbyRules.WorstRpo(record, own) + ((context.Now - surveyedAt) / (1 - context.Environment.ClockDrift));
+            : TakeoverRules.RpoOf(record, own) + ((context.Now - surveyedAt) / (1 - context.Environment.ClockDrift));
         return StandbyRules.Promote(record, epoch, new(Attempt: 0, rpo, []));
     }
 }

@@ -48,6 +48,14 @@ internal sealed class GroupReporter(StandbyContext context)
         return facts;
     }
 
+    /// <summary>Gets the recovery points of this node's replicas of some groups, whether or not it leads them.
+    /// </summary>
+    public GroupLag[] LagsOf(HashSet<string> names) =>
+    [
+        .. context.Node.Groups.Where(group => names.Contains(group.Replica.Group.Name))
+            .Select(group => new GroupLag(group.Replica.Group.Name, group.Staleness)),
+    ];
+
     private static async Task<bool> ConfirmAsync(LinkedReplica replica, CancellationToken cancellationToken)
     {
         try

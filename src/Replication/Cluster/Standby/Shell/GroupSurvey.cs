@@ -25,6 +25,10 @@ internal sealed class GroupSurvey(StandbyContext context, JobTurns jobs)
     public Task<ClusterFacts> AskAllAsync(CancellationToken cancellationToken, bool stopsJobs = false) =>
         RunAsync(new(StandbyCall.Survey) { StopsJobs = stopsJobs }, needsAllNodes: true, cancellationToken);
 
+    /// <summary>Also gets the <see cref="ClusterFacts.ReplicaLags"/> of some groups.</summary>
+    public Task<ClusterFacts> AskReplicasAsync(string[] groups, CancellationToken cancellationToken) =>
+        RunAsync(new(StandbyCall.Survey) { Unproven = groups }, needsAllNodes: true, cancellationToken);
+
     public async Task<StandbyMessage> ServeAsync(StandbyMessage request, CancellationToken cancellationToken)
     {
         int running = request.StopsJobs ? jobs.Stop() : 0;
@@ -36,6 +40,8 @@ internal sealed class GroupSurvey(StandbyContext context, JobTurns jobs)
             Jobs = running,
             IsFull = context.Node.IsFull,
             Problems = context.IsLeader ? [.. context.Problems] : null,
+            FailoverProblem = context.IsLeader ? context.ProblemOf(StandbyJob.Failover) : null,
+            Lags = request.Unproven is { } names ? _reporter.LagsOf([.. names]) : null,
         };
     }
 
@@ -95,6 +101,8 @@ internal sealed class GroupSurvey(StandbyContext context, JobTurns jobs)
         return _last = new(stores, groups)
         {
             Problems = [.. replies.SelectMany(reply => reply.Problems ?? [])],
+            FailoverProblem = replies.Find(reply => reply.FailoverProblem is not null)?.FailoverProblem,
+            ReplicaLags = [.. replies.SelectMany(reply => reply.Lags ?? [])],
             IsFull = replies.Exists(reply => reply.IsFull),
             Jobs = replies.Sum(reply => reply.Jobs),
         };

@@ -14,7 +14,8 @@ internal sealed class HostStandby
     public HostStandby(HostStandbyNode node, ReplicaHostDefinition definition)
     {
         _node = node;
-        Agent = new(node, SettingsOf(definition), definition.Options.Standby.ForwardToPrimary);
+        ReplicaHostOptions options = definition.Options;
+        Agent = new(node, SettingsOf(definition), options.Standby.ForwardToPrimary, options.ClusterName);
     }
 
     public StandbyAgent Agent { get; }
@@ -75,6 +76,12 @@ internal sealed class HostStandby
                     nameof(definition));
         }
 
-        return new(options.DefinitionFor(own), IsPrimary: own == options.Primary);
+        return new(options.DefinitionFor(own), IsPrimary: own == options.Primary)
+        {
+            Name = NameOf(own),
+            PeerName = NameOf(options.Clusters.Keys.First(name => name != own)),
+        };
+
+        static string? NameOf(string key) => Guid.TryParse(key, out _) ? null : key;
     }
 }

@@ -17,7 +17,12 @@ internal sealed class NodeLease(StandbyContext context, PeerContact contact, Arb
     private static readonly TimeSpan PromotionGrace = TimeSpan.FromSeconds(3);
 
     private volatile Confirmation? _quorum;
+    private volatile Confirmation? _renewal;
     private volatile Replacement? _replaced;
+
+    /// <summary>Gets when this node last asked for a lease that it got. A successor has acknowledged no write before,
+    /// which bounds the lag right after a switchover.</summary>
+    public Instant? RenewedAt => _renewal?.At;
 
     /// <summary>Confirms that this node has a quorum. One without serves nothing, and must not keep the lease.
     /// </summary>
@@ -141,8 +146,12 @@ internal sealed class NodeLease(StandbyContext context, PeerContact contact, Arb
         }
     }
 
-    private void Grant(StandbyRecord record, Instant askedAt) => context.Environment.Cluster.Leased(
-        record.Terms.Number, askedAt + (record.Terms.Arbiter!.LeaseDuration * (1 - context.Environment.ClockDrift)));
+    private void Grant(StandbyRecord record, Instant askedAt)
+    {
+        _renewal = new(askedAt);
+        TimeSpan duration = record.Terms.Arbiter!.LeaseDuration * (1 - context.Environment.ClockDrift);
+        context.Environment.Cluster.Leased(record.Terms.Number, askedAt + duration);
+    }
 
     private sealed record Confirmation(Instant At);
 

@@ -21,9 +21,14 @@ internal sealed record PeerView(Instant SentAt, StandbyMessage Reply, ClusterFac
 /// </summary>
 internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bool acceptsForwarding)
 {
+    // A primary records its standby before the standby records its role.
+    private static readonly TimeSpan JoinTime = TimeSpan.FromSeconds(10);
+
     private volatile PeerView? _last;
     private volatile Hashed _stores = new([], 0);
     private volatile Task _refresh = Task.CompletedTask;
+    private Guid? _partner;
+    private Instant? _joinsUntil;
 
     /// <summary>Gets the last heartbeat with the other cluster of the current pair; null if there was none.</summary>
     public PeerView? View => _last is { } last && StandbyRules.IsPeer(context.Record, last.Reply) ? last : null;
@@ -57,6 +62,7 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
     {
         From = context.ClusterId,
         Record = message.Record ?? context.Record with { Awaited = [] },
+        ClusterName = context.ClusterName,
         Nodes = context.Node.Addresses,
         Limits = context.Environment.Limits,
         AcceptsForwarding = acceptsForwarding,
@@ -144,11 +150,22 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
     /// <summary>The heartbeat loop. A follower also looks for the primary's successor.</summary>
     public async Task<TimeSpan> RunAsync(StandbyRecord record, CancellationToken cancellationToken)
     {
+        Guid partner = record.IsPaired ? record.Peer!.ClusterId : Guid.Empty;
+        _joinsUntil = record.IsSource && (_partner ?? partner) != partner ? context.Now + JoinTime : _joinsUntil;
+        _partner = partner;
         if (!record.IsPaired || record.IsStranger)
         {
             return StandbyContext.Idle;
         }
 
+        // A full heartbeat would make a cluster that is still joining look like one that has lost its data.
+        if (context.Now < _joinsUntil && !StandbyRules.IsPeer(
+            record, await CallAsync(record.Peer!, new(StandbyCall.Heartbeat), cancellationToken).ConfigureAwait(false)))
+        {
+            return StandbyContext.Interval / 10;
+        }
+
+        _joinsUntil = null;
         bool isFollowed = false;
         try
         {
@@ -192,6 +209,7 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
         return reply with
         {
             Entries = [.. facts.Groups.Select(group => GroupEntry.Of(group, known))],
+            FailoverProblem = facts.FailoverProblem,
             StoresHash = hash,
             Stores = hash == request.StoresHash ? null : stores,
         };

@@ -28,9 +28,10 @@ internal sealed class StandbyAgent
     private readonly StandbyReporter _reporter;
 
     /// <summary>Creates the agent, and gives the guard its role. Call it before any group serves.</summary>
-    public StandbyAgent(IStandbyNode node, StandbySettings? settings = null, bool acceptsForwarding = false)
+    public StandbyAgent(
+        IStandbyNode node, StandbySettings? settings = null, bool acceptsForwarding = false, string? clusterName = null)
     {
-        _context = new(node, settings);
+        _context = new(node, settings) { ClusterName = clusterName ?? settings?.Name };
         ArbiterClient arbiter = new(_context);
         Jobs = new(_context);
         _survey = new(_context, Jobs);
@@ -40,9 +41,9 @@ internal sealed class StandbyAgent
         _pairing = new(_context, _survey, _contact, arbiter);
         _updater = new(_context, _contact, arbiter, _pairing);
         _switchover = new(_context, _survey, _contact, arbiter);
-        _failover = new(_context, _survey, _contact, arbiter, _promises);
+        _failover = new(_context, _survey, _contact, arbiter, _promises, _lease);
         _coverage = new(_context, _survey, _contact, arbiter);
-        _reporter = new(_context, _survey, _contact);
+        _reporter = new(_context, _survey, _contact, _lease);
         _context.Refresh();
     }
 

@@ -47,6 +47,9 @@ internal sealed class StandbyContext(IStandbyNode node, StandbySettings? setting
 
     public Guid ClusterId => Environment.ClusterId;
 
+    /// <summary>Gets the cluster's name; null if it has none.</summary>
+    public string? ClusterName { get; init; }
+
     public Instant Now => node.Catalog.Now;
 
     public bool IsLeader => node.Catalog.Status.Raft.Role == RaftRole.Leader;
@@ -63,8 +66,9 @@ internal sealed class StandbyContext(IStandbyNode node, StandbySettings? setting
     /// <summary>Gets whether the settings have yet to pair the cluster.</summary>
     public bool IsPairing => settings is not null && Record is { Peer: null, IsDeleted: false };
 
-    public IEnumerable<string> Problems =>
-        Enum.GetValues<StandbyJob>().Select(job => _problems.GetValueOrDefault(job)).OfType<string>();
+    public IEnumerable<string> Problems => Enum.GetValues<StandbyJob>().Select(ProblemOf).OfType<string>();
+
+    public string? ProblemOf(StandbyJob job) => _problems.GetValueOrDefault(job);
 
     /// <summary>Passes the node's record to the guard. Call it whenever that may have changed. Never blocks.</summary>
     public StandbyRecord Refresh()

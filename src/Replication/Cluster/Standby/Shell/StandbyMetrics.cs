@@ -20,7 +20,7 @@ internal static class StandbyMetrics
             MetricNames.StandbyUp, null, "1 while the other cluster responds.",
             now => [new(now.SinceContact <= MaxSilence ? 1 : 0)]);
         Observe<double>(
-            MetricNames.StandbyRpo, "s", "The worst recovery point of the copied groups.",
+            MetricNames.StandbyRpo, "s", "The worst recovery point of the groups that are not excluded.",
             now => now.Rpo is { } rpo ? [new(rpo.TotalSeconds)] : []);
         Observe(
             MetricNames.StandbyUnprotected, null, "1 if a group that is not excluded has no known copy.",

@@ -5,7 +5,7 @@ using Replication.Raft.Primitives;
 namespace Replication.Cluster.Standby.Shell;
 
 /// <summary>Tells an operator the status, and how the commands that finish in the background have ended.</summary>
-internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey, PeerContact contact)
+internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey, PeerContact contact, NodeLease lease)
 {
     private const int MaxStalls = 15;
     private const int MaxWaitsForFormerPrimary = 10;
@@ -27,8 +27,8 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
         StandbyRecord? standby = record.IsSource ? peer?.Record : record;
         ClusterFacts? other = peer?.Record.IsSource != record.IsSource ? peer?.Facts : null;
         GroupCopy[] groups = Coverage.Describe(record, own, other, [.. record.Gaps.Union(standby?.Gaps ?? [])]);
-        TimeSpan?[] rpos =
-            [.. groups.Where(group => group.State is CopyState.Copied or CopyState.Unknown).Select(group => group.Rpo)];
+        TimeSpan?[] rpos = [.. groups.Where(group => group.State != CopyState.Excluded).Select(group => group.Rpo)];
+        string? obstacle = TakeoverRules.ObstacleOf(record, standby, groups) ?? DelayOf(record, own, peer);
         string[] problems = [.. RoleProblems(record, peer).Concat(own.Problems).Concat(context.Problems).Distinct()];
         return new(
             context.ClusterId,
@@ -37,12 +37,15 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
             // An outage of the other cluster is one problem, and not that of each group.
             Array.ConvertAll(groups, group => problems.Contains(group.Problem) ? group with { Problem = null } : group))
         {
+            Name = context.ClusterName,
             Peer = record.IsPaired ? record.Peer : null,
+            PeerName = record.IsPaired ? PeerNameOf(record, peer) : null,
             PeerRole = peer?.Record.Role,
+            PeerEpoch = peer?.Record.Epoch,
             SinceContact = context.Now - peer?.SentAt,
             Arbiter = record.Terms.Arbiter,
-            FailsOverAutomatically = standby is { Role: GeoRole.Standby, IsArmed: true, IsFailingBack: false }
-                && standby.Terms.Id == record.Terms.Id,
+            FailsOverAutomatically = obstacle is null,
+            FailoverObstacle = obstacle,
             IsFollower = record is { IsPaired: true, IsFollower: true },
             IsFailingBack = record.IsFailingBack,
             AcceptsWrites = AcceptsWrites,
@@ -170,8 +173,31 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
         return false;
     }
 
+    // Says what would hold up an armed standby if the primary were lost now.
+    private string? DelayOf(StandbyRecord record, ClusterFacts own, PeerView? peer)
+    {
+        TimeSpan? silence = context.Now - peer?.SentAt;
+        GroupLag lag = TakeoverRules.Worst(record.IsSource
+            ? TakeoverRules.LagsOf(peer!.Record, peer.Facts, own, TimeSpan.Zero)
+            : TakeoverRules.LagsOf(record, own, peer?.Facts, silence));
+        lag = record.IsSource ? lag with { Rpo = lag.Rpo + silence } : lag.AtMost(context.Now - lease.RenewedAt);
+        return TakeoverRules.ExcessOf(record.Terms.Arbiter!, lag) is { } excess
+            ? $"The standby would wait for an operator: {excess}"
+            : !record.IsSource ? own.FailoverProblem
+            : peer!.Reply.FailoverProblem is { } problem ? $"The standby reports: {problem}"
+            : null;
+    }
+
+    // The settings may describe a cluster that has been replaced since.
+    private string? PeerNameOf(StandbyRecord record, PeerView? peer) => peer?.Reply.ClusterName
+        ?? (context.Settings is { } settings
+            && settings.Definition.Source.Endpoints.Intersect(record.Peer?.Endpoints ?? []).Any()
+                ? settings.PeerName
+                : null);
+
     private IEnumerable<string> RoleProblems(StandbyRecord record, PeerView? peer)
     {
+        string there = PeerNameOf(record, peer) is { } name ? $"'{name}'" : $"{record.Peer}";
         string? roles = (record, peer?.Record) switch
         {
             ({ IsPaired: false }, _) => context.IsPairing && record.Pair != 0
@@ -182,12 +208,12 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
             ({ IsSource: false }, { IsSource: false }) when !record.IsFollower =>
                 "Neither cluster is the primary. Run 'standby failover' on the one to keep.",
             ({ Role: GeoRole.Fenced }, _) =>
-                $"This cluster was replaced, and may have writes that {record.Peer} lacks. Run 'standby failback' "
+                $"This cluster was replaced, and may have writes that {there} lacks. Run 'standby failback' "
                 + "here, which moves them into reports.",
             ({ Role: GeoRole.Primary }, { Role: GeoRole.Fenced }) =>
-                $"{record.Peer} was replaced, and copies nothing. Run 'standby failback' there.",
+                $"{there} was replaced, and copies nothing. Run 'standby failback' there.",
             ({ Role: GeoRole.Primary }, { Role: GeoRole.Primary } other) when other.Epoch == record.Epoch =>
-                $"{record.Peer} is a primary too. Run 'standby failover --force' on the one to keep.",
+                $"{there} is a primary too. Run 'standby failover --force' on the one to keep.",
             _ => null,
         };
         string? limits = peer?.Reply.Limits is not { } theirs ? null

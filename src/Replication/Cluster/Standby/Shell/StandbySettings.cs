@@ -9,6 +9,12 @@ namespace Replication.Cluster.Standby.Shell;
 /// <param name="IsPrimary">Whether this cluster is the primary at first.</param>
 internal sealed record StandbySettings(StandbyDefinition Definition, bool IsPrimary)
 {
+    /// <summary>Gets this cluster's name; null if the settings give its id instead.</summary>
+    public string? Name { get; init; }
+
+    /// <summary>Gets the other cluster's name; null if the settings give its id instead.</summary>
+    public string? PeerName { get; init; }
+
     public ClusterRole UndecidedRole =>
         new(null, 0, null) { Excluded = Definition.Exclude.ToFrozenSet(StringComparer.Ordinal) };
 }

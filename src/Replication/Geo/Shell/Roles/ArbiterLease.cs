@@ -12,6 +12,11 @@ internal sealed class ArbiterLease(LinkedReplica replica, LinkContacts contacts)
     private static readonly TimeSpan MinQuorumGrace = TimeSpan.FromSeconds(3);
 
     private volatile Confirmation? _quorum;
+    private volatile Confirmation? _renewal;
+
+    /// <summary>Gets when this node last asked for a renewal that it got. A successor has acknowledged no write before,
+    /// which bounds the lag right after a switchover.</summary>
+    public Instant? RenewedAt => _renewal?.At;
 
     /// <summary>Makes a claim, and returns the owner afterwards; null if there is none.</summary>
     public async ValueTask<ArbiterClaim?> ClaimAsync(
@@ -69,6 +74,7 @@ internal sealed class ArbiterLease(LinkedReplica replica, LinkContacts contacts)
 
         // A cluster that was promoted without the arbiter still has to take the former primary's place there.
         ArbiterStep step = state.IsLeaseWaived ? ArbiterStep.Inherit : ArbiterStep.Renew;
+        Instant askedAt = replica.Group.Now;
         ArbiterClaim? owner = await ClaimAsync(link, step, state.Epoch, cancellationToken).ConfigureAwait(false);
         if (owner is null && state.IsLeaseWaived)
         {
@@ -76,6 +82,7 @@ internal sealed class ArbiterLease(LinkedReplica replica, LinkContacts contacts)
         }
 
         bool isOwn = IsOwn(owner, state.Epoch);
+        _renewal = isOwn ? new(askedAt) : _renewal;
         GeoState? next = isOwn ? (state.IsLeaseWaived ? state with { IsLeaseWaived = false } : null)
             : owner?.Epoch > state.Epoch || (state.IsLeaseWaived && owner is not null)
                 ? LinkRules.Fence(state, link, Math.Max(owner.Epoch, state.Epoch))

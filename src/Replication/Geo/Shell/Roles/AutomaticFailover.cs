@@ -86,9 +86,11 @@ internal sealed class AutomaticFailover(
         }
 
         // The primary has acknowledged nothing since its lease ended, so that time adds no loss.
-        TimeSpan? lag = ((_expiredAt ?? now) - contacts.RecoveryPoint.ProvenAt) / (1 - replica.Environment.ClockDrift);
-        return link.Arbiter!.MaxLag is not { } limit || lag <= limit ? true : throw Waiting(
-            $"the lag is {(lag is { } known ? $"{Math.Ceiling(known.TotalSeconds)} s" : "unknown")}, and the limit is "
-            + $"{limit.TotalSeconds} s. Bring the primary back, or run 'link failover' to accept the loss.");
+        Instant? provenAt = contacts.RecoveryPoint.ProvenAt;
+        provenAt = provenAt is null || arbiter.RenewedAt > provenAt ? arbiter.RenewedAt : provenAt;
+        TimeSpan? lag = ((_expiredAt ?? now) - provenAt) / (1 - replica.Environment.ClockDrift);
+        return link.Arbiter!.ExcessOf(lag) is not { } excess
+            ? true
+            : throw Waiting($"{excess} Bring the primary back, or run 'link failover' to accept the loss.");
     }
 }
