@@ -74,7 +74,7 @@ public sealed class ReleasedCopyTests
         Assert.Equal(expected.Values, actual.Values);
         Assert.Equal(expected.Metadata, actual.Metadata);
 
-        // Only a store in etcd mode jumps its revision after a restore.
+        // A restore skips the revisions of lost writes.
         Assert.InRange((await host.OpenStore("kv").ReadRangeAsync(new(KeyRange.All))).Revision, 1 << 20, long.MaxValue);
     }
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Replication.Geo;
+using Replication.Kv.History;
 using Replication.Sessions;
 
 namespace Replication.Grpc.Following;
@@ -52,7 +53,8 @@ internal sealed class Primary(int index, Guid cluster, long epoch, TimeProvider 
 
     /// <summary>Tells whether a group may be only the other region's unused declaration of a store that has no link.
     /// It calls itself a primary too.</summary>
-    public static bool IsUnused(GeoStatus status) => status is { Links.Count: 0, Epoch: <= 1, Revision: <= 1 };
+    public static bool IsUnused(GeoStatus status) =>
+        status is { Links.Count: 0, Epoch: <= 1 } && RevisionGaps.IsUnwritten(status.Revision);
 
     public void Retire(TimeSpan grace)
     {

@@ -68,7 +68,7 @@ public sealed class ContinuityTests
 
         await column.Happen(scene);
 
-        // Reuses every lost revision and position, so that only a history check can notice the loss.
+        // Passes every lost revision and position, so that only a history check can notice the loss.
         for (int i = 0; i < 30; i++)
         {
             await Scene.RetryAsync(() => scene.Store.PutAsync("filler", "v"));

@@ -48,7 +48,7 @@ public sealed class ArbiterScenarios
 
         Assert.True(world.RunFor(10_000, () => ErrorOf(world).Contains("first copies", StringComparison.Ordinal)));
         Assert.True(IsPromoted(world));
-        Assert.Equal(acknowledged, world.West.Leader!.Links.Status.Revision);
+        Assert.Equal(acknowledged, world.West.Leader!.Head!.Epochs[^1].AfterRevision);
     });
 
     [Theory]

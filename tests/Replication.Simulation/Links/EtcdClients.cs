@@ -2,6 +2,7 @@ using System.Text;
 using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.EtcdMode.Shell;
+using Replication.Kv.History;
 using Replication.Testing.Checkers;
 using Replication.Testing.Simulation.Probes;
 
@@ -143,7 +144,7 @@ internal sealed class EtcdClients(GeoWorld world)
         }
 
         _firstRevision ??= revision;
-        if (revision - _firstRevision <= RevisionJump.Step / 2)
+        if (revision - _firstRevision <= RevisionGaps.Step / 2)
         {
             return;
         }

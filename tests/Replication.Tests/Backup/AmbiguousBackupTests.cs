@@ -26,7 +26,7 @@ public sealed class AmbiguousBackupTests : BackupTestBase
         Assert.Matches(
             $"^Backup 3 also covers .* after revision {shared} from backup 2",
             await WarningsAsync(new() { Timestamp = live.Timestamp, Groups = ["kv"] }));
-        Assert.Matches("^Backup 2 also covers", await WarningsAsync(new() { Revision = live.Revision }));
+        Assert.Matches("^Backup 2 also covers", await WarningsAsync(new() { Revision = shared + 1 }));
         Assert.Empty(await WarningsAsync(new() { Timestamp = live.Timestamp, Groups = ["kv"], Backup = 3 }));
         Assert.Empty(await WarningsAsync(new() { Timestamp = early.Timestamp, Groups = ["kv"] }));
         Assert.Empty(await WarningsAsync(new() { Revision = shared }));

@@ -3,6 +3,7 @@ using Replication.Cluster.Nodes.Shell;
 using Replication.Geo;
 using Replication.Hosting;
 using Replication.Kv;
+using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
@@ -73,7 +74,7 @@ public sealed class RestoreTests : BackupTestBase
             Assert.Equal(await DumpAsync(Store, ReadConsistency.Snapshot(revision)), await DumpAsync(store));
             ReadConsistency past = ReadConsistency.Snapshot(points[at - 5].Timestamp);
             Assert.Equal(await DumpAsync(Store, past), await DumpAsync(store, past));
-            Assert.Equal(revision + 1, (await store.PutAsync("next", "")).Revision);
+            Assert.Equal(revision + RevisionGaps.Step + 1, (await store.PutAsync("next", "")).Revision);
         }
     }
 
@@ -100,7 +101,8 @@ public sealed class RestoreTests : BackupTestBase
         KeyValueStore store = (await RestoreAsync(new() { Epoch = epoch })).KeyValueStore("kv");
         Assert.Equal("kept", await store.GetStringAsync("k", ReadConsistency.Session(kept.SessionToken)));
         TransactionResult next = await store.PutAsync("k", "next");
-        Assert.Equal((lost.Revision, expected), (next.Revision, next.Position.Epoch));
+        long gap = (expected - 1) * RevisionGaps.Step;
+        Assert.Equal((lost.Revision + gap, expected), (next.Revision, next.Position.Epoch));
         KeyValueStoreException error = await Assert.ThrowsAsync<KeyValueStoreException>(
             () => store.GetStringAsync("k", ReadConsistency.Session(lost.SessionToken)));
         Assert.Equal(StoreError.SessionLost, error.Error);
@@ -176,7 +178,8 @@ public sealed class RestoreTests : BackupTestBase
         ReplicaHost host = await RestoreAsync();
         Assert.True(await host.Links(TestCluster.Store).GetStatusAsync() is { Role: GeoRole.Primary, Links: [] });
         Assert.Equal(await DumpAsync(primary.Store), await DumpAsync(host.KeyValueStore(TestCluster.Store)));
-        Assert.Equal(4, (await host.KeyValueStore(TestCluster.Store).PutAsync("own", "3")).Revision);
+        Assert.Equal(
+            RevisionGaps.Step + 4, (await host.KeyValueStore(TestCluster.Store).PutAsync("own", "3")).Revision);
     }
 
     // A standby refuses a source in an earlier epoch.

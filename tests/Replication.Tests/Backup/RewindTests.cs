@@ -1,6 +1,7 @@
 using Replication.Backup;
 using Replication.Hosting;
 using Replication.Kv;
+using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Tests.Geo;
@@ -42,7 +43,8 @@ public sealed class RewindTests : BackupTestBase
             Assert.Equal(expected, await DumpAsync(store));
 
             // The history goes on from the restored revision, and the lease has exactly its keys of that time.
-            Assert.Equal(revision + 1, (await store.PutAsync("next", new string('n', 70_000))).Revision);
+            Assert.Equal(
+                revision + RevisionGaps.Step + 1, (await store.PutAsync("next", new string('n', 70_000))).Revision);
             await store.DeleteAsync("next");
             ReadConsistency past = ReadConsistency.Snapshot(revision - 1);
             Assert.Equal(await DumpAsync(Store, past), await DumpAsync(store, past));

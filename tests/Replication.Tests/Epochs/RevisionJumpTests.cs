@@ -62,7 +62,7 @@ public sealed class RevisionJumpTests : BackupTestBase
     }
 
     [Fact]
-    public async Task A_standby_that_missed_the_mode_jumps_when_it_is_turned_on()
+    public async Task A_standby_that_missed_the_mode_compacts_when_it_is_turned_on()
     {
         await using Sites sites = new();
         (Site east, Site west) = (await sites.AddAsync("east"), await sites.AddAsync("west"));
@@ -70,11 +70,12 @@ public sealed class RevisionJumpTests : BackupTestBase
         await west.FollowAsync(east);
         east.IsCutOff = true;
         await west.Links.FailoverAsync(Site.Link);
-        Assert.Equal((cut, false), (west.Status.Revision, Serves(west.Store)));
+        Assert.Equal((cut + Step, false), (west.Status.Revision, Serves(west.Store)));
 
         await west.Store.Etcd.EnableAsync(default);
 
-        Assert.Equal(cut + Step + 1, await PutAsync(west.Store, "new"));
+        Assert.Equal(cut + Step + 2, await PutAsync(west.Store, "new"));
+        await AssertCompactedAsync(west.Store, cut, cut + 1);
     }
 
     [Fact]

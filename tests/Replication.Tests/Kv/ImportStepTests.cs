@@ -1,6 +1,5 @@
 using Replication.Geo;
 using Replication.Geo.State;
-using Replication.Kv.EtcdMode;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Kv.History;
 using Replication.Kv.Importing;
@@ -30,7 +29,7 @@ public sealed class ImportStepTests
         await Assert.ThrowsAsync<LinkException>(() => standby.FollowAsync(site));
         ImportReply done = await RunAsync(site, Commit);
 
-        Assert.Equal((new ImportReply(SourceRevision + RevisionJump.Step), true), (done, Serves(site)));
+        Assert.Equal((new ImportReply(SourceRevision + RevisionGaps.Step), true), (done, Serves(site)));
         Assert.Equal((done, done), (await RunAsync(site, Begin), await RunAsync(site, Commit)));
         Assert.Equal(done, await RunAsync(site, Abandon));
         await RefusedAsync("another import", RunAsync(site, Stage, 1, Key("late")));

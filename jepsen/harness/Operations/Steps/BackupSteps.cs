@@ -103,15 +103,17 @@ internal static class BackupSteps
     private static async Task CompareAsync(
         Application production, ReplicationClient copy, JsonElement[] restored, DateTimeOffset before)
     {
+        const long Gap = 1L << 36;
         foreach (StoreClient store in production.Stores)
         {
-            // The output has no revision of a partition. Without leases, it stays at the one that was restored.
+            // The output has no revision of a partition. Without leases, only the restore's gap has moved it since.
             JsonElement revision = restored.Where(row => GroupOf(row) == Names.StoreOf(store.Group)).ToList() is [var r]
                 ? r.GetProperty("revision")
                 : throw new ViolationException(Check, $"The restore lacks '{store.Group}'.");
             var then = ReadConsistency.Snapshot(revision.ValueKind == JsonValueKind.Number
                 ? revision.GetInt64()
-                : (await copy.KeyValueStore(store.Group).ReadRangeAsync(new(KeyRange.All))).Revision);
+                : (await RevisionOfAsync(store.Store) / Gap * Gap)
+                    + (await RevisionOfAsync(copy.KeyValueStore(store.Group)) % Gap));
             Dictionary<string, string> items = await Contents.OfAsync(copy.KeyValueStore(store.Group), then);
             Require(Contents.Difference(items, await Contents.OfAsync(store.Store, then)), store.Group);
             Require(store.Ledger.Check(items.Keys.ToHashSet(), before, new()), store.Group);
@@ -121,6 +123,9 @@ internal static class BackupSteps
         List<string> all = await Contents.OfAsync(production.Log.Log);
         Require(all.Take(records.Count).SequenceEqual(records) ? null : "the records differ", Names.Log);
         Require(production.Log.Ledger.Check(records.ToHashSet(), before, new()), Names.Log);
+
+        static async Task<long> RevisionOfAsync(IKeyValueStore store) =>
+            (await store.ReadRangeAsync(new(KeyRange.All))).Revision;
 
         static void Require(string? problem, string group)
         {

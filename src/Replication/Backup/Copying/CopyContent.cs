@@ -29,8 +29,9 @@ internal sealed class CopyContent(
         EngineSnapshot rows = store.Rows;
         StoreHead? head = store.Head.IsEmpty ? null : StoreHead.Decode(store.Head);
 
-        // Without revisions, keys use their log indexes.
-        long revision = head?.Revision ?? rows.Id.Index.Value;
+        // Without revisions, keys use their log indexes. The copy skips revisions when it opens, so that its history
+        // starts at the cut.
+        long revision = head is { IsEtcd: false } ? store.Position.Revision : head?.Revision ?? rows.Id.Index.Value;
         LinkPosition position = new(EpochsOf(head), revision, rows.Timestamp.Value)
         {
             Settings = head?.SettingsAt(revision),

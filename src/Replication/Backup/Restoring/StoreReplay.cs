@@ -152,7 +152,7 @@ internal sealed class StoreReplay
         // A backup has only committed changes, so revisions alone tell which old positions it includes.
         _head.BeginEpoch(entropy, branchTime);
         _leases.BeginEpoch();
-        RevisionJump.AfterLoss(context, _head, _history);
+        RevisionJump.AfterLoss(context, _head, _history, isRestore: true);
 
         // The first leader counts the time since the backup toward the keys' own leases, also those restarted here.
         _head.Anchor = TimeAnchor.OfBackup(_head.Anchor?.BackupTime);

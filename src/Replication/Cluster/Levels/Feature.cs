@@ -75,4 +75,7 @@ internal enum Feature
 
     /// <summary>Index definitions of version 2, which read items as the application does.</summary>
     IndexRules,
+
+    /// <summary>A store skips the revisions that lost writes may have had.</summary>
+    RevisionSkips,
 }

@@ -40,6 +40,7 @@ internal static class FormatLevels
             Feature.WaitingRetention,
             Feature.Downtime,
             Feature.IndexRules,
+            Feature.RevisionSkips,
         ]),
     ];
 

@@ -73,6 +73,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, O
     private static LinkPosition CursorOf(GroupHead head) => new(head.Epochs, head.Revision, head.Progress.Closed)
     {
         FirstKept = head.FirstKept,
+        IsEtcd = head.IsEtcd,
         Segments = head.Segments is [] ? null : head.Segments,
     };
 

@@ -81,6 +81,7 @@ internal sealed class LinkedReplica(
         new(head.Epochs, head.Revision, head.ClockAt(state.Timestamp).Value)
         {
             FirstKept = head.FirstKept,
+            IsEtcd = head.IsEtcd,
             Segments = head.Segments is [] ? null : head.Segments,
         };
 
@@ -192,6 +193,27 @@ internal sealed class LinkedReplica(
         return true;
     }
 
+    /// <summary>Waits for a task that never fails. Returns false if the time ends or the node stops first.</summary>
+    public async ValueTask<bool> TryWaitAsync(Task task, TimeSpan timeout)
+    {
+        Instant deadline = group.Now + timeout;
+        try
+        {
+            while (!task.IsCompleted && deadline - group.Now is { Ticks: > 0 } left)
+            {
+                await group.WaitAsync(task, left, CancellationToken.None).ConfigureAwait(false);
+                group.ThrowIfStopped();
+            }
+        }
+        catch (Exception)
+        {
+            // The node has stopped.
+            return false;
+        }
+
+        return task.IsCompleted;
+    }
+
     /// <summary>Proposes a command. Commands enter the log in the order of these calls.</summary>
     public ValueTask<ProposalCompletion> ProposeAsync(LinkCommand command) =>
         group.ProposeAsync(command.ToPayload(), CancellationToken.None);
@@ -221,7 +243,7 @@ internal sealed class LinkedReplica(
             State = KeepsRecords ? next : next.WithoutRecords(),
             Number = number,
             KeepsLeases = keepsLeases,
-            IsSwitchover = isSwitchover && Head is { IsEtcd: true },
+            IsSwitchover = isSwitchover && IsUpgraded && data.Kind == GroupKind.KeyValueStore,
             Progress = becomesStandby ? new CopyProgress(0, 0, IsSeeded: step != LinkStep.Attach) : null,
         };
         bool isSet = TookEffect(await ProposeAsync(command).ConfigureAwait(false));

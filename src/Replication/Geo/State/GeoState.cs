@@ -218,6 +218,10 @@ internal sealed record LinkPosition(
     [JsonPropertyName("BackupTime")]
     public long? BackupTime { get; init; }
 
+    /// <summary>Gets whether it is of a store in etcd mode. Only this cluster's own positions tell.</summary>
+    [JsonIgnore]
+    public bool IsEtcd { get; init; }
+
     [JsonIgnore]
     public StorePosition Point => new(0, Epochs[^1].HistoryId, Revision, new HybridTimestamp(Closed));
 

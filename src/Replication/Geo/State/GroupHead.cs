@@ -102,7 +102,7 @@ internal abstract record GroupHead : IEngineMetadata
 
     /// <summary>Gets whether anything was ever written. A store starts at revision 1, and a log at position 0.
     /// </summary>
-    public bool IsWritten => Revision > (FirstKept is null ? 1 : 0);
+    public bool IsWritten => FirstKept is null ? !RevisionGaps.IsUnwritten(Revision) : Revision > 0;
 
     /// <summary>Gets the first position that a log keeps; null for a store.</summary>
     public virtual long? FirstKept => null;

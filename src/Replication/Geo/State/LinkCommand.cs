@@ -86,7 +86,7 @@ internal sealed record LinkCommand(
     [JsonPropertyName("KeepsLeases")]
     public bool KeepsLeases { get; init; }
 
-    /// <summary>Gets whether a promotion in etcd mode has every write of its source, and so does not jump.</summary>
+    /// <summary>Gets whether a store's promotion has every write of its source, and so skips no revision.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     [JsonPropertyName("IsSwitchover")]
     public bool IsSwitchover { get; init; }

@@ -1,3 +1,5 @@
+using Replication.Kv.History;
+
 namespace Replication.Geo.State;
 
 /// <summary>The decisions about roles, as pure functions.</summary>
@@ -19,9 +21,14 @@ internal static class LinkRules
     /// source if that is its own revision.</summary>
     /// <param name="own">The copy's position.</param>
     /// <param name="source">The source's, with all segments, from a linearizable read that began later.</param>
-    public static long CutOf(LinkPosition own, LinkPosition source) => HistorySegments.CommonThrough(
-        own.Segments ?? HistorySegments.Anonymous, source.Segments ?? HistorySegments.Anonymous,
-        Math.Min(CommonRevision(own, source.Epochs), source.Revision), source.Epochs[^1].AfterRevision);
+    public static long CutOf(LinkPosition own, LinkPosition source)
+    {
+        // A copy that has only skipped revisions loses no write. In etcd mode, a jump can bring imported keys.
+        long cut = SharedRevision(own, source);
+        return cut > 0 && own is { FirstKept: null, IsEtcd: false } && RevisionGaps.HasNoWrites(cut, own.Revision)
+            ? own.Revision
+            : cut;
+    }
 
     /// <summary>Gets the state that a contact with the other end of a link leads to; null for no change.</summary>
     public static GeoState? Observe(GeoState state, LinkPosition own, Link link, PeerState peer) => state.Role switch
@@ -124,4 +131,8 @@ internal static class LinkRules
     /// <summary>Tells whether a cluster ships its changes over a link.</summary>
     public static bool Ships(GeoState state, Link link) =>
         state.Role == GeoRole.Primary || (state.Role == GeoRole.Draining && state.SourceName == link.Name);
+
+    private static long SharedRevision(LinkPosition own, LinkPosition source) => HistorySegments.CommonThrough(
+        own.Segments ?? HistorySegments.Anonymous, source.Segments ?? HistorySegments.Anonymous,
+        Math.Min(CommonRevision(own, source.Epochs), source.Revision), source.Epochs[^1].AfterRevision);
 }

@@ -1,25 +1,31 @@
+using Replication.Cluster.Levels;
 using Replication.Kv.History;
 using Replication.StateMachines;
+using Replication.Storage.Engine;
 
 namespace Replication.Kv.EtcdMode;
 
-/// <summary>Keeps a store in etcd mode from reusing the revisions of lost writes. Its clients have no history id, so
-/// only a compacted revision makes them list again.</summary>
-/// <remarks>A revision is the number of writes plus one step for each epoch before that of the last jump. A jump thus
-/// passes every history of a lower epoch that is less than a step ahead, however often either has jumped.</remarks>
+/// <summary>Moves a store past the revisions of lost writes; see <see cref="RevisionGaps"/>. In etcd mode it also
+/// compacts: those clients have no history id, so only a compacted revision makes them list again.</summary>
 internal static class RevisionJump
 {
-    /// <summary>All epochs together add less than 2^52, so revisions stay exact for clients that use doubles.</summary>
-    public const long Step = 1L << 36;
-
     /// <summary>Jumps in an epoch that has just begun, and so has recorded its cut.</summary>
-    public static void AfterLoss(in ApplyContext context, StoreHead head, HistoryWriter history)
+    /// <remarks>A restore is no log entry, so it need not wait for the gate. Every release reads such a gap.</remarks>
+    public static void AfterLoss(in ApplyContext context, StoreHead head, HistoryWriter history, bool isRestore = false)
     {
         // Staged pages may be among the lost writes.
         head.Import = head.Import with { Id = 0 };
         if (head.IsEtcd)
         {
-            Jump(context, head, history);
+            // The last epoch is followed by itself.
+            Jump(context, head, history, Math.Max(1, head.Epoch - head.JumpEpoch));
+        }
+        else if (isRestore || head.Has(Feature.RevisionSkips))
+        {
+            // The empty record carries the gap to readers of the history.
+            int cutEpoch = HistoryIds.EpochOf(head.OriginOf(head.Revision));
+            head.Revision = RevisionGaps.After(head.Revision, cutEpoch, head.Epoch);
+            history.Append(context, [], 0);
         }
     }
 
@@ -29,17 +35,14 @@ internal static class RevisionJump
     {
         if (head.Epoch > head.JumpEpoch)
         {
-            Jump(context, head, history);
+            long skipped = head.Has(Feature.RevisionSkips) ? head.Revision / RevisionGaps.Step : 0;
+            Jump(context, head, history, head.Epoch - head.JumpEpoch - skipped);
         }
     }
 
-    /// <summary>Removes the jumps from the distance between two revisions.</summary>
-    public static long? WritesIn(long? distance) => distance - ((distance + (Step / 2)) & -Step);
-
-    private static void Jump(in ApplyContext context, StoreHead head, HistoryWriter history)
+    private static void Jump(in ApplyContext context, StoreHead head, HistoryWriter history, long steps)
     {
-        // The last epoch is followed by itself.
-        long target = head.Revision + (Math.Max(1, head.Epoch - head.JumpEpoch) * Step);
+        long target = head.Revision + Math.Max(1, steps * RevisionGaps.Step);
         (head.Revision, head.JumpEpoch) = (target - 1, head.Epoch);
         history.Restart(context);
         head.OldestRevision = target;

@@ -5,7 +5,6 @@ using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo.State;
 using Replication.Indexing;
-using Replication.Kv.EtcdMode;
 using Replication.Kv.Importing;
 using Replication.Kv.Leases;
 
@@ -76,7 +75,7 @@ internal sealed record StoreHead : GroupHead
     /// <summary>Gets or sets the last log index whose tentative outcome may have been discarded.</summary>
     public long TentativeFloor { get; set; }
 
-    /// <summary>Gets or sets the epoch of the last <see cref="RevisionJump"/>; 1 before the first.</summary>
+    /// <summary>Gets or sets the epoch of the last <see cref="EtcdMode.RevisionJump"/> that compacted, or 1.</summary>
     public int JumpEpoch { get; set; } = 1;
 
     public ImportState Import { get; set; }
@@ -156,7 +155,7 @@ internal sealed record StoreHead : GroupHead
         return settings;
     }
 
-    public override long? WritesIn(long? distance) => IsEtcd ? RevisionJump.WritesIn(distance) : distance;
+    public override long? WritesIn(long? distance) => RevisionGaps.WritesIn(distance);
 
     /// <summary>Gets the id of the history in which a revision was written.</summary>
     public long OriginOf(long revision)

@@ -172,7 +172,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
 
             // A store that a recovery has emptied starts above the epochs of all earlier recoveries.
             long epoch = FirstEpoch + RecoveryTerms.NumberOf(context.Id.Term);
-            _revisions?.StartIn((int)Math.Min(epoch, HistoryIds.LastEpoch), IdBase);
+            _revisions?.StartIn(context, (int)Math.Min(epoch, HistoryIds.LastEpoch), IdBase);
             _revisions?.Head.Geo = Guard!.FirstStateAt(context.Id);
             StoreResult.Write(result, _revisions is null ? StoreError.RevisionsUnavailable : StoreError.None);
             return;

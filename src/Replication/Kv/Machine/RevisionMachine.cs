@@ -86,10 +86,15 @@ internal sealed class RevisionMachine
     }
 
     /// <summary>Sets the epoch and the lease ids of a store whose revisions were just turned on.</summary>
-    public void StartIn(int epoch, long idBase)
+    public void StartIn(in ApplyContext context, int epoch, long idBase)
     {
         Head.Epochs = [Head.Epochs[0] with { HistoryId = HistoryIds.WithEpoch(Head.HistoryId, epoch) }];
         Head.LastLeaseId = LeaseTable.IdsBefore(epoch) + idBase;
+        if (RecoveryTerms.NumberOf(context.Id.Term) > 0)
+        {
+            // The recovery may have emptied the store.
+            RevisionJump.AfterLoss(context, Head, _history);
+        }
     }
 
     /// <summary>Makes a partition take its own lease ids. Returns this machine.</summary>

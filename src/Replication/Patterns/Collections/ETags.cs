@@ -5,7 +5,7 @@ using Replication.Kv;
 namespace Replication.Patterns.Collections;
 
 /// <summary>An ETag is a hash of an item's key, revision and value.</summary>
-/// <remarks>A restore or failover reuses revisions, so a revision alone could match other data. Hashing the value,
+/// <remarks>Two restores of one backup reuse revisions, so a revision alone could match other data. Hashing the value,
 /// rather than the history id, keeps the ETags of surviving items valid.</remarks>
 internal static class ETags
 {

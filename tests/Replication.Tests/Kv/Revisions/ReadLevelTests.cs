@@ -1,6 +1,7 @@
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Kv;
+using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.Storage.Inspection;
 using Replication.Testing.Conformance.Stores;
@@ -100,12 +101,12 @@ public sealed class ReadLevelTests
 
         QuorumRecovery.Execute(cluster.DiskOf(survivor.NodeId.Value), ClusterId, "test", [Store]);
         store = (await cluster.StartNodeAsync(survivor.NodeId.Value)).Kv();
-        StorePosition reused = (await store.SetAsync("a", "new")).Position;
+        StorePosition next = (await store.SetAsync("a", "new")).Position;
 
-        Assert.Equal((lost.Revision, 1, 2), (reused.Revision, lost.Epoch, reused.Epoch));
+        Assert.Equal((lost.Revision + RevisionGaps.Step, 1, 2), (next.Revision, lost.Epoch, next.Epoch));
         Assert.NotEqual(lostLease, (await store.GrantLeaseAsync(Hour)).Id);
         store = await cluster.RestartAllAsync();
-        Assert.Equal(reused.HistoryId, (await store.ReadAsync("a")).Position.HistoryId);
+        Assert.Equal(next.HistoryId, (await store.ReadAsync("a")).Position.HistoryId);
         CommitOptions options = new() { Session = SessionToken.At(lost) };
         await RefusedAsync(StoreError.SessionLost, () => store.DumpAsync(ReadConsistency.Session(options.Session)));
         await RefusedAsync(StoreError.SessionLost, () => store.DumpAsync(ReadConsistency.Snapshot(3, lost.HistoryId)));
@@ -113,6 +114,7 @@ public sealed class ReadLevelTests
         await RefusedAsync(StoreError.SessionLost, store.Watch(AllChanges.ContinueAfter(lost)).NextAsync);
         Assert.Equal(TentativeState.Unknown, (await store.SettledAsync(tentative)).State);
         Assert.Equal("a=new", await store.DumpAsync(ReadConsistency.Session(kept.SessionToken)));
-        Assert.Equal("3:a=new", Show((await store.ReadChangesAsync(AllChanges.ContinueAfter(kept.Position))).Changes));
+        ChangeBatch since = await store.ReadChangesAsync(AllChanges.ContinueAfter(kept.Position));
+        Assert.Equal($"{next.Revision}:a=new", Show(since.Changes));
     }
 }

@@ -66,7 +66,7 @@ public sealed class BackupCommandTests : BackupToolTest
         await restored.WaitForExitAsync();
         using ReplicationClient client = Connect(2);
         Assert.Equal("good", await client.KeyValueStore("kv").GetStringAsync("k"));
-        Assert.Equal(13, (await client.KeyValueStore("kv").PutAsync("k", "next")).Revision);
+        Assert.Equal((4L << 36) + 13, (await client.KeyValueStore("kv").PutAsync("k", "next")).Revision);
         Assert.Equal("record"u8.ToArray(), (await client.ReplicatedLog("audit").ReadAsync(1).SingleAsync()).Value);
     }
 
