@@ -14,6 +14,7 @@ internal readonly record struct FailureVerdict(AttemptFailure Failure, bool IsUn
 
     public static FailureVerdict Of(CallException failure, ReplicationError? error) => error switch
     {
+        { Outcome: WriteOutcome.Indeterminate, Reason: RejectReason.CopyRuleUnmet } => new(AttemptFailure.Undecidable),
         { Outcome: WriteOutcome.Indeterminate } => new(AttemptFailure.Unknown),
 
         // Without a leader to name, the node is cut off or at its connection limit.

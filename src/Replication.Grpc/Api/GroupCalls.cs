@@ -159,7 +159,7 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
     /// <summary>Returns the header of an executed write. Ends the call if it was rejected or indeterminate.</summary>
     public ResponseHeader ConfirmWrite(
         string group, Primitives.WriteOutcome outcome, Primitives.RejectReason reason, LogId id, NodeId leader,
-        RequestId? stamp = null)
+        RequestId? stamp = null, string? detail = null)
     {
         if (outcome is Primitives.WriteOutcome.Committed or Primitives.WriteOutcome.ConditionFailed)
         {
@@ -182,10 +182,12 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
             Position = id.ToApi(),
         };
         string hint = error.Leader is null ? "" : $"; node {error.Leader.NodeId} at {error.Leader.Address} leads";
+        string cause = detail is null ? "" : $" {detail}.";
         throw ErrorDetails.ToException(error, outcome == Primitives.WriteOutcome.Rejected
             ? $"The write was rejected by node {self}: {error.Reason}{hint}. "
                 + RejectionAdvice.AppendTo("This call had no effect.", error.Reason)
-            : $"The outcome of the write is unknown{(id == default ? "" : $"; it may commit at {id}")}.");
+                + cause
+            : $"The outcome of the write is unknown{(id == default ? "" : $"; it may commit at {id}")}.{cause}");
     }
 
     public async Task<OpenSessionResponse> OpenSessionAsync(

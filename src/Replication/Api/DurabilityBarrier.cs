@@ -1,4 +1,5 @@
 using Replication.Kv;
+using Replication.Primitives;
 
 namespace Replication;
 
@@ -42,6 +43,11 @@ internal static class DurabilityBarrier
             Durability = level,
             Session = basis == default ? null : SessionToken.PinnedAt(basis),
         };
-        return (await store.CommitAsync(nothing, options, token).ConfigureAwait(false)).Durability;
+        TransactionResult result = await store.TryCommitAsync(nothing, options, token).ConfigureAwait(false);
+
+        // The standby is away. What was read stays in effect here, so "rejected" would be wrong.
+        return result.Reason == RejectReason.CopyRuleUnmet && level is { Link: not null, HasFallback: false }
+            ? throw new WriteFailedException(WriteOutcome.Indeterminate, RejectReason.None, result.Detail)
+            : result.EnsureCommitted().Durability;
     }
 }

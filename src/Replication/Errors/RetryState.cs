@@ -32,6 +32,9 @@ internal enum AttemptFailure
 
     /// <summary>It may have been executed, or may still be.</summary>
     Unknown,
+
+    /// <summary>The write may have been executed, and another attempt would not tell either.</summary>
+    Undecidable,
 }
 
 /// <summary>What follows a failed attempt.</summary>
@@ -72,7 +75,8 @@ internal struct RetryState(TimeSpan timeout)
     /// <param name="elapsed">The time since the call began.</param>
     public RetryStep After(CallKind kind, AttemptFailure failure, TimeSpan elapsed)
     {
-        MayHaveExecuted |= failure == AttemptFailure.Unknown && kind is CallKind.Write or CallKind.RepeatableWrite;
+        MayHaveExecuted |= failure is AttemptFailure.Unknown or AttemptFailure.Undecidable
+            && kind is CallKind.Write or CallKind.RepeatableWrite;
         if (MayHaveExecuted)
         {
             // A refusal says nothing about an earlier attempt, and a new stamp would not match its record.

@@ -487,7 +487,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         {
             WriteOutcome.Committed => reply,
             WriteOutcome.ConditionFailed => null,
-            _ => throw new WriteFailedException(reply.Result.Outcome, reply.Result.Reason),
+            _ => throw new WriteFailedException(reply.Result.Outcome, reply.Result.Reason, reply.Result.Detail),
         };
     }
 }

@@ -68,7 +68,7 @@ internal static class KeyCommands
             _ => throw new NodeException(ExitCode.BadSetting, "Give either VALUE or --file PATH."),
         };
 
-    public static void RequireCommitted(WriteOutcome outcome, RejectReason reason)
+    public static void RequireCommitted(WriteOutcome outcome, RejectReason reason, string? detail = null)
     {
         if (outcome == WriteOutcome.Indeterminate)
         {
@@ -82,7 +82,7 @@ internal static class KeyCommands
             {
                 RejectReason.CopyRuleUnmet =>
                     "The required copies cannot be provided. Check --durability, and 'replication members' or, for "
-                    + "geo:NAME, 'replication link status'.",
+                    + $"geo:NAME, 'replication link status'.{(detail is null ? "" : $" Last error: {detail}.")}",
                 RejectReason.MemoryFull =>
                     "Delete keys, or upgrade the full node or add memory to it. 'replication doctor' names the node.",
                 RejectReason.DiskFull => "Delete keys, or add disk space. 'replication doctor' names the full node.",

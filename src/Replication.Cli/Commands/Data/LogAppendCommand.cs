@@ -62,7 +62,7 @@ internal static class LogAppendCommand
                 $"The next position of log '{log.Name}' is {result.Position}, not {expected}. Nothing was appended.");
         }
 
-        KeyCommands.RequireCommitted(result.Outcome, result.Reason);
+        KeyCommands.RequireCommitted(result.Outcome, result.Reason, result.Detail);
         JsonObject json = new() { ["outcome"] = "committed", ["position"] = result.Position };
         json.Reaching(context, result.Durability);
         if (context.HasChosenPartition() && PartitionName.TryParse(log.Name, out PartitionName partition))

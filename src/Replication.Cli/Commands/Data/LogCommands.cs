@@ -146,7 +146,7 @@ internal static class LogCommands
         foreach ((LogPart part, long before) in parts.Zip(firsts))
         {
             LogAppendResult result = await part.Log.TryTrimAsync(before);
-            KeyCommands.RequireCommitted(result.Outcome, result.Reason);
+            KeyCommands.RequireCommitted(result.Outcome, result.Reason, result.Detail);
             context.Print(
                 $"{part.Label}The log now starts at position {result.Position}.",
                 new JsonObject { ["outcome"] = "committed", ["firstPosition"] = result.Position }.In(part.Partition)

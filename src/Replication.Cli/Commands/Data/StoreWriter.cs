@@ -36,7 +36,7 @@ internal static class StoreWriter
             options == default
                 ? store.TryWriteAsync(batch).AsTask()
                 : store.TryCommitBatchAsync(batch, options).AsTask());
-        KeyCommands.RequireCommitted(result.Outcome, result.Reason);
+        KeyCommands.RequireCommitted(result.Outcome, result.Reason, result.Detail);
         ReportDurability(context, result.Durability);
         context.Print("OK", ResultJson.Of(result, context.Session));
     }
@@ -75,7 +75,7 @@ internal static class StoreWriter
 
         TransactionResult result =
             await context.Client.WaitAsync("Writing", store.TryCommitAsync(transaction, OptionsOf(context)).AsTask());
-        KeyCommands.RequireCommitted(result.Outcome, result.Reason);
+        KeyCommands.RequireCommitted(result.Outcome, result.Reason, result.Detail);
         ReportDurability(context, result.Durability);
         return result;
     }

@@ -208,7 +208,8 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
     {
         WriteResponse response = new()
         {
-            Header = Calls.ConfirmWrite(group, result.Outcome, result.Reason, result.Id, result.Leader, stamp)
+            Header = Calls
+                .ConfirmWrite(group, result.Outcome, result.Reason, result.Id, result.Leader, stamp, result.Detail)
                 .At(result.Position),
             Outcome = (WriteOutcome)result.Outcome,
             Position = result.Id.ToApi(),

@@ -235,7 +235,7 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
 
     private LogWriteResponse ResponseOf(string group, LogAppendResult result, DurabilityLevel? fallback) => new()
     {
-        Header = calls.ConfirmWrite(group, result.Outcome, result.Reason, result.Id, result.Leader)
+        Header = calls.ConfirmWrite(group, result.Outcome, result.Reason, result.Id, result.Leader, null, result.Detail)
             .Reaching(result.Durability, fallback),
         Position = result.Position,
         DataCopies = result.DataCopies,

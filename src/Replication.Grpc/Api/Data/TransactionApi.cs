@@ -16,7 +16,8 @@ internal sealed class TransactionApi(GroupCalls calls)
             .ConfigureAwait(false);
         return new TxnResponse
         {
-            Header = calls.ConfirmWrite(request.Group, result.Outcome, result.Reason, default, result.Leader)
+            Header = calls
+                .ConfirmWrite(request.Group, result.Outcome, result.Reason, default, result.Leader, null, result.Detail)
                 .At(result.Position).Reaching(result.Durability, request.Durability?.Fallback),
             Succeeded = result.Succeeded,
             Results = { result.Results.Map(TxnConversions.ToApi) },

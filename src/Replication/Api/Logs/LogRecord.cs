@@ -40,7 +40,7 @@ public readonly record struct LogAppendResult
     /// <summary>Gets why it was rejected.</summary>
     public RejectReason Reason { get; init; }
 
-    /// <summary>Gets the last error of a remote write that failed, such as a refused connection; or null.</summary>
+    /// <summary>Gets more about a failure, such as a refused connection or a silent standby; or null.</summary>
     public string? Detail { get; internal init; }
 
     /// <summary>Gets the leader as far as known; none if not.</summary>

@@ -14,7 +14,7 @@ public sealed record TransactionResult
     /// <summary>Gets why it was rejected.</summary>
     public RejectReason Reason { get; init; }
 
-    /// <summary>Gets the last error of a remote write that failed, such as a refused connection; or null.</summary>
+    /// <summary>Gets more about a failure, such as a refused connection or a silent standby; or null.</summary>
     public string? Detail => (Results as NoResults<TxnOperationResult>)?.Detail;
 
     /// <summary>Gets whether all conditions held, so that the Then branch ran.</summary>

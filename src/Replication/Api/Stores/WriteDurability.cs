@@ -7,7 +7,8 @@ namespace Replication.Kv;
 
 /// <summary>Where a write must be flushed before it is acknowledged. The default is <see cref="Quorum"/>.</summary>
 /// <remarks>A write is visible once it is committed. If the further copies are not confirmed in time, it ends as
-/// Indeterminate. If the members could never provide them, it is rejected with CopyRuleUnmet.</remarks>
+/// Indeterminate. If the members could never provide them, or the standby is known to be down or fenced, it is
+/// rejected with CopyRuleUnmet.</remarks>
 [JsonConverter(typeof(WriteDurabilityJsonConverter))]
 public readonly record struct WriteDurability
 {

@@ -13,40 +13,9 @@ internal sealed class Confirmations(LinkedReplica replica, LinkContacts contacts
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
 
-    // A primary probes every second.
-    private static readonly TimeSpan ReplyLifetime = TimeSpan.FromSeconds(3);
-
     private readonly Lock _gate = new();
     private List<Waiter> _queued = [];
     private int _calls;
-    private List<TaskCompletionSource<bool>> _asking = [];
-
-    /// <summary>Tells whether the other cluster says now that it copies nothing, so that a write must not be proposed.
-    /// One that does not reply may only be slow.</summary>
-    public ValueTask<bool> RefusesToCopyAsync(Link link)
-    {
-        if (contacts.Peers.LastReplyOf(link) is not { Peer.RefusesToCopy: true } last
-            || replica.Group.Now - last.HeardAt > ReplyLifetime || replica.State.Role != GeoRole.Primary)
-        {
-            return new(false);
-        }
-
-        // A failback or a switchover may have ended since that reply.
-        TaskCompletionSource<bool> answer = new();
-        bool isFirst;
-        lock (_gate)
-        {
-            isFirst = _asking.Count == 0;
-            _asking.Add(answer);
-        }
-
-        if (isFirst)
-        {
-            _ = AskAsync(link);
-        }
-
-        return new(answer.Task);
-    }
 
     /// <summary>Waits until the other cluster has committed a position. Returns false if that remains unknown; never
     /// throws, because the write is already committed here.</summary>
@@ -87,29 +56,6 @@ internal sealed class Confirmations(LinkedReplica replica, LinkContacts contacts
             // The wait was canceled, or the node has stopped.
             return null;
         }
-    }
-
-    private async Task AskAsync(Link link)
-    {
-        bool refuses;
-        try
-        {
-            refuses = (await contacts.ProbeAsync(link, stop).ConfigureAwait(false)).RefusesToCopy
-                && replica.State.Role == GeoRole.Primary;
-        }
-        catch (Exception)
-        {
-            // The link is down or gone, or the node has stopped. The write finds out.
-            refuses = false;
-        }
-
-        List<TaskCompletionSource<bool>> asking;
-        lock (_gate)
-        {
-            (asking, _asking) = (_asking, []);
-        }
-
-        asking.ForEach(answer => Complete(answer, refuses));
     }
 
     private bool TryStartCall(Waiter waiter)

@@ -23,23 +23,8 @@ internal sealed class FallbackWait(LinkedReplica replica, LinkContacts contacts,
             return false;
         }
 
-        Instant deadline = replica.Group.Now + Limit;
         Task<bool> confirmed = confirmations.WaitAsync(link, position, cancellationToken).AsTask();
-        try
-        {
-            while (!confirmed.IsCompleted && deadline - replica.Group.Now is { Ticks: > 0 } left)
-            {
-                await replica.Group.WaitAsync(confirmed, left, CancellationToken.None).ConfigureAwait(false);
-                replica.Group.ThrowIfStopped();
-            }
-        }
-        catch (Exception)
-        {
-            // The node has stopped.
-            return false;
-        }
-
-        if (confirmed.IsCompleted)
+        if (await replica.TryWaitAsync(confirmed, Limit).ConfigureAwait(false))
         {
             return await confirmed.ConfigureAwait(false);
         }

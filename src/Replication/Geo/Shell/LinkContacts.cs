@@ -74,6 +74,7 @@ internal sealed class LinkContacts(LinkedReplica replica)
     {
         Instant sentAt = replica.Group.Now;
         LinkMessage reply;
+        Peers.Asking(link);
         try
         {
             reply = await CallAsync(link.Peer, replica.Group.Name, Signed(request, link), cancellationToken)
@@ -85,6 +86,7 @@ internal sealed class LinkContacts(LinkedReplica replica)
             throw;
         }
 
+        Peers.Answered(link);
         if (reply.Sender is { } peer)
         {
             await RepliedAsync(link, peer, sentAt, cancellationToken).ConfigureAwait(false);

@@ -213,9 +213,11 @@ internal sealed class LinkedGroup
             ?? (_replica.Guard.IsActive(_replica.State, _replica.Group.Now) ? null : throw Refusal());
     }
 
-    /// <summary>Tells whether a write must not be proposed, because it could not reach its durability.</summary>
-    public ValueTask<bool> RejectsAsync(Link? link, bool hasFallback) =>
-        link is null || hasFallback ? new(!hasFallback) : WaitsOf(link).Full.RefusesToCopyAsync(link);
+    /// <summary>Tells why a write could not reach its durability, and so must not be proposed; or null.</summary>
+    public ValueTask<string?> FindObstacleAsync(Link? link, bool hasFallback) =>
+        hasFallback ? default
+        : link is null ? new(WriteAdmission.Explain($"No standby copies '{_replica.Group.Name}' yet", Link.ManagedName))
+        : WaitsOf(link).Admission.FindObstacleAsync(link);
 
     /// <summary>Waits for the other cluster's copy of a committed write. Never throws.</summary>
     /// <returns>True if it has one, false if the write falls back, and null if its outcome is unknown.</returns>
@@ -254,8 +256,8 @@ internal sealed class LinkedGroup
     private Waits WaitsOf(Link link) => _waits.GetOrAdd(link.Id, static (_, group) =>
     {
         Confirmations full = new(group._replica, group._contacts, group._stop);
-        return new(full, new(group._replica, group._contacts, full));
+        return new(new(group._replica, group._contacts, group._stop), full, new(group._replica, group._contacts, full));
     }, this);
 
-    private sealed record Waits(Confirmations Full, FallbackWait Brief);
+    private sealed record Waits(WriteAdmission Admission, Confirmations Full, FallbackWait Brief);
 }

@@ -13,6 +13,7 @@ internal sealed class PeerWatch(LinkedReplica replica, RecoveryPoint recoveryPoi
 
     private readonly ConcurrentDictionary<long, Contact> _contacts = new(concurrencyLevel: 1, capacity: 0);
     private readonly ConcurrentDictionary<long, PeerReply> _replies = new(concurrencyLevel: 1, capacity: 0);
+    private readonly ConcurrentDictionary<long, Instant> _unanswered = new(concurrencyLevel: 1, capacity: 0);
     private volatile Drain? _drain;
 
     /// <summary>Gets how long this node has seen its cluster draining for the current switchover.</summary>
@@ -39,8 +40,20 @@ internal sealed class PeerWatch(LinkedReplica replica, RecoveryPoint recoveryPoi
             || at.Point != new StorePosition(0, head.HistoryId, head.Revision, new(head.Progress.Closed))
             || at.SegmentId != HistorySegments.IdAt(head.Segments, head.Revision));
 
+    /// <summary>Gets how long this node has been calling the other end without a reply.</summary>
+    public TimeSpan SilenceOf(Link link) =>
+        _unanswered.TryGetValue(link.Id, out Instant since) ? replica.Group.Now - since : TimeSpan.Zero;
+
+    /// <summary>Notes that a call or heartbeat is about to be sent.</summary>
+    public void Asking(Link link) => _unanswered.TryAdd(link.Id, replica.Group.Now);
+
+    /// <summary>Notes a reply, with or without a state.</summary>
+    public void Answered(Link link) => _unanswered.TryRemove(link.Id, out _);
+
     public void Replied(Link link, PeerState peer, Instant sentAt)
     {
+        Answered(link);
+
         // A standby that has stopped, or does not know its recovery point yet, may still have what it had.
         Proof? proof = peer.FollowsAnother(link) ? null
             : peer.Rpo is { } rpo ? new(rpo, sentAt, replica.State.Epoch, peer.Position.Revision)

@@ -172,7 +172,8 @@ internal sealed class RoutedCalls<THandle>(
     }
 
     private static AttemptFailure FailureOf(WriteOutcome outcome, RejectReason reason) =>
-        outcome == WriteOutcome.Indeterminate ? AttemptFailure.Unknown
+        (outcome, reason) is (WriteOutcome.Indeterminate, RejectReason.CopyRuleUnmet) ? AttemptFailure.Undecidable
+        : outcome == WriteOutcome.Indeterminate ? AttemptFailure.Unknown
         : reason == WriteStamp.Refused ? AttemptFailure.StampRefused
         : IsHandover(reason) ? AttemptFailure.Transient
         : AttemptFailure.Permanent;

@@ -1,4 +1,5 @@
 using System.Text;
+using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Kv.Machine;
 using Replication.Primitives;
@@ -19,9 +20,15 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
                 ? KeyRange.Key(operation.Key.ToArray())
                 : operation.Copy().Query!.Range);
         Link? link = await FindAsync(options, [.. written], cancellationToken).ConfigureAwait(false);
-        if (await replica.Links!.RejectsAsync(link, options.Durability.HasFallback).ConfigureAwait(false))
+        if (await replica.Links!.FindObstacleAsync(link, options.Durability.HasFallback).ConfigureAwait(false)
+            is { } obstacle)
         {
-            return new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.CopyRuleUnmet, Results = [] };
+            return new()
+            {
+                Outcome = WriteAdmission.OutcomeOf(options.Request.Stamp),
+                Reason = RejectReason.CopyRuleUnmet,
+                Results = new NoResults<TxnOperationResult>(obstacle),
+            };
         }
 
         TransactionResult result = await ConfirmRefusalAsync(
@@ -39,9 +46,15 @@ internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
             .Where(operation => operation.Kind is >= KeyValueOperationKind.Put and <= KeyValueOperationKind.Append)
             .Select(operation => KeyRange.Key(operation.Key.ToArray()));
         Link? link = await FindAsync(options, [.. written], cancellationToken).ConfigureAwait(false);
-        if (await replica.Links!.RejectsAsync(link, options.Durability.HasFallback).ConfigureAwait(false))
+        if (await replica.Links!.FindObstacleAsync(link, options.Durability.HasFallback).ConfigureAwait(false)
+            is { } obstacle)
         {
-            return new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.CopyRuleUnmet, Operations = [] };
+            return new()
+            {
+                Outcome = WriteAdmission.OutcomeOf(options.Request.Stamp),
+                Reason = RejectReason.CopyRuleUnmet,
+                Operations = new NoResults<KeyValueOperationResult>(obstacle),
+            };
         }
 
         KeyValueWriteResult result = await ConfirmRefusalAsync(

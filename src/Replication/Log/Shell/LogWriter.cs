@@ -128,9 +128,17 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
         Link? link = isGeoAcked
             ? await links!.FindAsync(durability.Link!, hasFallback, cancellationToken).ConfigureAwait(false)
             : null;
-        if (isGeoAcked && await links!.RejectsAsync(link, hasFallback).ConfigureAwait(false))
+        if (isGeoAcked && await links!.FindObstacleAsync(link, hasFallback).ConfigureAwait(false) is { } obstacle)
         {
-            return new() { Result = new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.CopyRuleUnmet } };
+            return new()
+            {
+                Result = new()
+                {
+                    Outcome = WriteAdmission.OutcomeOf(stamp),
+                    Reason = RejectReason.CopyRuleUnmet,
+                    Detail = obstacle,
+                },
+            };
         }
 
         LogReply reply = await group.WriteAsync<LogReply>(payload, stamp, durability.Rule, ReplyOf, cancellationToken)

@@ -98,6 +98,11 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
     public async Task<PeerView> BeatAsync(CancellationToken cancellationToken)
     {
         StandbyRecord record = context.Record;
+        foreach ((LinkedGroup group, Link link) in ManagedLinks())
+        {
+            group.Contacts.Peers.Asking(link);
+        }
+
         try
         {
             PeerView view = await InspectAsync(record.Peer ?? throw StandbyChecks.NoPeer(), cancellationToken)
