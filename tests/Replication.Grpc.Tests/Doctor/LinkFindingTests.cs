@@ -102,11 +102,11 @@ public sealed class LinkFindingTests : TwoSiteTest
     [Fact]
     public void A_link_without_a_known_copy_is_a_finding_if_that_lasts()
     {
-        Api.V1.GroupReport view = new()
+        Grpc.Api.V1.GroupReport view = new()
         {
-            Status = new() { Group = "kv", Role = Api.V1.GroupStatus.Types.Role.Leader },
+            Status = new() { Group = "kv", Role = Grpc.Api.V1.GroupStatus.Types.Role.Leader },
             Members = new(),
-            Links = { new Api.V1.LinkReport { Name = "dr", IsWhole = true } },
+            Links = { new Grpc.Api.V1.LinkReport { Name = "dr", IsWhole = true } },
         };
 
         Assert.Empty(GeoRules.Check(view, earlier: null));
