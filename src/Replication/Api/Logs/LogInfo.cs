@@ -19,8 +19,8 @@ public sealed record LogInfo
     /// <summary>Gets the id of the current history; 0 if the log has none.</summary>
     public long HistoryId { get; init; }
 
-    /// <summary>Gets the last position that the standby cluster is known to have, as of its last contact with the node
-    /// that responded; 0 if unknown. Null if no standby cluster copies the log.</summary>
+    /// <summary>Gets the last position that every standby is known to have, as of its last contact with the node that
+    /// responded; 0 if unknown. Null if neither a standby cluster nor a link copies the log.</summary>
     public long? StandbyPosition { get; init; }
 
     /// <summary>Gets the retention policy.</summary>

@@ -87,13 +87,12 @@ internal sealed class PeerWatch(LinkedReplica replica, RecoveryPoint recoveryPoi
     }
 
     /// <inheritdoc cref="Log.LogInfo.StandbyPosition"/>
-    public long? CopiedThrough(GroupHead head)
-    {
-        if (head.Geo is not { Role: GeoRole.Primary or GeoRole.Draining, ManagedLink: { } link })
-        {
-            return null;
-        }
+    public long? CopiedThrough(GroupHead head) => head.Geo.Role is GeoRole.Primary or GeoRole.Draining
+        ? head.Geo.Links.Where(link => link.IsWhole).Min(link => CopiedThrough(head, link))
+        : null;
 
+    private long? CopiedThrough(GroupHead head, Link link)
+    {
         // A former primary counts as unknown. After its failback, a store can catch up long before its log.
         return LastStateOf(link) switch
         {

@@ -61,7 +61,7 @@ internal sealed class LogInspector(GroupClient group, LogStateMachine machine, L
         LastPosition = bounds.Next - 1,
         SizeBytes = bytes,
         HistoryId = head?.HistoryId ?? 0,
-        StandbyPosition = head?.Geo.ManagedLink is null ? null : links?.Contacts.Peers.CopiedThrough(head),
+        StandbyPosition = head is not { Geo.Links: [_, ..] } ? null : links?.Contacts.Peers.CopiedThrough(head),
         Retention = head?.Settings.Retention ?? default,
         Consumers = head is { Settings.Consumers.Length: > 0 } ? ConsumersOf(head) : [],
     };
