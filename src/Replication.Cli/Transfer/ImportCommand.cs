@@ -45,6 +45,10 @@ internal static class ImportCommand
     private static readonly Option<bool> AllowUnproven = CommandLine.Flag(
         "--allow-unproven", "import a divergence report that is incomplete, from 0.4, or beyond the target's history");
 
+    private static readonly Option<string> Decisions = CommandLine.Option(
+        "--decisions", "FILE", "save a report's items that need a decision here (default: beside the report)",
+        SettingText.Path);
+
     private static readonly Option<bool> AllowFiltered = CommandLine.Flag(
         "--allow-filtered", "import a filtered export, although that erases the masked fields of existing keys");
 
@@ -86,7 +90,7 @@ internal static class ImportCommand
         {
             Input, Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, DryRun,
             Durability, Format, CodePage, Separator, HeaderLine, NoHeader, NoQuotes, KeepCase, Records, SearchAfter,
-            AllowUnproven, AllowFiltered,
+            AllowUnproven, Decisions, AllowFiltered,
         }.With([.. EtcdSourceOptions.All, EtcdImportCommand.ShortenLeases, EtcdImportCommand.Abandon]),
         ChooseAsync);
 
@@ -142,7 +146,7 @@ internal static class ImportCommand
         [
             Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, Durability, Format,
             CodePage, Separator, HeaderLine, KeepCase, TransferCommand.Log, SearchAfter, PartitionOptions.Number,
-            PartitionOptions.Key, NoHeader, NoQuotes, Records, AllowUnproven, AllowFiltered,
+            PartitionOptions.Key, NoHeader, NoQuotes, Records, AllowUnproven, Decisions, AllowFiltered,
         ];
         Option[] forEtcd = [.. EtcdSourceOptions.All, EtcdImportCommand.ShortenLeases];
         Option[] unfit = hasFile ? [.. forEtcd, EtcdImportCommand.Abandon]
@@ -183,12 +187,12 @@ internal static class ImportCommand
             AllowUnproven = parsed.GetValue(AllowUnproven),
             AllowFiltered = parsed.GetValue(AllowFiltered),
             OpenOutbox = name => context.Client.ReplicatedLog(name),
-            OnSkipped = revision =>
-            {
-                progress.Clear();
-                ReportImportText.Print(context, revision, isLog: log is not null);
-            },
+            OpenStore = name => context.Client.KeyValueStore(name),
+
+            // The summary and the file of decisions replace a list of revisions.
+            OnSkipped = _ => { },
         };
+        string decisions = DecisionsFile.PathFor(path, parsed.GetValue(Decisions));
         using Import import = await CreateAsync(context, log, options);
         import.Warn = InputWarnings.Write;
         CsvSettings csv = new(
@@ -224,7 +228,7 @@ internal static class ImportCommand
         progress.Clear();
         if (import.DivergenceReports is { } reports)
         {
-            ReportImportText.Finish(context, reports);
+            await ReportImportText.FinishAsync(context, reports, isLog: log is not null, decisions);
         }
         else
         {

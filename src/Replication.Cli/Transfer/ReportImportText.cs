@@ -1,7 +1,4 @@
-using System.Text.Json;
-using System.Text.Json.Nodes;
 using Replication.Cli.Commands;
-using Replication.Cli.Output;
 using Replication.Transfer;
 
 namespace Replication.Cli.Transfer;
@@ -9,72 +6,64 @@ namespace Replication.Cli.Transfer;
 /// <summary>Prints what the import of a divergence report has done.</summary>
 internal static class ReportImportText
 {
-    public static void Print(ClientContext context, SkippedRevision revision, bool isLog)
+    /// <summary>Saves the decisions, prints the summary, and fails if an item needs a decision.</summary>
+    public static async Task FinishAsync(ClientContext context, ReportImport import, bool isLog, string decisions)
     {
-        string key = $"key '{DataText.Escape(revision.Key.Span)}'";
-        string reason = revision.Reason switch
-        {
-            SkipReason.Changed => $"{(revision.Key.IsEmpty ? "a key" : key)} has changed since",
-            SkipReason.FollowsSkipped => $"it shares {key} with a skipped revision",
-            SkipReason.Leased => $"{key} belongs to a lease",
-            SkipReason.TooLarge when isLog => "the batch is too large for one append",
-            SkipReason.TooLarge => "with a condition for each key, it exceeds the limits of a transaction",
-            SkipReason.RefusedByIndex =>
-                $"index '{revision.IndexName}' refuses a value that is a duplicate, too large or not a JSON object",
-            SkipReason.NoEffect => "its keys have expired or are already absent",
-            SkipReason.Internal => "it has only locks, elections or deletes of the outbox relay",
-            _ when isLog => "it has outbox events, which come back with the store's report",
-            _ => "it has only events that their log already has",
-        };
-        JsonObject json = new()
-        {
-            ["report"] = revision.ReportId,
-            ["revision"] = revision.Revision,
-            ["line"] = revision.Line,
-            ["changes"] = revision.Changes,
-            ["reason"] = JsonNamingPolicy.CamelCase.ConvertName($"{revision.Reason}"),
-            ["unresolved"] = revision.IsUnresolved,
-        };
-        if (revision.Partition is int partition)
-        {
-            json.Insert(0, "partition", partition);
-        }
+        ImportSummary summary = import.Summary;
+        bool isOpen = summary.NeedDecision > 0;
 
-        if (!revision.Key.IsEmpty)
-        {
-            json.Add(DataText.Property("key", revision.Key.Span));
-        }
-
-        if (revision.IndexName is { } index)
-        {
-            json["index"] = index;
-        }
-
-        string what = revision.Revision == 0 ? "a delete" : $"{(isLog ? "position" : "revision")} {revision.Revision}";
-        context.Print($"Line {revision.Line}: skipped {what}: {reason}.", json);
-    }
-
-    /// <summary>Prints the counts, and fails if a write stays lost.</summary>
-    public static void Finish(ClientContext context, ReportImport import)
-    {
-        (long records, long imported, long skipped) = import.Result;
-        long unresolved = import.Result.Unresolved;
-        string done = import.Options.DryRun ? $"Would import {records - skipped:N0}" : $"Imported {imported:N0}";
+        // The file of an earlier run is emptied once nothing is left to decide.
+        string? problem = isOpen || File.Exists(decisions)
+            ? await DecisionsFile.TryWriteAsync(decisions, import.ReadDecisionsAsync(default))
+            : null;
+        string? file = isOpen && problem is null ? decisions : null;
         context.Print(
-            $"{done} of {records:N0} changes."
-            + (import.Repeated == 0 ? "" : $" An earlier run imported {import.Repeated:N0}."),
+            string.Join(Environment.NewLine, Describe(summary, import.Options.DryRun, isLog, file)),
             new()
             {
-                ["records"] = records,
-                ["imported"] = imported,
-                ["skipped"] = skipped,
+                ["broughtBack"] = summary.BroughtBack,
+                ["broughtBackBefore"] = summary.BroughtBackBefore,
+                ["needDecision"] = summary.NeedDecision,
+                ["decisionsFile"] = file,
+                ["effectsBroughtBack"] = summary.EffectsBroughtBack,
+                ["effectsLeftToConsumers"] = summary.EffectsLeftToConsumers,
+                ["records"] = import.Result.Records,
+                ["imported"] = import.Result.Imported,
+                ["skipped"] = import.Result.Skipped,
                 ["importedBefore"] = import.Repeated,
-                ["unresolved"] = unresolved,
+                ["unresolved"] = import.Result.Unresolved,
             });
-        if (unresolved > 0)
+        if (isOpen)
         {
-            throw new NodeException(ExitCode.ConditionFailed, $"Changes that stay lost: {unresolved:N0}. Review the "
-                + "listed lines, and make the writes that still apply yourself.");
+            throw new NodeException(ExitCode.ConditionFailed, problem is not null
+                ? $"{decisions} cannot be written: {problem} Repeat the import with --decisions FILE."
+                : import.Options.DryRun ? "Some items would need a decision. Nothing was imported."
+                : "Review these items, and repeat the requests that still apply through your service. Consumers then "
+                    + "make their effects, so do not copy a lost value that includes one.");
+        }
+    }
+
+    private static IEnumerable<string> Describe(ImportSummary summary, bool isDryRun, bool isLog, string? file)
+    {
+        string broughtBack = isDryRun ? "to bring back" : "brought back";
+        yield return $"{(isLog ? "Records" : "Items")} {broughtBack}: {summary.BroughtBack:N0}"
+            + (summary.BroughtBackBefore == 0 ? "." : $" ({summary.BroughtBackBefore:N0} by an earlier run).");
+        if (!isLog)
+        {
+            yield return $"Items that need a decision: {summary.NeedDecision:N0}."
+                + (file is null ? "" : $" Their lost and current values are in {file}");
+        }
+
+        if (summary.EffectsBroughtBack + summary.EffectsLeftToConsumers > 0)
+        {
+            yield return $"Effects of consumers {broughtBack}: {summary.EffectsBroughtBack:N0}."
+                + (summary.EffectsLeftToConsumers == 0 ? ""
+                    : $" Left to the consumers, which make each once: {summary.EffectsLeftToConsumers:N0}.");
+        }
+
+        if (summary.EventsLeftToStores > 0)
+        {
+            yield return $"Outbox events that come back with their writes instead: {summary.EventsLeftToStores:N0}.";
         }
     }
 }

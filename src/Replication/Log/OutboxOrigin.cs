@@ -20,8 +20,11 @@ internal readonly record struct OutboxOrigin(string Store, long Revision)
 
     /// <summary>Reads it from a record's encoded headers; null if they have none.</summary>
     public static OutboxOrigin? TryRead(ReadOnlySpan<byte> headers) =>
-        MayBeIn(headers)
-        && HeaderCodec.Read(headers).GetValueOrDefault(Header)?.Split(':', 2) is [var number, [_, ..] store]
+        MayBeIn(headers) ? TryParse(HeaderCodec.Read(headers).GetValueOrDefault(Header)) : null;
+
+    /// <summary>Reads the header's value; null if it is absent or malformed.</summary>
+    public static OutboxOrigin? TryParse(string? text) =>
+        text?.Split(':', 2) is [var number, [_, ..] store]
         && long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
             ? new(store, revision)
             : null;

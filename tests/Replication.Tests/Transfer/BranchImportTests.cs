@@ -1,7 +1,9 @@
 using Replication.Geo;
 using Replication.Kv;
 using Replication.Partitioning;
+using Replication.Patterns.Collections;
 using Replication.Tests.Partitioning;
+using Replication.Transfer;
 using static Replication.Tests.Transfer.ReportFiles;
 
 namespace Replication.Tests.Transfer;
@@ -81,11 +83,12 @@ public sealed class BranchImportTests : PartitionTestBase
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_revision_beyond_the_limits_and_a_second_report_of_a_key_are_listed(bool isDryRun)
+    public async Task A_value_beyond_the_limits_and_a_second_report_of_a_key_are_listed(bool isDryRun)
     {
         (IKeyValueStore store, StorePosition cut) = await StartAsync();
         (string key, long at) = (KeyIn(0, 2), cut.Revision);
-        DivergentChange[] large = [.. Enumerable.Range(0, 600).Select(i => Change(at + 1, $"{{{key}}}{i}", "1"))];
+        DivergentChange[] large =
+            [.. Enumerable.Range(0, 600).Select(i => Change(at + 1, $"{{{key}}}{i}", new('1', i < 599 ? 1 : 3 << 19)))];
         string[] reports =
         [
             .. await BranchAsync(cut.HistoryId, at, [.. large, Change(at + 2, key, "first")]),
@@ -93,8 +96,92 @@ public sealed class BranchImportTests : PartitionTestBase
         ];
 
         Assert.Equal(
-            $"1/602 1:TooLarge: 602:Changed:{key}", await store.ImportAsync(reports, new() { DryRun = isDryRun }));
+            $"1/602 1:TooLarge:{{{key}}}599 602:Changed:{key}",
+            await store.ImportAsync(reports, new() { DryRun = isDryRun }));
         Assert.Equal(isDryRun ? "" : $"{key}=first", await store.ListAsync());
+    }
+
+    [Fact]
+    public async Task The_largest_revisions_are_imported_also_if_each_part_is_interrupted()
+    {
+        (IKeyValueStore store, _) = await StartAsync();
+        string tag = $"{{{KeyIn(0, 2)}}}";
+        string[] old = [.. Enumerable.Range(0, 2000).Select(i => $"{tag}old/{i}")];
+        StorePosition cut = default;
+        foreach (string[] some in old.Chunk(1000))
+        {
+            cut = (await store.CommitAsync(
+                new KeyValueTransaction().Then([.. some.Select(key => TxnOperation.Put(key, "0"))]))).Position;
+        }
+
+        string[] report = await BranchAsync(
+            cut.HistoryId,
+            cut.Revision,
+            [
+                .. old.Select(key => Change(cut.Revision + 1, key, null)),
+                .. Enumerable.Range(0, 1024).Select(i => Change(cut.Revision + 2, $"{tag}new/{i}", "1")),
+                .. Enumerable.Range(0, 4).Select(i => Change(cut.Revision + 3, $"{tag}new/{i}", new('2', 1 << 20))),
+            ]);
+        int runs = 1;
+        for (; await Record.ExceptionAsync(() => new OneCommit(store).SummarizeAsync(report)) is IOException; runs++)
+        {
+            Assert.InRange(runs, 1, 20);
+        }
+
+        Assert.InRange(runs, 6, 20);
+        Assert.Equal((new ImportSummary(3024, 3024), ""), await store.SummarizeAsync(report));
+        Assert.Equal(1024, await store.CountAsync(tag));
+        Assert.Equal(1 << 20, (await store.GetStringAsync($"{tag}new/3"))?.Length);
+    }
+
+    [Fact]
+    public async Task A_large_revision_is_skipped_whole_unless_its_key_changes_after_its_first_part()
+    {
+        (IKeyValueStore store, StorePosition cut) = await StartAsync();
+        string tag = $"{{{KeyIn(0, 2)}}}";
+        string[] report = await BranchAsync(
+            cut.HistoryId,
+            cut.Revision,
+            [.. Enumerable.Range(0, 2048).Select(i => Change(cut.Revision + 1 + (i / 1024), $"{tag}{i}", "1"))]);
+        await store.PutStringAsync($"{tag}1023", "before");
+        await Assert.ThrowsAsync<IOException>(() => new OneCommit(store).SummarizeAsync(report));
+        await store.PutStringAsync($"{tag}2047", "between");
+
+        (ImportSummary summary, string decisions) = await store.SummarizeAsync(report);
+
+        Assert.Equal(new(1023, 512) { NeedDecision = 1025 }, summary);
+        Assert.EndsWith($"{tag}1023:1:before {tag}2047:1:between", decisions, StringComparison.Ordinal);
+        Assert.Equal(1025, await store.CountAsync(tag));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task An_effect_follows_its_event_in_a_later_partition(bool conflicts)
+    {
+        PartitionedStore store = await CreateStoreAsync("s", 2);
+        PartitionedLog log = await CreateLogAsync("l", 2);
+        (string total, string order) = (KeyIn(0, 2), KeyIn(1, 2));
+        StorePosition[] cuts = [(await store.GetAsync(total)).Position, (await store.GetAsync(order)).Position];
+        byte[] row = OutboxRows.Encode(OutboxEvent.Create("added", 1), order);
+        TxnOperation put = OutboxRows.PutsOf(store.Partitions[1].Name, "l", [row])[0];
+        string record = InboxKeys.OfEvent(
+            store.Partitions[0].Name, "c", new() { Headers = OutboxRows.TryDecode(new() { Value = row })?.Headers! });
+        string[] reports =
+        [
+            .. await ReportAsync(0, (total, "1"), (record, "")),
+            .. await ReportAsync(1, (order, "1"), (TestCluster.Text(put.Key), TestCluster.Text(row))),
+        ];
+        await store.PutStringAsync(conflicts ? order : KeyIn(1, 2, "other"), "west");
+
+        await store.ImportAsync(Input(reports), new() { OpenOutbox = _ => log.Partitions[0], OnSkipped = _ => { } });
+
+        Assert.Equal(conflicts ? null : "1", await store.GetStringAsync(total));
+        Assert.Equal(!conflicts, (await store.GetAsync(record)).Found);
+
+        Task<string[]> ReportAsync(int at, params (string Key, string Value)[] puts) => BranchAsync(
+            cuts[at].HistoryId, cuts[at].Revision,
+            [.. puts.Select(each => Change(cuts[at].Revision + 1, each.Key, each.Value))], at);
     }
 
     [Fact]
@@ -138,5 +225,16 @@ public sealed class BranchImportTests : PartitionTestBase
     {
         PartitionedStore store = await CreateStoreAsync("s", 2);
         return (store.Partitions[0], (await store.GetAsync(KeyIn(0, 2))).Position);
+    }
+
+    /// <summary>Fails as if the import had died right after its first write.</summary>
+    private sealed class OneCommit(IKeyValueStore store) : DelegatingKeyValueStore(store)
+    {
+        public override async ValueTask<TransactionResult> TryCommitAsync(
+            KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken)
+        {
+            TransactionResult result = await base.TryCommitAsync(transaction, options, cancellationToken);
+            return result.Succeeded ? throw new IOException("Interrupted.") : result;
+        }
     }
 }

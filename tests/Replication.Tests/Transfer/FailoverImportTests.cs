@@ -77,7 +77,7 @@ public sealed class FailoverImportTests : IAsyncLifetime, IAsyncDisposable
 
         Assert.Equal((1, 1), (result.Imported, result.Unresolved));
         var unheard = await Assert.ThrowsAsync<ReplicationException>(() => _west.Store.ImportAsync(Input(report)));
-        Assert.Contains("stay lost", unheard.Message, StringComparison.Ordinal);
+        Assert.Contains("need a decision: 1", unheard.Message, StringComparison.Ordinal);
         Assert.True(skipped is [{ Reason: SkipReason.RefusedByIndex, IndexName: "mail", Line: 1 }]);
         await _west.Store.DeleteAsync("u/3");
         await _west.Store.ImportAsync(report);
@@ -129,7 +129,7 @@ public sealed class FailoverImportTests : IAsyncLifetime, IAsyncDisposable
         await _east.Store.PutAsync("leased", "1", leaseId: lost.Id);
         await _east.Store.PutAsync("member", "1", leaseId: kept.Id);
         await _east.Store.DeleteAsync("alive");
-        await _east.Store.PutAsync("_locks/job/1", "", leaseId: lost.Id);
+        await _east.Store.PutAsync("_locks/job/1", "", leaseId: (await _east.Store.GrantLeaseAsync(hour)).Id);
         await PutAsync(_east, "_elections/leader/1=east");
         await Task.Delay(5);
         await _east.Store.IncrementAsync("ttl");
@@ -148,6 +148,51 @@ public sealed class FailoverImportTests : IAsyncLifetime, IAsyncDisposable
         Assert.Equal(kept.Id, (await _west.Store.GetExpiryAsync("member")).Lease?.Id);
         Assert.Contains($"\"lease\":\"{lost.Id}\",\"leased\":true", report[2], StringComparison.Ordinal);
         Assert.Equal($"0/10 {skipped}", await _west.Store.ImportAsync(report));
+    }
+
+    [Fact]
+    public async Task Keys_and_leases_of_the_library_block_no_write_and_are_not_counted()
+    {
+        await PutAsync(_east, "_cache/gone=\u0001", """u/1={"v":0}""", """u/2={"v":0}""");
+        await CommitAsync(_east, TxnOperation.Put("expiring", "0", TimeSpan.FromHours(1)));
+        await FailOverAsync();
+        long lease = (await _east.Store.GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
+        await _east.Store.PutAsync("_locks/job/1", "", leaseId: lease);
+        await CommitAsync(_east, TxnOperation.Put("a", "1"), TxnOperation.Put("owner", "east", leaseId: lease));
+        await PutAsync(_east, "b=1", "_seeded/both=east", "_seeded/east=1", "_seeded/upgrades/u/1/{0}=east");
+        await PutAsync(_east, "c=1", "_cache/both=\u0001east", "own/_replication-quota/0=east");
+        await CommitAsync(
+            _east, TxnOperation.Put("d", "1"), TxnOperation.Delete("expiring"), TxnOperation.Delete("_cache/gone"));
+        await PutAsync(_east, """u/1={"v":1}""");
+        await RewriteAsync(_east, "u/2");
+        await PutAsync(_west, "_seeded/both=west", "_cache/both=\u0001west", "own/_replication-quota/0=west");
+        await PutAsync(_west, "u/2=west");
+        await RewriteAsync(_west, "u/1");
+        string[] report = await FailBackAsync(_east.Links);
+
+        Assert.Equal((new ImportSummary(6, 0), ""), await _west.Store.SummarizeAsync(report));
+        Assert.Equal((new ImportSummary(6, 6), ""), await _west.Store.SummarizeAsync(report));
+
+        Assert.Equal(
+            "_cache/both=\u0001west _seeded/both=west _seeded/east=1 a=1 b=1 c=1 d=1 own/_replication-quota/0=west "
+            + """u/1={"v":1} u/2=west""",
+            await _west.Store.ListAsync());
+
+        static Task RewriteAsync(Site site, string key) => CommitAsync(site, TxnOperation.Put(
+            key, (UpgradeNotes.None with { FormerETag = "abc" }).Mark("""{"v":0,"new":1}"""u8)));
+    }
+
+    [Fact]
+    public async Task The_largest_batches_of_a_log_are_imported()
+    {
+        await FailOverAsync();
+        await _east.Log().AppendBatchAsync([.. Enumerable.Repeat(new LogMessage(new byte[1 << 17]), 8)]);
+        await _east.Log().AppendBatchAsync([.. Enumerable.Repeat(new LogMessage(new byte[100]), 10_000)]);
+        await _east.Log().AppendBatchAsync([new(new byte[1 << 20])]);
+        string[] report = await FailBackAsync(_east.LogLinks());
+
+        Assert.Equal(new(10_009, 10_009, 0), await _west.Log().ImportAsync(Input(report)));
+        Assert.Equal(10_009, (await _west.Log().GetInfoAsync()).Count);
     }
 
     [Fact]
@@ -269,7 +314,7 @@ public sealed class FailoverImportTests : IAsyncLifetime, IAsyncDisposable
             string.Join(' ', await _west.Log().ReadAsync(1).Select(record => record.ReadString()).ToArrayAsync()));
         Assert.Equal(
             "items/own=1 items/relayed=1 items/survived=1 items/taken=0 items/waiting=1 other=3",
-            await _west.Store.ListAsync());
+            string.Join(' ', (await _west.Store.ListAsync()).Split(' ').Where(item => item[0] != '_')));
 
         static Task AddAsync(Site site, string id) =>
             new JsonCollection<int>(site.Store, "items/") { Outbox = site.Log() }

@@ -40,6 +40,22 @@ internal static class ReportFiles
         return string.Join(' ', [$"{result.Records - result.Skipped}/{result.Records}", .. skipped]);
     }
 
+    /// <summary>Imports, and lists each item that needs a decision with its lost and its current value.</summary>
+    public static async Task<(ImportSummary Summary, string Decisions)> SummarizeAsync(
+        this IKeyValueStore store, string[] lines, ImportOptions? options = null)
+    {
+        options ??= new();
+        options.OnSkipped = _ => { };
+        using StoreImport import = new(store, options);
+        await JsonInput.ReadAsync(Input(lines), import);
+        await import.CompleteAsync(default);
+        string[] decisions = await import.DivergenceReports!.ReadDecisionsAsync(default)
+            .Select(each => $"{TestCluster.Text(each.Key)}:{Text(each.Lost)}:{Text(each.Current)}").ToArrayAsync();
+        return (import.DivergenceReports.Summary, string.Join(' ', decisions));
+
+        static string Text(ReadOnlyMemory<byte>? value) => value is { } bytes ? TestCluster.Text(bytes) : "-";
+    }
+
     /// <summary>Lists the keys with their values.</summary>
     public static async Task<string> ListAsync(this IKeyValueStore store) => string.Join(
         ' ',

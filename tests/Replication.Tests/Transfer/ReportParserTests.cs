@@ -128,6 +128,8 @@ public sealed class ReportParserTests
     {
         public List<string> Changes { get; } = [];
 
+        public override ImportSummary Summary => new(0, 0);
+
         protected override bool IsLog => isLog;
 
         protected override Task<Func<Task>> PrepareAsync(StagedReport report, CancellationToken cancellationToken)

@@ -1,4 +1,5 @@
 using Replication.Geo.State;
+using Replication.Primitives;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Geo.Shell;
@@ -65,10 +66,14 @@ internal sealed class DivergenceWriter(LinkedReplica replica, CopyPipeline pipel
     // The cut is also 0 if the source has unrelated data. Its snapshot then lacks that history.
     private long SharedHistoryAt(HistoryEpoch[] epochs, long cut)
     {
-        long history = epochs.LastOrDefault(epoch => epoch.AfterRevision < cut, epochs[0]).HistoryId;
-        return cut > 0 || pipeline.Progress.Seed?.At.Epochs.Any(epoch => epoch.HistoryId == history) == true
-            ? history
-            : 0;
+        // An inbox knows a lost record by the history in which it was appended, which can start at the cut.
+        bool isLog = replica.Data.Kind == GroupKind.ReplicatedLog;
+        long history = epochs.LastOrDefault(
+            epoch => epoch.AfterRevision < cut || (isLog && epoch.AfterRevision == cut && IsShared(epoch.HistoryId)),
+            epochs[0]).HistoryId;
+        return cut > 0 || IsShared(history) ? history : 0;
+
+        bool IsShared(long id) => pipeline.Progress.Seed?.At.Epochs.Any(epoch => epoch.HistoryId == id) == true;
     }
 
     private IEnumerable<ShippedChange> Changes(EngineSnapshot state, long after, long last)

@@ -3,8 +3,9 @@ using Replication.Log;
 
 namespace Replication.Patterns.Collections;
 
-/// <summary>The events of one partition that its relay passes over for now: those that cannot be published, and the
-/// later ones of the same items. They stay in the store. Not thread-safe.</summary>
+/// <summary>The events of one partition that its relay passes over for now: those that cannot be published or wait
+/// for the end of their import, and the later ones of the same items. They stay in the store. Not thread-safe.
+/// </summary>
 /// <remarks>Events are in commit order, so a new one lies after those that were passed over.</remarks>
 internal sealed class HeldEvents(KeyRange outbox)
 {
@@ -17,8 +18,13 @@ internal sealed class HeldEvents(KeyRange outbox)
     /// <summary>Gets or sets the smallest size of a value that the log has refused.</summary>
     public int RefusedBytes { get; set; } = int.MaxValue;
 
+    /// <summary>Gets or sets the key of the <see cref="ImportHold"/> that was found; null if none was.</summary>
+    public byte[]? ImportKey { get; set; }
+
     /// <summary>Gets for how long events have been held; null if none is.</summary>
     public TimeSpan? Age => _since is long since ? TimeProvider.System.GetElapsedTime(since) : null;
+
+    public bool AwaitsImport(KeyValueItem row) => ImportKey is not null && ImportHold.Covers(row.Key.Span);
 
     public bool IsBehindHeldEvent(LogMessage record) => ItemOf(record) is { } item && _items.Contains(item);
 

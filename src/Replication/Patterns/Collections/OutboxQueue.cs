@@ -8,6 +8,7 @@ namespace Replication.Patterns.Collections;
 internal sealed class OutboxQueue(IKeyValueStore store, IReplicatedLog log)
 {
     private static readonly TimeSpan HoldTime = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan ImportInterval = TimeSpan.FromSeconds(1);
 
     // Every row up to the end of this mark is sent or held, as long as the mark exists.
     private SentMark? _passed;
@@ -43,9 +44,9 @@ internal sealed class OutboxQueue(IKeyValueStore store, IReplicatedLog log)
     /// <summary>Waits until there may be rows to send. Returns false if the time is up first.</summary>
     public async Task<bool> WaitAsync(TimeSpan? timeout, CancellationToken stop)
     {
-        if (Held.Age >= HoldTime)
+        if (Held.Age >= HoldTime || (Held.ImportKey is { } hold && !await HasAsync(hold, stop).ConfigureAwait(false)))
         {
-            // The log's limit may have been raised, or a row deleted.
+            // The log's limit may have been raised, a row deleted, or an import finished.
             Restart();
         }
 
@@ -56,7 +57,8 @@ internal sealed class OutboxQueue(IKeyValueStore store, IReplicatedLog log)
         }
 
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        end.CancelAfter(timeout ?? (Held.Age is null ? Timeout.InfiniteTimeSpan : HoldTime));
+        end.CancelAfter(timeout
+            ?? (Held.ImportKey is not null ? ImportInterval : Held.Age is null ? Timeout.InfiniteTimeSpan : HoldTime));
         try
         {
             ChangeQuery query = new(Held.Rest) { RequireLeader = true };
@@ -95,6 +97,21 @@ internal sealed class OutboxQueue(IKeyValueStore store, IReplicatedLog log)
             }
         }
     }
+
+    /// <summary>Looks whether an import holds rows of a page. It takes its hold before it writes them.</summary>
+    public async Task FindImportAsync(KeyValuePage page, CancellationToken stop)
+    {
+        if (Held.ImportKey is null
+            && page.Items.Where(row => ImportHold.Covers(row.Key.Span)).Select(row => ImportHold.KeyOf(row.Key.Span))
+                .FirstOrDefault() is { } hold
+            && await HasAsync(hold, stop).ConfigureAwait(false))
+        {
+            Held.ImportKey = hold;
+        }
+    }
+
+    private async Task<bool> HasAsync(byte[] key, CancellationToken stop) =>
+        (await store.GetAsync(key, ReadConsistency.Linearizable, stop).ConfigureAwait(false)).Found;
 
     // Passes the marks that follow without a gap, and deletes those that no longer hold.
     // Returns the first mark after a gap, and the history of the store.

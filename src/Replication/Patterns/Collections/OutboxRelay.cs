@@ -156,7 +156,7 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger, T
             string? problem = record is not { Value.Length: int size } ? "It is not an event."
                 : size >= held.RefusedBytes ? $"The log refuses its {size} bytes; see ValueBytesMax."
                 : null;
-            bool isHeld = problem is not null || held.IsBehindHeldEvent(record!.Value);
+            bool isHeld = problem is not null || held.AwaitsImport(row) || held.IsBehindHeldEvent(record!.Value);
 
             // A row is larger than its record.
             if (batch.Count > 0 && (isHeld || bytes + row.Value.Length > LogLimits.MaxBatchBytes))
@@ -203,6 +203,7 @@ internal sealed partial class OutboxRelay(IReplicatedLog log, ILogger? logger, T
     {
         string store = queue.Store.Name;
         KeyValuePage page = await queue.ReadAsync(MaxBatchEvents, keysOnly: false, stop).ConfigureAwait(false);
+        await queue.FindImportAsync(page, stop).ConfigureAwait(false);
         List<(KeyValueItem Row, LogMessage Record)> batch = TakeBatch(store, page, queue.Held);
         if (batch.Count == 0)
         {

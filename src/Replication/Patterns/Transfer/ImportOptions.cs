@@ -51,12 +51,16 @@ public sealed class ImportOptions
 
     /// <summary>Gets or sets what receives each revision of a divergence report that is not imported, in order and one
     /// call at a time. It does not receive those that an earlier run has imported. Without it, the import throws at
-    /// its end if a write stays lost. Reports only.</summary>
+    /// its end if an item needs a decision. Reports only.</summary>
     public Action<SkippedRevision>? OnSkipped { get; set; }
 
     /// <summary>Gets or sets what opens a log of the target's cluster by name, so that outbox events which it already
     /// has are not imported. Without it, a store's report with events needs <see cref="AllowUnproven"/>.</summary>
     public Func<string, IReplicatedLog>? OpenOutbox { get; set; }
+
+    /// <summary>Gets or sets what opens a store of the target's cluster by name, so that the import of a log's report
+    /// finds the outbox events whose writes survived without them. Without it, no outbox event is appended.</summary>
+    public Func<string, IKeyValueStore>? OpenStore { get; set; }
 
     /// <summary>Gets or sets what receives the counts so far after each batch, one call at a time.</summary>
     public IProgress<ImportResult>? Progress { get; set; }
@@ -85,7 +89,7 @@ public sealed class ImportOptions
 /// divergence report, whose records are its changes, all that this run does not write.</param>
 public readonly record struct ImportResult(long Records, long Imported, long Skipped)
 {
-    /// <summary>Gets how many of the skipped changes of a divergence report stay lost; see
+    /// <summary>Gets how many of the skipped changes of a divergence report need a decision; see
     /// <see cref="SkippedRevision.IsUnresolved"/>.</summary>
     public long Unresolved { get; init; }
 }

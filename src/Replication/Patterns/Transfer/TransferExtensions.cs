@@ -9,7 +9,8 @@ namespace Replication;
 /// <remarks>Streams need not be seekable, and stay open. An import checks all its input before it writes, and keeps
 /// what exceeds 4 MiB in a temporary file meanwhile. It is not atomic. An import also takes an exported
 /// divergence report. It then skips each revision with a key that the target has changed since, and tells
-/// <see cref="ImportOptions.OnSkipped"/>. Without that callback, it throws at its end if a write stays lost.</remarks>
+/// <see cref="ImportOptions.OnSkipped"/>. Without that callback, it throws at its end if an item needs a decision.
+/// </remarks>
 public static class TransferExtensions
 {
     /// <summary>Writes the keys and values of one revision, with their expiry.</summary>

@@ -42,9 +42,9 @@ public sealed class LinkCommandTests : ToolTestBase
         Assert.Equal("standby primary []", $"{status["role"]} {status["links"]![0]!["peerRole"]} {status["reports"]}");
 
         string[] import = ["import", PathOf("lost.jsonl"), .. west];
-        Assert.Matches("^Would import 1 of 1 changes", await SucceedAsync([.. import, "--dry-run"]));
-        Assert.Matches("^Imported 1 of 1 changes", await SucceedAsync(import));
-        Assert.Matches("An earlier run imported 1", await SucceedAsync(import));
+        Assert.Matches("^Items to bring back: 1", await SucceedAsync([.. import, "--dry-run"]));
+        Assert.Matches("^Items brought back: 1", await SucceedAsync(import));
+        Assert.Matches("1 by an earlier run", await SucceedAsync(import));
         Assert.Equal("2", (await SucceedAsync(["get", "lost", .. west])).Trim());
         Assert.InRange((DateTime)change["expiresAt"]!, DateTime.UtcNow, DateTime.UtcNow.AddHours(1));
 
@@ -55,7 +55,10 @@ public sealed class LinkCommandTests : ToolTestBase
         await FailAsync(9, "--allow-unproven", import);
         ProgramResult skipped = await RunAsync([.. import, "--allow-unproven"]);
         Assert.Equal(13, skipped.ExitCode);
-        Assert.Matches("^Line 1: skipped revision .*: key 'lost' has changed since", skipped.Output);
+        Assert.Matches(@"^Items brought back: 0\.\s+Items that need a decision: 1\.", skipped.Output);
+        JsonNode item = JsonNode.Parse(await File.ReadAllTextAsync(PathOf("decisions-lost.jsonl")))!;
+        Assert.Equal("changed lost 3 2", $"{item["reason"]} {item["key"]} {item["lost"]} {item["current"]}");
+        await FailAsync(2, "other content", [.. import, "--decisions", PathOf("lost.jsonl")]);
     }
 
     [Fact]
@@ -110,7 +113,7 @@ public sealed class LinkCommandTests : ToolTestBase
             JsonNode change = JsonNode.Parse(await File.ReadAllTextAsync(PathOf("lost.jsonl")))!;
             Assert.Equal($"{paused} lost", $"{change["partition"]} {change["key"]}");
             Connection = west;
-            Assert.Matches("^Imported 1 of 1", await SucceedAsync(["import", PathOf("lost.jsonl"), .. store]));
+            Assert.Matches("^Items brought back: 1", await SucceedAsync(["import", PathOf("lost.jsonl"), .. store]));
         });
     });
 

@@ -98,7 +98,7 @@ public sealed class StandbyCommandTests : ToolTestBase
         JsonNode again = await JsonAsync(failback);
         string file = Assert.Single(Directory.GetFiles(PathOf("lost")));
         Assert.Equal($"false {file}", $"{again["changed"]} {again["lost"]![0]!["file"]}");
-        Assert.Matches("^Imported 1 of 1", await SucceedAsync(["import", file, "--store", "orders", .. west]));
+        Assert.Matches("^Items brought back: 1", await SucceedAsync(["import", file, "--store", "orders", .. west]));
 
         await ForAsync(() => RunAsync(["standby", "switchover", .. east]), result => result.ExitCode == 0);
         Assert.Equal("2", (await SucceedAsync(["get", "lost", "--store", "orders", .. east])).Trim());

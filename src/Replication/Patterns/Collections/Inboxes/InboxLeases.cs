@@ -10,11 +10,12 @@ internal sealed class InboxLeases(TimeSpan? retention)
     private const int MaxRecordsPerLease = 1000;
 
     private static readonly TimeSpan DefaultRetention = TimeSpan.FromDays(7);
-    private static readonly TimeSpan MaxRetention = TimeSpan.FromDays(300);
 
     private readonly TimeSpan _retention = Check(retention);
     private readonly Lock _gate = new();
     private readonly Dictionary<string, (long Id, long RequestedAt, int Records)> _current = [];
+
+    public static TimeSpan MaxRetention => TimeSpan.FromDays(300);
 
     // A lease takes new records for this long.
     private TimeSpan Window => _retention / 10;

@@ -10,6 +10,9 @@ namespace Replication.Patterns.Collections;
 /// </remarks>
 internal static class InboxMark
 {
+    /// <summary>The value of a record that the import of a divergence report wrote. It names no level.</summary>
+    public const string Imported = "imported";
+
     public static string ValueOf(WriteDurability level, long historyId) => level == WriteDurability.Quorum
         ? ""
         : string.Create(CultureInfo.InvariantCulture, $"{historyId} {level}");

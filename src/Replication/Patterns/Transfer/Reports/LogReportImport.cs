@@ -4,12 +4,13 @@ using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Log;
 using Replication.Partitioning;
+using Replication.Patterns.Collections;
 using Replication.Primitives;
 
 namespace Replication.Transfer;
 
-/// <summary>Appends the lost records of a log, each batch whole. A <see cref="LogImport"/> makes that safe to repeat.
-/// </summary>
+/// <summary>Appends the lost records of a log, each batch whole if it fits. A <see cref="LogImport"/> makes that safe
+/// to repeat.</summary>
 /// <param name="partitions">The partitions of the target, or only the target.</param>
 /// <param name="options">The options.</param>
 internal sealed class LogReportImport(IReadOnlyList<IReplicatedLog> partitions, ImportOptions options)
@@ -17,6 +18,11 @@ internal sealed class LogReportImport(IReadOnlyList<IReplicatedLog> partitions, 
 {
     // More than the header that marks a batch as imported.
     private const int MarkBytes = 256;
+
+    private long _eventsLeft;
+
+    public override ImportSummary Summary =>
+        new(Result.Records - Result.Skipped + Repeated, Repeated) { EventsLeftToStores = _eventsLeft };
 
     protected override bool IsLog => true;
 
@@ -28,12 +34,45 @@ internal sealed class LogReportImport(IReadOnlyList<IReplicatedLog> partitions, 
         long from = await Import.RetryAsync(() => FindStartAsync(report, log, chosen, cancellationToken),
             cancellationToken).ConfigureAwait(false);
         await RunAsync(report, log, from, isCheck: true, cancellationToken).ConfigureAwait(false);
-        return () => RunAsync(report, log, from, isCheck: false, cancellationToken);
+        HashSet<string> surviving =
+            await new SurvivingEvents(this, report, log).FindAsync(cancellationToken).ConfigureAwait(false);
+        return async () =>
+        {
+            await AppendEventsAsync(report, log, surviving, cancellationToken).ConfigureAwait(false);
+            await RunAsync(report, log, from, isCheck: false, cancellationToken).ConfigureAwait(false);
+        };
     }
 
-    private static bool IsEvent(LostChange change) => change.Record.DecodeHeaders() is { } headers
-        && headers.ContainsKey(OutboxEvent.IdHeader) && headers.ContainsKey(OutboxEvent.TypeHeader)
-        && headers.ContainsKey(OutboxEvent.KeyHeader);
+    /// <summary>Adds the record's first cursor, by which an inbox knows it, so that its effect is not made twice.
+    /// </summary>
+    private static Dictionary<string, string>? HeadersOf(StagedReport report, LostChange change)
+    {
+        Dictionary<string, string> headers = change.Record.DecodeHeaders() ?? [];
+        if (report.Summary is { HistoryId: not 0 and long history } && !headers.ContainsKey(OutboxEvent.IdHeader)
+            && headers.TryAdd(InboxKeys.CursorHeader, $"{new LogCursor(history, change.Revision, change.Timestamp)}")
+            && !ImportMark.FitsBeside(headers))
+        {
+            headers.Remove(InboxKeys.CursorHeader);
+        }
+
+        return headers.Count == 0 ? null : headers;
+    }
+
+    private static void Add(LogImport import, StagedReport report, List<LostChange> batch)
+    {
+        Dictionary<string, string>?[] headers = [.. batch.Select(change => HeadersOf(report, change))];
+        long bytes = batch.Sum(change => (long)change.Record.Value.Length)
+            + headers.Sum(each => each is null ? 0L : StagedRecord.EncodeHeaders(each).Length);
+        if (batch.Count > 0 && batch.Count <= LogLimits.MaxBatchRecords && bytes + MarkBytes <= LogLimits.MaxBatchBytes)
+        {
+            import.KeepTogether(batch.Count, bytes);
+        }
+
+        foreach ((int at, LostChange change) in batch.Index())
+        {
+            import.Add(change.Record.Line, default, change.Record.Value.Span, default, headers[at]);
+        }
+    }
 
     // The export of a single partition names none, but the keys of its records do.
     private int PartitionOf(StagedReport report, CancellationToken stop)
@@ -120,20 +159,9 @@ internal sealed class LogReportImport(IReadOnlyList<IReplicatedLog> partitions, 
                 import.Identify(Encoding.UTF8.GetBytes($"{batch[0].Revision}:{batch[0].Timestamp.Value}"));
             }
 
-            long bytes = batch.Sum(change => (long)change.Record.Label.Length + change.Record.Value.Length);
-            bool fits = batch.Count == 1
-                || (batch.Count <= LogLimits.MaxBatchRecords && bytes + MarkBytes <= LogLimits.MaxBatchBytes);
-            SkipReason? reason = batch.TrueForAll(IsEvent) ? SkipReason.OutboxEvents
-                : fits ? null : SkipReason.TooLarge;
-            if (reason is null)
+            if (!batch.TrueForAll(SurvivingEvents.IsEvent))
             {
-                import.KeepTogether(batch.Count, bytes);
-                batch.ForEach(each => import.Add(
-                    each.Record.Line, default, each.Record.Value.Span, default, each.Record.DecodeHeaders()));
-            }
-            else if (!isCheck)
-            {
-                Skip(report.Skip(batch, reason.Value));
+                Add(import, report, batch);
             }
         }
 
@@ -142,6 +170,38 @@ internal sealed class LogReportImport(IReadOnlyList<IReplicatedLog> partitions, 
         {
             CountRepeated(import.Result.Skipped);
         }
+    }
+
+    // These are an import of their own, because each run finds those that are still missing.
+    private async Task AppendEventsAsync(
+        StagedReport report, IReplicatedLog log, HashSet<string> surviving, CancellationToken stop)
+    {
+        LogInfo end = await Import.RetryAsync(() => log.GetInfoAsync(ReadConsistency.Linearizable, stop).AsTask(), stop)
+            .ConfigureAwait(false);
+        using LogImport import = new(
+            log, new() { SearchFrom = end.LastPosition + 1, DryRun = Options.DryRun, Progress = new Counter(this) });
+        foreach (List<LostChange> batch in
+            report.ReadRevisions(isLog: true, stop).Where(each => each.TrueForAll(SurvivingEvents.IsEvent)))
+        {
+            List<LostChange> missing = [];
+            foreach (LostChange change in batch)
+            {
+                // A relay may have appended an event twice.
+                if (surviving.Remove(SurvivingEvents.IdOf(change)))
+                {
+                    missing.Add(change);
+                }
+            }
+
+            Add(import, report, missing);
+            if (batch.Count - missing.Count is > 0 and int left)
+            {
+                _eventsLeft += left;
+                Skip(report.Skip(batch, SkipReason.OutboxEvents) with { Changes = left });
+            }
+        }
+
+        await import.CompleteAsync(stop).ConfigureAwait(false);
     }
 
     private sealed class Counter(ReportImport whole) : IProgress<ImportResult>

@@ -33,6 +33,8 @@ internal abstract class ReportImport : IDisposable
 
     public bool IsWriting { get; private set; }
 
+    public abstract ImportSummary Summary { get; }
+
     protected abstract bool IsLog { get; }
 
     /// <exception cref="ImportFormatException">The line is invalid.</exception>
@@ -91,20 +93,20 @@ internal abstract class ReportImport : IDisposable
         }
 
         IsWriting = !Options.DryRun;
-        foreach (Func<Task> write in writes)
-        {
-            await write().ConfigureAwait(false);
-        }
-
+        await WriteAsync(writes, cancellationToken).ConfigureAwait(false);
         if (Result.Unresolved > 0 && Options.OnSkipped is null)
         {
             throw new ReplicationException(
-                $"{Result.Unresolved} of the report's {Result.Records} changes cannot be imported and stay lost. This "
-                + $"run has imported {Result.Imported}. Repeat it with ImportOptions.OnSkipped to list the lost ones.");
+                $"Items brought back: {Summary.BroughtBack}. Items that need a decision: {Summary.NeedDecision}. "
+                + "Repeat the import with ImportOptions.OnSkipped to list their revisions.");
         }
 
         return Result;
     }
+
+    /// <summary>Reads the items that need a decision, once the import has ended.</summary>
+    public virtual IAsyncEnumerable<ItemDecision> ReadDecisionsAsync(CancellationToken stop) =>
+        AsyncEnumerable.Empty<ItemDecision>();
 
     /// <summary>Fails unless the caller accepts an import that cannot be proved safe.</summary>
     public void RequireConsent(StagedReport report, string doubt)
@@ -127,10 +129,10 @@ internal abstract class ReportImport : IDisposable
 
     public void CountSkipped(long changes) => Count(Result with { Skipped = Result.Skipped + changes });
 
-    public void Skip(SkippedRevision revision)
+    public void Skip(SkippedRevision revision, int itemChanges = 0)
     {
         Options.OnSkipped?.Invoke(revision);
-        Result = Result with { Unresolved = Result.Unresolved + (revision.IsUnresolved ? revision.Changes : 0) };
+        Result = Result with { Unresolved = Result.Unresolved + (revision.IsUnresolved ? itemChanges : 0) };
         CountSkipped(revision.Changes);
     }
 
@@ -140,9 +142,20 @@ internal abstract class ReportImport : IDisposable
     /// </summary>
     protected abstract Task<Func<Task>> PrepareAsync(StagedReport report, CancellationToken cancellationToken);
 
+    protected virtual async Task WriteAsync(List<Func<Task>> writes, CancellationToken cancellationToken)
+    {
+        foreach (Func<Task> write in writes)
+        {
+            await write().ConfigureAwait(false);
+        }
+    }
+
     private void Count(ImportResult result)
     {
-        Result = result;
-        Options.Progress?.Report(result);
+        if (result != Result)
+        {
+            Result = result;
+            Options.Progress?.Report(result);
+        }
     }
 }

@@ -1,176 +1,270 @@
 using System.Text;
 using Replication.Kv;
-using Replication.Kv.Transactions;
-using Replication.Sessions;
+using Replication.Patterns.Collections;
 
 namespace Replication.Transfer;
 
-/// <summary>Writes the revisions of one report to a store in order, each as one conditional transaction.</summary>
+/// <summary>Decides in order which revisions of one report are written to a store. Not thread-safe.</summary>
 /// <remarks>It stores no progress. A revision counts as imported if the next change of all its keys is one revision of
 /// the target with the same content, made after the export and after the import of the revisions before it. Revision
-/// numbers beyond the cut identify nothing, because both branches use them.</remarks>
+/// numbers beyond the cut identify nothing, because both branches may use them.</remarks>
 internal sealed class ReportReplay(
     IKeyValueStore store, StagedReport report, StoreReportImport import, TargetHistory history,
-    HashSet<string> publishedEvents, IndexedPrefixes indexed)
+    IndexedPrefixes indexed, HashSet<long> lockLeases, ReadOnlyMemory<byte> anyKey)
 {
-    // A dry run asks the store only about transactions above these sizes.
-    private const int SmallOperations = 16;
-    private const int SmallBytes = 4096;
-    private static readonly TimeSpan SessionTimeout = TimeSpan.FromHours(1);
+    private readonly ReplayWriter _writer = new(store, history);
+    private IEnumerator<List<LostChange>>? _revisions;
+    private long _decided;
+    private bool _isAdvancing;
 
-    private ClientSession? _session;
+    // The target's revision that holds the last one that an earlier run imported.
+    private long _lastFound = history.BeforeExport;
 
-    // The target's revision that holds the last imported one.
-    private long _last = history.BeforeExport;
+    public IKeyValueStore Store => store;
 
-    public async Task RunAsync(ReadOnlyMemory<byte> anyKey, CancellationToken stop)
+    private long Last => Math.Max(_lastFound, _writer.LastRevision);
+
+    public async Task RunAsync(CancellationToken stop)
     {
-        if (!import.Options.DryRun)
+        await AdvanceAsync(long.MaxValue, stop).ConfigureAwait(false);
+
+        // The writes of an earlier run may have reached only a majority.
+        WriteDurability level = import.Options.DryRun ? default : DurabilityBarrier.LevelOf(store);
+        await InHistoryAsync(() => Import.RetryAsync(
+            () => DurabilityBarrier.WaitAsync(store, level, anyKey, history.Position, stop).AsTask(), stop))
+            .ConfigureAwait(false);
+        await _writer.CloseAsync(stop).ConfigureAwait(false);
+    }
+
+    /// <summary>Keeps or releases the history by which a repeated import finds what this one has written.</summary>
+    public Task HoldHistoryAsync(bool isNeeded, CancellationToken stop) => history.HoldAsync(isNeeded, stop);
+
+    /// <summary>Decides the revisions up to a given one. A call from within those decisions does nothing.</summary>
+    public Task AdvanceAsync(long revision, CancellationToken stop) => InHistoryAsync(async () =>
+    {
+        if (_isAdvancing || _decided >= revision)
         {
-            await history.HoldAsync(isNeeded: true, stop).ConfigureAwait(false);
+            return;
         }
 
+        // Another report of the file may have written since.
+        _isAdvancing = true;
+        await history.CatchUpAsync(anyKey, stop).ConfigureAwait(false);
+        _revisions ??= report.ReadRevisions(isLog: false, stop).GetEnumerator();
+        while (_decided < revision && _revisions.MoveNext())
+        {
+            await import.RenewHoldsAsync(stop).ConfigureAwait(false);
+            await ImportAsync(_revisions.Current, stop).ConfigureAwait(false);
+            _decided = _revisions.Current[0].Revision;
+        }
+
+        _isAdvancing = false;
+    });
+
+    private static ReplayStep[] PendingOf(ReplayStep[] steps) =>
+        Array.FindAll(steps, step => step.State == StepState.Pending);
+
+    private static Refusal? CheckBlocked(ReplayStep[] steps) =>
+        Array.Find(steps, step => step.Target.IsBlocked) is { } blocked
+            ? new(SkipReason.FollowsSkipped, blocked.Change.Key)
+            : null;
+
+    private async Task InHistoryAsync(Func<Task> work)
+    {
         try
         {
-            // An earlier report of the file may have written since the check.
-            await history.CatchUpAsync(anyKey, stop).ConfigureAwait(false);
-            foreach (List<LostChange> revision in report.ReadRevisions(isLog: false, stop))
-            {
-                await ImportAsync(revision, stop).ConfigureAwait(false);
-            }
-
-            // The writes of an earlier run may have reached only a majority.
-            WriteDurability level = import.Options.DryRun ? default : DurabilityBarrier.LevelOf(store);
-            await Import.RetryAsync(
-                () => DurabilityBarrier.WaitAsync(store, level, anyKey, history.Position, stop).AsTask(), stop)
-                .ConfigureAwait(false);
+            await work().ConfigureAwait(false);
         }
         catch (KeyValueStoreException error) when (error.Error is StoreError.SessionLost or StoreError.TokenForeign)
         {
             throw Import.HistoryChanged(store.Name);
         }
-
-        if (!import.Options.DryRun)
-        {
-            await history.HoldAsync(isNeeded: false, stop).ConfigureAwait(false);
-        }
-
-        if (_session is not null)
-        {
-            await store.CloseSessionAsync(_session, stop).ConfigureAwait(false);
-        }
     }
 
     private async Task ImportAsync(List<LostChange> revision, CancellationToken stop)
     {
-        List<LostChange> own = revision.FindAll(change => !ReportKeys.IsInternal(change.Key.Span, change.IsDelete));
-        Step[] steps = [.. own.Where(change => !IsPublished(change)).Select(each => new Step(each, history[each.Key]))];
-        Outcome outcome = steps.Length == 0
-            ? new(own.Count == 0 ? SkipReason.Internal : SkipReason.OutboxEvents)
-            : await ReplayAsync(steps, own.Count, stop).ConfigureAwait(false);
-        if (outcome.Reason is { } reason)
+        ReplayStep[] steps = [.. revision.Select(StepOf).OfType<ReplayStep>().OrderBy(step => step.Rank)];
+        ReplayStep[] events = Array.FindAll(steps, step => step.Kind == ChangeKind.Event);
+        foreach (ReplayStep step in events.Where(each => import.Events.Find(each.Change) is { IsPublished: true }))
         {
-            SkippedRevision skipped = report.Skip(revision, reason, outcome.Key) with { IndexName = outcome.IndexName };
-            Array.ForEach(steps, step => step.Target.IsBlocked |= skipped.IsUnresolved);
-            import.Skip(skipped);
+            step.State = StepState.Dropped;
         }
-        else if (outcome.IsRepeated)
+
+        bool onlyPublished = steps.Length > 0 && PendingOf(steps) is [];
+        Refusal? refusal = onlyPublished
+            ? new(SkipReason.OutboxEvents)
+            : await ReplayAsync(steps, stop).ConfigureAwait(false);
+        foreach (ReplayStep step in events.Where(each => each.Target.Exists || each.Target.Next is not null))
         {
-            import.CountRepeated(revision.Count);
+            import.Events.Find(step.Change)?.IsImported = true;
         }
-        else
-        {
-            import.CountImported(steps.Length);
-            import.CountSkipped(revision.Count - steps.Length);
-        }
+
+        import.Count(report, revision, steps, refusal);
     }
 
-    private bool IsPublished(LostChange change) => publishedEvents.Count > 0
-        && ReportKeys.EventHeaderOf(change, OutboxEvent.IdHeader) is { } id && publishedEvents.Contains(id);
+    private ReplayStep? StepOf(LostChange change)
+    {
+        ChangeKind kind = ReportKeys.KindOf(change);
 
-    private async Task<Outcome> ReplayAsync(Step[] steps, int size, CancellationToken stop)
+        // A key on a lock's lease ended with the lock. In an incomplete report, a rewrite can stand for earlier writes.
+        bool isOptional = kind == ChangeKind.Item && (lockLeases.Contains(change.LeaseId)
+            || (report.Summary?.IsComplete == true && ReportKeys.IsRewrite(change.Record.Value.Span)));
+        return kind == ChangeKind.Ignored
+            ? null
+            : new(change, history[change.Key], isOptional ? ChangeKind.Optional : kind);
+    }
+
+    private async Task<Refusal?> ReplayAsync(ReplayStep[] steps, CancellationToken stop)
     {
         DateTimeOffset now = DateTimeOffset.UtcNow;
-        Outcome? outcome = Settle(steps, size, now) ?? await CheckLeasesAsync(steps, stop).ConfigureAwait(false);
-        if (outcome is not null)
+        while (true)
         {
-            return outcome.Value;
-        }
-
-        foreach (LostChange change in steps.Where(step => step.Puts(now)).Select(step => step.Change))
-        {
-            if (indexed.FindRefusal(change.Key.Span, change.Record.Value.Span) is (IndexDefinition index, _))
+            DropOptional(PendingOf(steps), now);
+            Refusal? refusal = await CheckEffectAsync(steps, now, stop).ConfigureAwait(false)
+                ?? CheckBlocked(PendingOf(steps));
+            if (refusal is not null)
             {
-                return new(SkipReason.RefusedByIndex, change.Key, IndexName: index.Name);
-            }
-        }
-
-        try
-        {
-            if (import.Options.DryRun)
-            {
-                await SimulateAsync(steps, now, stop).ConfigureAwait(false);
-                return default;
+                return refusal;
             }
 
-            TransactionResult result =
-                await CommitAsync(TransactionOf(steps, now, canHold: true), stop).ConfigureAwait(false);
-            if (result.Succeeded)
+            bool isBegun = await FindEarlierRunAsync(steps, now, stop).ConfigureAwait(false);
+            ReplayStep[] pending = PendingOf(steps);
+            if (!Array.Exists(pending, step => step.HasEffect(now)))
             {
-                Record(steps, result.Revision, now);
+                Array.ForEach(pending, step => step.State = StepState.Dropped);
+                return null;
             }
 
-            await history.AdvanceAsync(result, stop).ConfigureAwait(false);
+            refusal = isBegun ? null
+                : CheckUnchanged(pending) ?? await CheckLeasesAsync(steps, stop).ConfigureAwait(false)
+                    ?? CheckIndexes(pending, now);
+            if (refusal is not null || import.Options.DryRun)
+            {
+                return refusal ?? await SimulateAsync(pending, now, stop).ConfigureAwait(false);
+            }
 
-            // After a failed condition, the history names the key, or shows that another run came first.
-            return result.Succeeded ? default : Settle(steps, size, now) ?? new(SkipReason.Changed);
-        }
-        catch (Exception error) when (StoreImport.IsAboutSize(error))
-        {
-            return new(SkipReason.TooLarge);
-        }
-        catch (KeyValueStoreException error) when (StoreImport.IsRefusedByIndex(error))
-        {
-            return new(SkipReason.RefusedByIndex, IndexName: error.IndexName);
+            // After a failed condition the history shows who came first: a writer, the consumer or another run.
+            refusal = await _writer.WriteAsync(pending, isBegun, now, stop).ConfigureAwait(false);
+            if (refusal is not { Reason: SkipReason.Changed, Key.IsEmpty: false }
+                || isBegun || PendingOf(steps).Length < pending.Length)
+            {
+                return refusal;
+            }
         }
     }
 
-    /// <summary>Decides a revision by the target's history; null if it is still to be written.</summary>
-    private Outcome? Settle(Step[] steps, int size, DateTimeOffset now)
+    private void DropOptional(ReplayStep[] steps, DateTimeOffset now)
     {
-        if (Array.Find(steps, step => step.Target.IsBlocked) is { } blocked)
+        foreach (ReplayStep step in steps)
         {
-            return new(SkipReason.FollowsSkipped, blocked.Change.Key);
+            step.PassRewrites(now);
+            if (step.Kind == ChangeKind.Optional && step.IsInTarget(now))
+            {
+                step.Accept(StepState.Dropped);
+            }
+            else if (step.Kind == ChangeKind.Optional && (step.Target.IsBlocked || IsChanged(step) || step.LacksLease))
+            {
+                step.State = StepState.Dropped;
+            }
         }
-
-        Step[] effective = Array.FindAll(steps, step => step.IsInTarget(now) || step.Target.Exists || step.Puts(now));
-        if (effective.Length == 0)
-        {
-            return new(SkipReason.NoEffect);
-        }
-
-        if (effective[0].Target.Next is { } first && first.Revision > _last && first.RevisionSize <= size
-            && Array.TrueForAll(effective, step => step.Target.Next?.Revision == first.Revision)
-            && Array.TrueForAll(effective, step => step.IsInTarget(now)))
-        {
-            Array.ForEach(effective, step => step.Target.Accept(step.Change));
-
-            // A delete may be an expiry at any time, so it does not show how far an earlier run came.
-            _last = Array.Exists(effective, step => step.Target.Exists) ? first.Revision : _last;
-            return new(null, IsRepeated: true);
-        }
-
-        return Array.Find(steps, IsChanged) is { } changed ? new(SkipReason.Changed, changed.Change.Key)
-            : report.Summary?.IsComplete == true ? null : CheckItemsOfEvents(steps);
     }
 
-    private bool IsChanged(Step step) => step.Target.Next is not null
+    /// <summary>Leaves an effect to its consumer if that has made it again, or if its event does not come back.
+    /// </summary>
+    private async Task<Refusal?> CheckEffectAsync(ReplayStep[] steps, DateTimeOffset now, CancellationToken stop)
+    {
+        if (steps is not [{ Kind: ChangeKind.InboxRecord } record, ..] || record.IsInTarget(now))
+        {
+            return null;
+        }
+
+        if (record.Target.Next is { } repeat)
+        {
+            // Where the consumer has reached the same value, the later lost writes of the item still apply.
+            foreach (ReplayStep step in PendingOf(steps))
+            {
+                if (step.Target.Next?.Revision == repeat.Revision && step.IsInTarget(now))
+                {
+                    step.Accept(StepState.Dropped);
+                }
+            }
+
+            return new(SkipReason.LeftToConsumer);
+        }
+
+        LostEvent? cause = import.Events.FindCause(record.Change.Key.Span);
+        if (cause is { IsPublished: false })
+        {
+            // The event may be in another partition.
+            await import.ReplayOf(cause.Report).AdvanceAsync(cause.Revision, stop).ConfigureAwait(false);
+        }
+
+        return record.Target.Exists || cause is { IsPublished: false, IsImported: false }
+            ? new(SkipReason.LeftToConsumer)
+            : null;
+    }
+
+    /// <summary>Settles the steps that the target already has, and tells whether a run has begun the revision.
+    /// </summary>
+    private async Task<bool> FindEarlierRunAsync(ReplayStep[] all, DateTimeOffset now, CancellationToken stop)
+    {
+        ReplayStep[] pending = PendingOf(all);
+        ReplayStep[] steps = Array.FindAll(pending, step => step.HasEffect(now));
+        if (!Array.Exists(all, step => step.Puts(now)))
+        {
+            // Deletes agree with each other, whoever made them. A later lost put does not undo someone else's.
+            foreach (ReplayStep step in steps.Where(each => each.IsInTarget(now)))
+            {
+                if (step.Target.Next?.Revision > Last)
+                {
+                    step.Accept(StepState.Found);
+                }
+                else if (step.Target.Next?.IsDelete == true)
+                {
+                    step.State = StepState.Dropped;
+                }
+            }
+
+            return false;
+        }
+
+        if (steps is not [{ Target.Next: { } first }, ..] || first.Revision <= Last || first.RevisionSize > all.Length
+            || !steps[0].IsInTarget(now))
+        {
+            return false;
+        }
+
+        bool isWhole = Array.TrueForAll(
+            steps, step => step.Target.Next?.Revision == first.Revision && step.IsInTarget(now));
+        if (!isWhole && await _writer.FitsAsync(pending, now, stop).ConfigureAwait(false))
+        {
+            return false;
+        }
+
+        foreach (ReplayStep step in steps.Where(each => each.Target.Next?.Revision >= first.Revision))
+        {
+            if (step.IsInTarget(now))
+            {
+                step.Accept(StepState.Found);
+            }
+        }
+
+        // A delete may be an expiry at any time, so it does not show how far an earlier run came.
+        _lastFound = Array.Exists(steps, step => step.Target.Exists) ? first.Revision : _lastFound;
+        return true;
+    }
+
+    private Refusal? CheckUnchanged(ReplayStep[] steps) => Array.Find(steps, IsChanged) is { } changed
+        ? new(SkipReason.Changed, changed.Change.Key)
+        : report.Summary?.IsComplete == true ? null : CheckItemsOfEvents(steps);
+
+    private bool IsChanged(ReplayStep step) => step.Target.Next is not null
         || (import.Planned.TryGetValue(ReportKeys.IdOf(step.Change.Key.Span), out var writer) && writer != report);
 
     // In an incomplete report, an event can be apart from its item, of which only a later write is known.
-    private Outcome? CheckItemsOfEvents(Step[] steps)
+    private Refusal? CheckItemsOfEvents(ReplayStep[] steps)
     {
-        foreach (Step step in steps)
+        foreach (ReplayStep step in steps)
         {
             byte[] key = Encoding.UTF8.GetBytes(ReportKeys.EventHeaderOf(step.Change, OutboxEvent.KeyHeader) ?? "");
             if (history.Find(key) is { Next: not null })
@@ -182,16 +276,17 @@ internal sealed class ReportReplay(
         return null;
     }
 
-    private async Task<Outcome?> CheckLeasesAsync(Step[] steps, CancellationToken stop)
+    private async Task<Refusal?> CheckLeasesAsync(ReplayStep[] steps, CancellationToken stop)
     {
-        foreach (Step step in steps)
+        // A lease that the old primary ended may have been renewed here ever since. Its end only deletes.
+        bool mayBeLeaseEnd = Array.TrueForAll(steps, step => step.Change.IsDelete);
+        foreach (ReplayStep step in PendingOf(steps).Where(each => each.Kind == ChangeKind.Item))
         {
-            // A lease that the old primary ended may have been renewed here ever since.
-            long lease = step.Change.IsDelete ? step.Target.LeaseId : 0;
+            long lease = mayBeLeaseEnd ? step.Target.LeaseId : 0;
             bool mayBeRenewed = lease != 0
                 && await Import.RetryAsync(() => store.GetLeaseAsync(lease, stop).AsTask(), stop).ConfigureAwait(false)
                     is { ExpiresAt: null };
-            if (mayBeRenewed || step is { Change: { LeaseId: not 0, ExpiresAt: null }, KeepsLease: false })
+            if (mayBeRenewed || step.LacksLease)
             {
                 return new(SkipReason.Leased, step.Change.Key);
             }
@@ -200,81 +295,29 @@ internal sealed class ReportReplay(
         return null;
     }
 
-    private static KeyValueTransaction TransactionOf(Step[] steps, DateTimeOffset now, bool canHold)
+    private Refusal? CheckIndexes(ReplayStep[] steps, DateTimeOffset now)
     {
-        KeyValueTransaction transaction = new();
-        foreach (Step step in steps)
+        foreach (LostChange change in steps.Where(step => step.Puts(now)).Select(step => step.Change))
         {
-            (LostChange change, ReadOnlyMemory<byte> value) = (step.Change, step.Change.Record.Value);
-            long expected = canHold ? step.Target.ModRevision : long.MaxValue;
-            transaction.If(TxnCondition.ModRevision(change.Key, TxnComparison.Equal, expected));
-
-            // A put that has expired still replaced the earlier value. An event gets its new revision, so that it
-            // follows those that are waiting.
-            transaction.Then(!step.Puts(now) ? TxnOperation.Delete(change.Key)
-                : step.KeepsLease ? TxnOperation.Put(change.Key, value, leaseId: change.LeaseId)
-                : change.ExpiresAt is { } deadline ? TxnOperation.PutUntil(change.Key, value, deadline)
-                : ReportKeys.StampOf(change.Key.Span) is > 0 and int offset
-                    ? TxnOperation.Put(change.Key, value).StampedAt(offset)
-                    : TxnOperation.Put(change.Key, value));
+            if (indexed.FindRefusal(change.Key.Span, change.Record.Value.Span) is (IndexDefinition index, _))
+            {
+                return new(SkipReason.RefusedByIndex, change.Key, index.Name);
+            }
         }
 
-        return transaction;
+        return null;
     }
 
-    private async Task SimulateAsync(Step[] steps, DateTimeOffset now, CancellationToken stop)
+    private async Task<Refusal?> SimulateAsync(ReplayStep[] steps, DateTimeOffset now, CancellationToken stop)
     {
-        if (2 * steps.Length > SmallOperations
-            || steps.Sum(step => (long)step.Change.Key.Length + step.Change.Record.Value.Length) > SmallBytes)
+        Refusal? refusal = await _writer.CheckSizeAsync(steps, now, stop).ConfigureAwait(false);
+        foreach (ReplayStep step in refusal is null ? steps : [])
         {
-            // Only the nodes know their size limits. They check them even if a condition cannot hold.
-            KeyValueTransaction probe = TransactionOf(steps, now, canHold: false);
-            await Import.RetryAsync(
-                async () => (await store.TryCommitAsync(probe, default, stop).ConfigureAwait(false)).EnsureCommitted(),
-                stop).ConfigureAwait(false);
+            import.Planned.TryAdd(ReportKeys.IdOf(step.Change.Key.Span), report);
+            step.MarkWritten(history.Position.Revision, now);
+            _lastFound = history.Position.Revision;
         }
 
-        Array.ForEach(steps, step => import.Planned.TryAdd(ReportKeys.IdOf(step.Change.Key.Span), report));
-        Record(steps, history.Position.Revision, now);
-    }
-
-    private void Record(Step[] steps, long revision, DateTimeOffset now)
-    {
-        Array.ForEach(
-            steps, step => step.Target.Set(step.Puts(now), revision, step.KeepsLease ? step.Change.LeaseId : 0));
-        _last = revision;
-    }
-
-    // The token makes the write fail if a failover has reused the revisions that its conditions name.
-    private async Task<TransactionResult> CommitAsync(KeyValueTransaction transaction, CancellationToken stop)
-    {
-        _session ??= await Import.RetryAsync(() => store.OpenSessionAsync(SessionTimeout, stop).AsTask(), stop)
-            .ConfigureAwait(false);
-        CommitOptions options = new() { Request = _session.Next(), Session = SessionToken.PinnedAt(history.Position) };
-        try
-        {
-            return await Import.RetryAsync(
-                async () => (await store.TryCommitAsync(transaction, options, stop).ConfigureAwait(false))
-                    .EnsureCommitted(),
-                stop).ConfigureAwait(false);
-        }
-        finally
-        {
-            _session.Complete(options.Request);
-        }
-    }
-
-    /// <summary>How a revision ended. The default value means that this run has written it.</summary>
-    private readonly record struct Outcome(
-        SkipReason? Reason, ReadOnlyMemory<byte> Key = default, bool IsRepeated = false, string? IndexName = null);
-
-    private sealed record Step(LostChange Change, TargetKey Target)
-    {
-        /// <summary>Gets whether the key's lease is from before the cut, so that the target has it too.</summary>
-        public bool KeepsLease => Change.LeaseId != 0 && Change.LeaseId == Target.LeaseId && Target.Exists;
-
-        public bool Puts(DateTimeOffset now) => !Change.IsDelete && (KeepsLease || !(Change.ExpiresAt <= now));
-
-        public bool IsInTarget(DateTimeOffset now) => Target.Next?.Resembles(Change, now) == true;
+        return refusal;
     }
 }

@@ -16,7 +16,7 @@ public sealed record SkippedRevision
     /// <summary>Gets the line of its first change in the input, from 1.</summary>
     public long Line { get; init; }
 
-    /// <summary>Gets the number of its changes.</summary>
+    /// <summary>Gets the number of its changes that were not written.</summary>
     public int Changes { get; init; }
 
     /// <summary>Gets why it was not written.</summary>
@@ -28,7 +28,7 @@ public sealed record SkippedRevision
     /// <summary>Gets the name of the index that refused it; null if none did.</summary>
     public string? IndexName { get; init; }
 
-    /// <summary>Gets whether its write stays lost unless you make it yourself.</summary>
+    /// <summary>Gets whether it needs a decision: nobody makes its write again by itself.</summary>
     public bool IsUnresolved => Reason is SkipReason.Changed or SkipReason.FollowsSkipped or SkipReason.Leased
         or SkipReason.TooLarge or SkipReason.RefusedByIndex;
 }
@@ -45,13 +45,13 @@ public enum SkipReason
     /// <summary>It attaches a key to a shared lease, or deletes a key that a keep-alive may be renewing.</summary>
     Leased = 2,
 
-    /// <summary>It exceeds the limits of one transaction or batch.</summary>
+    /// <summary>One of its keys or values exceeds the limits of the target.</summary>
     TooLarge = 3,
 
     /// <summary>It would change nothing: its keys have expired or are already absent.</summary>
     NoEffect = 4,
 
-    /// <summary>It has only locks, elections or deletes of the outbox relay.</summary>
+    /// <summary>It has only keys of the library, such as locks.</summary>
     Internal = 5,
 
     /// <summary>It has only outbox events, which reach their log through the store.</summary>
@@ -60,4 +60,8 @@ public enum SkipReason
     /// <summary>It has a value that another item holds in a unique index, one that is too large to index, or one
     /// under an index that is not a JSON object. A dry run finds only the last.</summary>
     RefusedByIndex = 7,
+
+    /// <summary>It is the effect of a consumer with an inbox. The consumer has made it again, or will if its event is
+    /// delivered. Making it yourself would apply it twice.</summary>
+    LeftToConsumer = 8,
 }

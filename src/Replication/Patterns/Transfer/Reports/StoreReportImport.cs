@@ -1,5 +1,5 @@
+using System.Runtime.CompilerServices;
 using Replication.Kv;
-using Replication.Log;
 using Replication.Patterns.Collections;
 
 namespace Replication.Transfer;
@@ -10,43 +10,146 @@ namespace Replication.Transfer;
 internal sealed class StoreReportImport(IReadOnlyList<IKeyValueStore> partitions, ImportOptions options)
     : ReportImport(options)
 {
-    // A store and a log have separate clocks.
-    private static readonly TimeSpan ClockSkew = TimeSpan.FromHours(1);
+    private const int ConcurrentReads = 32;
+
+    private readonly OrderedDictionary<StagedReport, ReportReplay> _replays = [];
+    private readonly EventHolds _holds = new();
+    private readonly ItemTally _items = new();
+    private long _effectsBroughtBack;
+    private long _effectsLeft;
 
     /// <summary>Gets the report that would first write each key, in a dry run.</summary>
     public Dictionary<UInt128, StagedReport> Planned { get; } = [];
 
+    public LostEvents Events { get; } = new();
+
+    public override ImportSummary Summary =>
+        _items.Summary with { EffectsBroughtBack = _effectsBroughtBack, EffectsLeftToConsumers = _effectsLeft };
+
     protected override bool IsLog => false;
+
+    public ReportReplay ReplayOf(StagedReport report) => _replays[report];
+
+    public Task RenewHoldsAsync(CancellationToken stop) =>
+        Options.DryRun ? Task.CompletedTask : _holds.RenewAsync(stop);
+
+    /// <summary>Counts a revision that is decided, and blocks the items whose changes the target lacks.</summary>
+    public void Count(StagedReport report, List<LostChange> revision, ReplayStep[] steps, Refusal? refusal)
+    {
+        int written = steps.Count(step => step.State == StepState.Written);
+        int found = steps.Count(step => step.State == StepState.Found);
+        ReplayStep[] items = Array.FindAll(steps, step => step.Kind == ChangeKind.Item);
+        ReplayStep[] lacking = Array.FindAll(items, step => step.State == StepState.Pending);
+        Array.ForEach(lacking, step => step.Target.IsBlocked = true);
+
+        // Without its inbox record, a consumer makes an effect again if the event is delivered.
+        bool isEffect = steps is [{ Kind: ChangeKind.InboxRecord }, ..];
+        bool isLeft = isEffect && steps[0].State is StepState.Pending or StepState.Dropped;
+        (_effectsLeft, _effectsBroughtBack) =
+            (_effectsLeft + (isLeft ? 1 : 0), _effectsBroughtBack + (isEffect && !isLeft ? 1 : 0));
+        SkipReason? reason = isLeft ? SkipReason.LeftToConsumer
+            : refusal is not null && (lacking is not [] || steps.Any(step => step.Kind == ChangeKind.Event))
+                ? refusal.Reason
+            : written + found > 0 ? null
+            : items is [] ? SkipReason.Internal
+            : SkipReason.NoEffect;
+        SkippedRevision? skipped = reason is null ? null
+            : report.Skip(revision, reason.Value, refusal?.Key ?? default) with
+            {
+                Changes = revision.Count - written - found,
+                IndexName = refusal?.IndexName,
+            };
+        Array.ForEach(items, step => _items.Add(report, step, skipped is { IsUnresolved: true } ? skipped : null));
+        if (skipped is not null)
+        {
+            Skip(skipped, Math.Max(1, lacking.Length));
+        }
+        else
+        {
+            CountSkipped(revision.Count - written - found);
+        }
+
+        CountRepeated(found);
+        CountImported(written);
+    }
+
+    public override async IAsyncEnumerable<ItemDecision> ReadDecisionsAsync(
+        [EnumeratorCancellation] CancellationToken stop)
+    {
+        foreach ((StagedReport report, ReportReplay replay) in _replays)
+        {
+            foreach (LostChange[] some in ChangesOf(report, stop)
+                .Where(change => _items.CauseAt(report, change) is not null).Chunk(ConcurrentReads))
+            {
+                KeyValueReadResult[] reads = await Task.WhenAll(some.Select(change => Import.RetryAsync(
+                    () => replay.Store.GetAsync(change.Key, ReadConsistency.Linearizable, stop).AsTask(), stop)))
+                    .ConfigureAwait(false);
+                foreach ((LostChange change, KeyValueReadResult read) in some.Zip(reads))
+                {
+                    yield return new(
+                        change.Key, _items.CauseAt(report, change)!, ValueIf(!change.IsDelete, change.Record.Value),
+                        ValueIf(read.Found, read.Value));
+                }
+            }
+        }
+
+        // A plain null would convert to an empty value.
+        static ReadOnlyMemory<byte>? ValueIf(bool exists, ReadOnlyMemory<byte> value) =>
+            exists ? value : default(ReadOnlyMemory<byte>?);
+    }
 
     protected override async Task<Func<Task>> PrepareAsync(StagedReport report, CancellationToken cancellationToken)
     {
-        IEnumerable<LostChange> changes = report.ReadRevisions(isLog: false, cancellationToken)
-            .SelectMany(revision => revision).Where(change => !ReportKeys.IsInternal(change.Key.Span, change.IsDelete));
-        IKeyValueStore store = partitions[PartitionOf(report, changes)];
-        TargetHistory? history = changes.Any() ? new(store, report, this) : null;
-        await (history?.LoadAsync(changes, cancellationToken) ?? Task.CompletedTask).ConfigureAwait(false);
-        HashSet<string> published = await FindPublishedAsync(report, changes, cancellationToken).ConfigureAwait(false);
-        if (history is null)
+        IEnumerable<LostChange> changes = ChangesOf(report, cancellationToken)
+            .Where(change => !ReportKeys.IsIgnored(change.Key.Span, change.IsDelete));
+        if (!changes.Any())
         {
             return SkipAllAsync;
         }
 
+        IKeyValueStore store = partitions[PartitionOf(report, changes)];
+        TargetHistory history = new(store, report, this);
+        await history.LoadAsync(changes, cancellationToken).ConfigureAwait(false);
+        await FindEventsAsync(report, store, changes, cancellationToken).ConfigureAwait(false);
         IndexedPrefixes indexed = await Import
             .RetryAsync(() => IndexedPrefixes.ReadAsync(store, cancellationToken), cancellationToken)
             .ConfigureAwait(false);
-        return () => new ReportReplay(store, report, this, history, published, indexed)
-            .RunAsync(changes.First().Key, cancellationToken);
+        HashSet<long> lockLeases =
+        [
+            .. ChangesOf(report, cancellationToken)
+                .Where(change => change.LeaseId != 0 && KeyOwnership.IsLockKey(change.Key.Span))
+                .Select(change => change.LeaseId),
+        ];
+        ReportReplay replay = _replays[report] =
+            new(store, report, this, history, indexed, lockLeases, changes.First().Key);
+        return () => replay.RunAsync(cancellationToken);
 
         Task SkipAllAsync()
         {
             foreach (List<LostChange> revision in report.ReadRevisions(isLog: false, cancellationToken))
             {
-                Skip(report.Skip(revision, SkipReason.Internal));
+                Count(report, revision, [], null);
             }
 
             return Task.CompletedTask;
         }
     }
+
+    // An effect can be in another partition than its event, so the holds last until all reports are written.
+    protected override async Task WriteAsync(List<Func<Task>> writes, CancellationToken cancellationToken)
+    {
+        await HoldHistoriesAsync(isNeeded: true).ConfigureAwait(false);
+        await base.WriteAsync(writes, cancellationToken).ConfigureAwait(false);
+        await (Options.DryRun ? Task.CompletedTask : _holds.ReleaseAsync(cancellationToken)).ConfigureAwait(false);
+        await HoldHistoriesAsync(isNeeded: false).ConfigureAwait(false);
+
+        Task HoldHistoriesAsync(bool isNeeded) => Options.DryRun
+            ? Task.CompletedTask
+            : Task.WhenAll(_replays.Values.Select(replay => replay.HoldHistoryAsync(isNeeded, cancellationToken)));
+    }
+
+    private static IEnumerable<LostChange> ChangesOf(StagedReport report, CancellationToken stop) =>
+        report.ReadRevisions(isLog: false, stop).SelectMany(revision => revision);
 
     // The keys decide, because the export of a single partition names none.
     private int PartitionOf(StagedReport report, IEnumerable<LostChange> changes)
@@ -63,25 +166,23 @@ internal sealed class StoreReportImport(IReadOnlyList<IKeyValueStore> partitions
         return index ?? 0;
     }
 
-    /// <summary>Finds the ids of the report's events that their logs already have. A failover cuts a store and its log
-    /// at separate points, so an event can survive its write.</summary>
-    private async Task<HashSet<string>> FindPublishedAsync(
-        StagedReport report, IEnumerable<LostChange> changes, CancellationToken stop)
+    /// <summary>Notes the report's events, and which of them their logs already have.</summary>
+    private async Task FindEventsAsync(
+        StagedReport report, IKeyValueStore store, IEnumerable<LostChange> changes, CancellationToken stop)
     {
-        HashSet<string> wanted = [];
         Dictionary<string, long> earliest = [];
         foreach (LostChange change in changes)
         {
             if (ReportKeys.EventHeaderOf(change, OutboxEvent.IdHeader) is { } id)
             {
                 string log = OutboxRows.LogOf(change.Key.Span);
-                wanted.Add(id);
+                Events.Add(id, new(report, change.Revision));
+                _holds.Add(store, change.Key.Span);
                 earliest[log] =
                     Math.Min(change.Timestamp.UnixMilliseconds, earliest.GetValueOrDefault(log, long.MaxValue));
             }
         }
 
-        HashSet<string> found = [];
         foreach ((string name, long time) in earliest)
         {
             if (Options.OpenOutbox is null)
@@ -93,31 +194,15 @@ internal sealed class StoreReportImport(IReadOnlyList<IKeyValueStore> partitions
 
             try
             {
-                await Import.RetryAsync(() => SearchAsync(Options.OpenOutbox(name), time), stop).ConfigureAwait(false);
+                await LostEvents
+                    .SearchAsync(Options.OpenOutbox(name), time, id => Events.Find(id)?.IsPublished = true, stop)
+                    .ConfigureAwait(false);
             }
             catch (Exception error) when (error is ArgumentException or Errors.ReplicationException)
             {
                 RequireConsent(report, $"has events that log '{name}' may already have, and the log cannot be "
                     + $"searched: {error.Message.TrimEnd('.')}");
             }
-        }
-
-        return found;
-
-        async Task<LogCursor> SearchAsync(IReplicatedLog log, long time)
-        {
-            var start = LogStart.AtUnixMilliseconds(time - (long)ClockSkew.TotalMilliseconds);
-            LogCursor cursor = await log.SeekAsync(start, ReadConsistency.Linearizable, stop).ConfigureAwait(false);
-            await foreach (LogRecord record in
-                log.ReadAfterAsync(cursor, ReadConsistency.Linearizable, stop).ConfigureAwait(false))
-            {
-                if (record.Headers.TryGetValue(OutboxEvent.IdHeader, out string? id) && wanted.Contains(id))
-                {
-                    found.Add(id);
-                }
-            }
-
-            return cursor;
         }
     }
 }

@@ -16,6 +16,7 @@ internal sealed class TargetHistory(IKeyValueStore store, StagedReport report, R
 
     private readonly Dictionary<UInt128, TargetKey> _keys = [];
     private long _feedStart;
+    private bool _hasGap;
 
     /// <summary>Gets the position through which all changes are known.</summary>
     public StorePosition Position { get; private set; }
@@ -34,7 +35,8 @@ internal sealed class TargetHistory(IKeyValueStore store, StagedReport report, R
         StorePosition start = (await ReadAsync(anyKey, stop).ConfigureAwait(false)).Position;
         long cut = await FindCutAsync(start, stop).ConfigureAwait(false);
         _feedStart = await FindRetainedAsync(cut + 1, stop).ConfigureAwait(false);
-        if (_feedStart > cut + 1)
+        _hasGap = _feedStart > cut + 1;
+        if (_hasGap)
         {
             import.RequireConsent(report, $"needs the history of store '{store.Name}' from revision {cut + 1}, but it "
                 + $"starts at {_feedStart}. A key that was deleted in between would come back");
@@ -60,14 +62,17 @@ internal sealed class TargetHistory(IKeyValueStore store, StagedReport report, R
             .ConfigureAwait(false);
 
     /// <summary>Reads the changes that others made before a transaction of the import.</summary>
-    public Task AdvanceAsync(TransactionResult result, CancellationToken stop)
+    /// <param name="result">The result of the transaction.</param>
+    /// <param name="isOwn">Whether it changed a key, so that the result's revision is its own.</param>
+    /// <param name="stop">Cancels it.</param>
+    public Task AdvanceAsync(TransactionResult result, bool isOwn, CancellationToken stop)
     {
-        if (result.Succeeded && result.Revision == Position.Revision + 1)
+        if (isOwn && result.Revision == Position.Revision + 1)
         {
             Position = result.Position;
         }
 
-        return ReadThroughAsync(result.Revision, result.Succeeded ? result.Revision : 0, stop);
+        return ReadThroughAsync(result.Revision, isOwn ? result.Revision : 0, stop);
     }
 
     /// <summary>Keeps or releases the history by which a repeated import finds what this one has written.</summary>
@@ -183,9 +188,14 @@ internal sealed class TargetHistory(IKeyValueStore store, StagedReport report, R
                 foreach (KeyValueChange change in changes.Key == own ? Enumerable.Empty<KeyValueChange>() : changes)
                 {
                     KeyValueItem item = change.Item;
-                    TargetKey? key = ReportKeys.IsInternal(item.Key.Span, change.IsDelete) ? null : Find(item.Key.Span);
-                    key?.Observe(
-                        TargetChange.Of(change, size), change.IsDelete || item.CreateRevision < item.ModRevision);
+                    if (!ReportKeys.IsIgnored(item.Key.Span, change.IsDelete) && Find(item.Key.Span) is { } key)
+                    {
+                        // After a gap in the history, a rewrite can hide someone's write.
+                        bool existed = change.IsDelete || item.CreateRevision < item.ModRevision;
+                        bool isRewrite =
+                            existed && !change.IsDelete && !_hasGap && ReportKeys.IsRewrite(item.Value.Span);
+                        key.Observe(TargetChange.Of(change, size) with { IsRewrite = isRewrite }, existed);
+                    }
                 }
             }
 

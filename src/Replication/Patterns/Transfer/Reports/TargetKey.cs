@@ -21,7 +21,7 @@ internal sealed class TargetKey
     /// <summary>Gets the lease that it has had since the cut; 0 for none.</summary>
     public long LeaseId { get; private set; }
 
-    /// <summary>Gets or sets whether an unresolved revision has the key.</summary>
+    /// <summary>Gets or sets whether the target lacks a lost change of the key.</summary>
     public bool IsBlocked { get; set; }
 
     /// <summary>Gets the target's oldest change that no revision of the report accounts for.</summary>
@@ -36,10 +36,18 @@ internal sealed class TargetKey
         Exists = _changes.Count == 0 ? existedBefore : Exists;
 
         // The report can account for no more changes than it has, so one further change stands for all the others.
+        Uses += change.IsRewrite ? 1 : 0;
         if (_changes.Count <= Uses)
         {
             _changes.Enqueue(change);
         }
+    }
+
+    /// <summary>Passes <see cref="Next"/>, which left the item as it was.</summary>
+    public void PassRewrite()
+    {
+        TargetChange change = _changes!.Dequeue();
+        Set(exists: true, change.Revision, change.LeaseId == LeaseId ? LeaseId : 0);
     }
 
     /// <summary>Takes <see cref="Next"/> as the import of a lost change.</summary>
@@ -60,6 +68,9 @@ internal sealed class TargetKey
 internal readonly record struct TargetChange(
     long Revision, int RevisionSize, long UnixMilliseconds, bool IsDelete, long LeaseId, ulong ValueHash)
 {
+    /// <summary>Gets whether a migration's pass made it.</summary>
+    public bool IsRewrite { get; init; }
+
     public static TargetChange Of(KeyValueChange change, int revisionSize) => new(
         change.Revision, revisionSize, change.Timestamp.UnixMilliseconds, change.IsDelete, change.Item.LeaseId,
         XxHash3.HashToUInt64(change.Item.Value.Span));

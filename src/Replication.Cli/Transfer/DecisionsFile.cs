@@ -1,0 +1,100 @@
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Replication.Cli.Output;
+using Replication.Storage.Files;
+using Replication.Transfer;
+
+namespace Replication.Cli.Transfer;
+
+/// <summary>Saves the items of a divergence report that need a decision, as JSON Lines.</summary>
+internal static class DecisionsFile
+{
+    // People read the file, and most values are JSON.
+    private static readonly JsonSerializerOptions Readable =
+        new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+
+    /// <summary>Gets the file's path. The default one does not match a pattern for the report's name.</summary>
+    public static string PathFor(string input, string? chosen)
+    {
+        if (chosen is not null && Path.Exists(chosen) && !IsReplaceable(chosen))
+        {
+            throw new NodeException(
+                ExitCode.BadSetting, $"--decisions {chosen} exists, and has other content. Choose another name.");
+        }
+
+        return chosen ?? (input == "-"
+            ? "decisions.jsonl"
+            : Path.Combine(Path.GetDirectoryName(input) ?? "", $"decisions-{Path.GetFileName(input)}"));
+    }
+
+    /// <summary>Replaces the file. Returns why that failed; null if it did not.</summary>
+    public static async Task<string?> TryWriteAsync(string path, IAsyncEnumerable<ItemDecision> decisions)
+    {
+        try
+        {
+            if (Path.Exists(path) && !IsReplaceable(path))
+            {
+                return "It exists, and has other content.";
+            }
+
+            await using FileStream output =
+                PrivateFiles.Open(path, new() { Mode = FileMode.Create, Access = FileAccess.Write });
+            await foreach (ItemDecision decision in decisions)
+            {
+                await output.WriteAsync(Encoding.UTF8.GetBytes(ToJson(decision).ToJsonString(Readable) + "\n"));
+            }
+
+            return null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return e.Message;
+        }
+    }
+
+    // A mistyped name must not destroy the report, which may be the only copy of its writes.
+    private static bool IsReplaceable(string path)
+    {
+        try
+        {
+            using FileStream file = File.OpenRead(path);
+            ReadOnlySpan<byte> expected = "{\"reason\":"u8;
+            Span<byte> start = stackalloc byte[expected.Length];
+            return file.CanSeek && expected.StartsWith(start[..file.ReadAtLeast(start, start.Length, false)]);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+
+    private static JsonObject ToJson(ItemDecision decision)
+    {
+        SkippedRevision cause = decision.Cause;
+        JsonObject json = new()
+        {
+            { "reason", JsonNamingPolicy.CamelCase.ConvertName($"{cause.Reason}") },
+            DataText.Property("key", decision.Key.Span),
+            Value("lost", decision.Lost),
+            Value("current", decision.Current),
+            { "revision", cause.Revision },
+            { "line", cause.Line },
+        };
+        if (!cause.Key.IsEmpty)
+        {
+            json.Add(DataText.Property("conflictKey", cause.Key.Span));
+        }
+
+        if (cause.IndexName is { } index)
+        {
+            json["index"] = index;
+        }
+
+        return json;
+
+        static KeyValuePair<string, JsonNode?> Value(string name, ReadOnlyMemory<byte>? value) =>
+            value is { } bytes ? DataText.Property(name, bytes.Span) : new(name, null);
+    }
+}

@@ -1,0 +1,46 @@
+using System.Diagnostics;
+using Replication.Kv;
+using Replication.Patterns.Collections;
+
+namespace Replication.Transfer;
+
+/// <summary>Writes the <see cref="ImportHold"/>s of one import. Not thread-safe.</summary>
+internal sealed class EventHolds
+{
+    // Long enough to repeat an interrupted import. If the events leave first, consumers make their effects themselves.
+    private static readonly TimeSpan Ttl = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan RenewAfter = TimeSpan.FromMinutes(2);
+
+    private readonly Dictionary<UInt128, (IKeyValueStore Store, byte[] Key)> _holds = [];
+    private long? _renewedAt;
+
+    public void Add(IKeyValueStore store, ReadOnlySpan<byte> row)
+    {
+        byte[] key = ImportHold.KeyOf(row);
+        _holds.TryAdd(ReportKeys.IdOf(key), (store, key));
+    }
+
+    /// <summary>Takes the holds, or renews them when that is due.</summary>
+    public Task RenewAsync(CancellationToken stop)
+    {
+        if (_renewedAt is long at && Stopwatch.GetElapsedTime(at) < RenewAfter)
+        {
+            return Task.CompletedTask;
+        }
+
+        _renewedAt = Stopwatch.GetTimestamp();
+        return WriteAsync(key => TxnOperation.Put(key, "", Ttl), stop);
+    }
+
+    public Task ReleaseAsync(CancellationToken stop) => WriteAsync(key => TxnOperation.Delete(key), stop);
+
+    private Task WriteAsync(Func<byte[], TxnOperation> operation, CancellationToken stop) =>
+        Parallel.ForEachAsync(_holds.Values, stop, async (hold, token) =>
+        {
+            KeyValueTransaction write = new KeyValueTransaction().Then(operation(hold.Key));
+            await Import.RetryAsync(
+                async () => (await hold.Store.TryCommitAsync(write, default, token).ConfigureAwait(false))
+                    .EnsureCommitted(),
+                token).ConfigureAwait(false);
+        });
+}

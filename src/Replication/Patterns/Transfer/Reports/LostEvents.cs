@@ -1,0 +1,55 @@
+using Replication.Kv;
+using Replication.Log;
+using Replication.Patterns.Collections;
+
+namespace Replication.Transfer;
+
+/// <summary>An outbox event in a store's report.</summary>
+internal sealed record LostEvent(StagedReport Report, long Revision)
+{
+    /// <summary>Gets or sets whether its log has it. A failover cuts a store and its log at separate points, so an
+    /// event can survive its write.</summary>
+    public bool IsPublished { get; set; }
+
+    /// <summary>Gets or sets whether this run or an earlier one has put it into the outbox.</summary>
+    public bool IsImported { get; set; }
+}
+
+/// <summary>The outbox events of a store's reports, under the hashes by which inboxes record them.</summary>
+internal sealed class LostEvents
+{
+    // A store and a log have separate clocks.
+    private static readonly TimeSpan ClockSkew = TimeSpan.FromHours(1);
+
+    private readonly Dictionary<string, LostEvent> _events = [];
+
+    /// <summary>Passes the id of each event that a log has received since about a time.</summary>
+    public static Task SearchAsync(
+        IReplicatedLog log, long unixMilliseconds, Action<string> found, CancellationToken stop) => Import.RetryAsync(
+        async () =>
+        {
+            var start = LogStart.AtUnixMilliseconds(unixMilliseconds - (long)ClockSkew.TotalMilliseconds);
+            LogCursor cursor = await log.SeekAsync(start, ReadConsistency.Linearizable, stop).ConfigureAwait(false);
+            await foreach (LogRecord record in
+                log.ReadAfterAsync(cursor, ReadConsistency.Linearizable, stop).ConfigureAwait(false))
+            {
+                if (record.Headers.TryGetValue(OutboxEvent.IdHeader, out string? id))
+                {
+                    found(id);
+                }
+            }
+
+            return cursor;
+        },
+        stop);
+
+    public void Add(string id, LostEvent lost) => _events.TryAdd(InboxKeys.HashOfEvent(id), lost);
+
+    public LostEvent? Find(string id) => _events.GetValueOrDefault(InboxKeys.HashOfEvent(id));
+
+    public LostEvent? Find(in LostChange row) =>
+        ReportKeys.EventHeaderOf(row, OutboxEvent.IdHeader) is { } id ? Find(id) : null;
+
+    /// <summary>Finds the event of an inbox record; null if it survived, or was lost in another store or log.</summary>
+    public LostEvent? FindCause(ReadOnlySpan<byte> record) => _events.GetValueOrDefault(InboxKeys.HashIn(record)!);
+}
