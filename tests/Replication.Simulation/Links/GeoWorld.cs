@@ -68,7 +68,7 @@ internal sealed class GeoWorld
 
     public WideAreaNetwork Network { get; }
 
-    public PrefixOracle Prefixes { get; } = new();
+    public PrefixOracle Prefixes => field ??= new(new RevisionOracle(this));
 
     /// <summary>Gets when each process sent the last probe that was answered.</summary>
     public Dictionary<NodeProcess, long> AnsweredProbes { get; } = [];

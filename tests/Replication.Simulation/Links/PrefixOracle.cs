@@ -1,4 +1,5 @@
 using Replication.Geo.State;
+using Replication.Kv.History;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Testing.Simulation;
@@ -8,7 +9,7 @@ namespace Replication.Simulation.Links;
 
 /// <summary>Checks that every node of every site publishes the same state for a position. It covers the keys that
 /// are overwritten, deleted and expired, which the history checker does not see.</summary>
-internal sealed class PrefixOracle
+internal sealed class PrefixOracle(RevisionOracle oracle)
 {
     /// <summary>The prefix of those keys. It sorts before all others of the workload.</summary>
     public const char Prefix = 'c';
@@ -26,8 +27,10 @@ internal sealed class PrefixOracle
         {
             row.Revisions.Write(revisions);
             hash.Add(StateHash.Of(revisions));
-            hash.Add(StateHash.Of(row.Key.Span));
-            hash.Add(StateHash.Of(state.RecordOf(row).Value.Span));
+            (ulong key, ulong value) = (StateHash.Of(row.Key.Span), StateHash.Of(state.RecordOf(row).Value.Span));
+            hash.Add(key);
+            hash.Add(value);
+            oracle.Saw(site, replica.Of.Index, (StoreHead)head, row, key, value);
         }
 
         replica.Process.OracleReads += replica.TableReads - reads;
