@@ -37,6 +37,7 @@ internal static class StandbyJson
         ["problems"] = status.Problems.ToJsonArray(),
         ["unprotectedOutboxes"] = OutboxesOf(status),
         ["groups"] = new JsonArray([.. status.Groups.Select(Of)]),
+        ["keptCopies"] = new JsonArray([.. status.KeptCopies.Select(Of)]),
     };
 
     /// <summary>Formats what a failover would keep.</summary>
@@ -77,6 +78,15 @@ internal static class StandbyJson
         ["rpoMs"] = Milliseconds(group.Rpo),
         ["problem"] = group.Problem,
         ["reports"] = new JsonArray([.. group.Reports.Select(report => ToJson(report))]),
+    };
+
+    private static JsonObject Of(KeptCopy copy) => new()
+    {
+        ["name"] = copy.Name,
+        ["store"] = copy.Store,
+        ["kind"] = StandbyText.NameOf(copy.Kind),
+        ["deletedAt"] = copy.DeletedAt,
+        ["keptUntil"] = copy.KeptUntil,
     };
 
     private static JsonArray OutboxesOf(StandbyStatus status) => new(

@@ -81,6 +81,26 @@ internal static class StandbyText
         WriteLines(withReports.Length == 0
             ? []
             : [$"Divergence reports: {GroupNames.Join(withReports)}. 'link divergence' prints and deletes them."]);
+        WriteKeptCopies(status.KeptCopies, listsAll ? int.MaxValue : MaxRows);
+    }
+
+    private static void WriteKeptCopies(IReadOnlyList<KeptCopy> copies, int maxRows)
+    {
+        if (copies.Count == 0)
+        {
+            return;
+        }
+
+        Console.WriteLine(
+            $"Kept copies of deleted stores and logs: {copies.Count}. 'standby restore COPY NAME' opens one, and "
+            + $"'store delete COPY' frees it.{(copies.Count > maxRows ? " --all also lists the older ones." : "")}");
+        Terminal.WriteTable(
+            ["Kept copy", "Kind", "Deleted", "Kept until"],
+            copies.OrderByDescending(copy => copy.DeletedAt).Take(maxRows).Select(copy => (string[])
+            [
+                copy.Name, NameOf(copy.Kind), $"{copy.DeletedAt:u}",
+                copy.KeptUntil is { } until ? $"{until:u}" : "you delete it; it has divergence reports",
+            ]));
     }
 
     public static IEnumerable<string> Header(StandbyStatus status)

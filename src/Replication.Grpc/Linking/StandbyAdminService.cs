@@ -32,6 +32,9 @@ internal sealed class StandbyAdminService(LinkService exchange) : StandbyAdmin.S
     public override Task<StandbyChangeResponse> StartEmpty(StartEmptyRequest request, ServerCallContext context) =>
         InvokeAsync(context, (standby, token) => standby.EmptyAsync(LinkRequests.Read(request), token));
 
+    public override Task<StandbyChangeResponse> Restore(RestoreKeptCopyRequest request, ServerCallContext context) =>
+        InvokeAsync(context, (standby, token) => standby.RestoreAsync(request.KeptCopy, request.Name, token));
+
     public override Task<StandbyChangeResponse> Delete(DeleteStandbyRequest request, ServerCallContext context) =>
         RunAsync(context, async (standby, token) => new StandbyChangeResponse
         {

@@ -14,6 +14,9 @@ internal sealed class SimulatedGroup
     /// <summary>The store whose partitions the placed groups are.</summary>
     public const string PlacedStore = "orders";
 
+    /// <summary>The name by which callers know each of the <see cref="SimulationConfig.ScratchGroups"/>.</summary>
+    public const string ScratchStore = "scratch";
+
     private const int MaxCatalogVoters = 5;
     private readonly SimulatedCluster _cluster;
 
@@ -44,6 +47,8 @@ internal sealed class SimulatedGroup
     public int Index { get; }
 
     public bool IsCatalog { get; }
+
+    public bool IsScratch => !IsCatalog && Index >= _cluster.Config.Groups - _cluster.Config.ScratchGroups;
 
     /// <summary>Gets whether only some nodes host it.</summary>
     public bool IsPlaced => Index < _cluster.Config.Partitions;

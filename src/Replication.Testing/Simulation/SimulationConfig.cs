@@ -75,6 +75,10 @@ internal sealed record SimulationConfig
     /// <summary>Gets whether linked clusters are a primary and its standby cluster, with several groups.</summary>
     public bool HasStandbyCluster { get; init; }
 
+    /// <summary>Gets how many of a standby cluster's groups, the last ones, take turns under one name that is deleted
+    /// and created again.</summary>
+    public int ScratchGroups { get; init; }
+
     /// <summary>Gets what the nodes replicate.</summary>
     public SubjectKind Subject { get; init; }
 

@@ -23,6 +23,13 @@ internal static partial class LinkEvents
     [LoggerMessage(5012, LogLevel.Information, "This cluster's arbiter is {Arbiter}.")]
     public static partial void ClusterArbiterIs(this ILogger logger, string arbiter);
 
+    [LoggerMessage(5015, LogLevel.Information,
+        "The primary no longer has {StoreName}. This cluster keeps its copy, which 'standby status' lists.")]
+    public static partial void CopyKept(this ILogger logger, string storeName);
+
+    [LoggerMessage(5016, LogLevel.Information, "The kept copy {StoreName} has expired, and is freed.")]
+    public static partial void KeptCopyFreed(this ILogger logger, string storeName);
+
     [LoggerMessage(5020, LogLevel.Error, "Group {GroupName}: {Reason}")]
     public static partial void LinkAlarm(this ILogger logger, string groupName, string reason);
 }

@@ -51,7 +51,8 @@ internal sealed class ReplicaGroup : IDisposable
     public ReplicaGroup(
         GroupOrigin origin, GroupSettings settings, TurnContext turn, Func<RecordLocation, LogEntry> read)
     {
-        (Name, Id, IsWitness, _turn, _duties) = (origin.Name, origin.Id, origin.IsWitness, turn, origin.Duties);
+        (Id, IsWitness, _turn, _duties) = (origin.Id, origin.IsWitness, turn, origin.Duties);
+        _board = new StatusBoard { Name = origin.Name, CommitRule = origin.Config.CommitRule };
         Slot = new GroupSlot(this, origin.Background ?? turn.Background);
         _log = new GroupLog(origin.Recovered, read, settings.EntryCacheBytesMax);
         _machine = origin.Machine;
@@ -83,7 +84,6 @@ internal sealed class ReplicaGroup : IDisposable
         Presence = origin.Record is { IsPlaced: true } placed
             ? new(this, _context, placed, _outlet, origin.IsAccepted)
             : null;
-        _board = new StatusBoard(Name) { CommitRule = origin.Config.CommitRule };
         _cleanup = new CleanupProposals(this, turn);
         _compactor = new LogCompactor(_context, _log, IsWitness);
 
@@ -117,7 +117,8 @@ internal sealed class ReplicaGroup : IDisposable
         }
     }
 
-    public string Name { get; }
+    /// <summary>Gets or sets the name. Thread-safe. Most log events keep the first one until a restart.</summary>
+    public string Name { get => _board.Name; set => _board.Name = value; }
 
     public GroupId Id { get; }
 

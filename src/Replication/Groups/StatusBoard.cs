@@ -11,16 +11,12 @@ namespace Replication.Groups;
 /// for nobody.</remarks>
 internal sealed class StatusBoard
 {
-    private readonly string _name;
     private PeerStatus[] _peers = [];
     private long _version;
     private long _term;
     private Fields _fields;
 
-    public StatusBoard(string name)
-    {
-        _name = name;
-    }
+    public required string Name { get; set; }
 
     public required CopyRule CommitRule { get; init; }
 
@@ -63,7 +59,7 @@ internal sealed class StatusBoard
             {
                 return new GroupStatus
                 {
-                    Name = _name,
+                    Name = Name,
                     CommitRule = CommitRule,
                     Raft = fields.Raft,
                     Peers = new ArraySegment<PeerStatus>(peers, 0, fields.PeerCount),

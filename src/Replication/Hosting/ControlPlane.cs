@@ -39,8 +39,10 @@ internal sealed class ControlPlane : IAsyncDisposable
         _placing.IsPaused = () => _recovering.Progress.IsUnfinished;
         Recovery = new RecoveryCalls(host, _recovering, client);
 
-        HostStandbyNode standby = new(host, runtime, Placement, client, Calls);
+        HostStandbyNode standby =
+            new(host, runtime, Placement, client, Calls, new HostKeptCatalog(host, replica, client, Calls));
         Standby = new HostStandby(standby, host.Definition);
+        Calls.PrepareDeletion = Standby.Agent.Inspector.PrepareDeletionAsync;
         Agent.StandbyReceived = (from, packet) => standby.Received(from, packet, Standby.Agent, _stop.Token);
         Agent.Changed = () =>
         {

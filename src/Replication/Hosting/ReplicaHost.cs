@@ -190,7 +190,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <returns>What each is on this node at this moment, in ordinal order of the names.</returns>
     public IReadOnlyList<GroupDescription> ListGroups() =>
     [
-        .. _groups.All.Select(group => new GroupDescription(
+        .. _groups.All.Where(group => !KeptName.IsKept(group.Name)).Select(group => new GroupDescription(
             group.Record.Kind!.Value, group.Record.StateMachineType, group.Client.Status)),
     ];
 

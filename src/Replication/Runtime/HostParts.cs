@@ -4,6 +4,7 @@ using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Groups.Snapshots;
 using Replication.Hosting;
+using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -78,8 +79,9 @@ internal sealed class HostParts
         ElectionTimeoutMax = Options.ElectionTimeoutMax,
         LeaseDuration = Options.LeaseDuration,
         ClockDriftMax = Options.ClockDriftMax,
-        CommitRule =
-            Options.GroupCommitRules.TryGetValue(group.OptionsName, out CopyRule? rule) ? rule : Options.CommitRule,
+        CommitRule = Options.GroupCommitRules.TryGetValue(KeptName.Trim(group.OptionsName), out CopyRule? rule)
+            ? rule
+            : Options.CommitRule,
     };
 
     /// <summary>Gets the settings of a group.</summary>
@@ -91,7 +93,7 @@ internal sealed class HostParts
     {
         BootId = bootId,
         ForwardWrites = Options.ForwardWrites,
-        OwnCommitRule = Options.GroupCommitRules.TryGetValue(group.OptionsName, out CopyRule? rule)
+        OwnCommitRule = Options.GroupCommitRules.TryGetValue(KeptName.Trim(group.OptionsName), out CopyRule? rule)
             && !CopyRule.Majority.Equals(rule) ? rule : null,
         WriteTimeout = Options.WriteTimeout,
         ReadTimeout = Options.ReadTimeout,

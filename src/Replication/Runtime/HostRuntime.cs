@@ -248,6 +248,17 @@ internal sealed class HostRuntime : IAsyncDisposable
         return gone.Task;
     }
 
+    /// <summary>Lets a running group go on under another name. Its former handles fail from now on.</summary>
+    public void Rename(HostedGroup renamed, GroupRemovedException removal)
+    {
+        GroupPlace place = _places[renamed.Id];
+        ((HostedGroupClient)place.Hosted.Client).Retire(removal);
+        place.Hosted.EndStreams(removal);
+        place.Group.Name = renamed.Name;
+        _places[renamed.Id] = _opener.Attach(place.Group, place.Loop, renamed);
+        Metrics.GroupRemoved();
+    }
+
     /// <summary>Gets where a group of this node runs.</summary>
     public GroupPlace PlaceOf(GroupId group) => _places[group];
 

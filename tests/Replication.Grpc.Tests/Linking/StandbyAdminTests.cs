@@ -60,6 +60,9 @@ public sealed class StandbyAdminTests : TwoSiteTest
 
         await FailsAsync(StatusCode.InvalidArgument, LinkErrorCode.Invalid, west.StartEmptyAsync(new()));
         await FailsAsync(StatusCode.NotFound, LinkErrorCode.NotFound, west.StartEmptyAsync(new() { Name = "other" }));
+        await FailsAsync(StatusCode.InvalidArgument, LinkErrorCode.Invalid, west.RestoreAsync(new()));
+        await FailsAsync(
+            StatusCode.NotFound, LinkErrorCode.NotFound, west.RestoreAsync(new() { KeptCopy = "kv", Name = "old" }));
         await FailsAsync(StatusCode.NotFound, LinkErrorCode.NotFound, west.FailoverAsync(new()));
         await FailsAsync(StatusCode.PermissionDenied, LinkErrorCode.Denied, application.CreateAsync(valid));
         await RetryAsync(() => west.CreateAsync(valid));

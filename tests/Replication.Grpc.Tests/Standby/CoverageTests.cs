@@ -169,26 +169,6 @@ public sealed class CoverageTests : RegionsTest
     }
 
     [Fact]
-    public async Task Deleting_or_recreating_a_store_never_destroys_its_copy_unasked()
-    {
-        await PairAsync();
-        await East.Host.CreateStoreAsync("old");
-        await East.PutCopiedAsync("k", "old");
-
-        await East.Host.DeleteStoreAsync("old");
-        await West.ReportsAsync(
-            s => Find(s, "old").Problem?.Contains("Only the standby", StringComparison.Ordinal) == true);
-        await East.Host.CreateStoreAsync("old");
-        await East.Store("old").PutAsync("other", "1");
-        await West.ReportsAsync(
-            s => Find(s, "old").Problem?.Contains("stopped copying", StringComparison.Ordinal) == true);
-        Assert.Equal("1", await West.ReadCopyAsync("k", "old"));
-
-        Assert.Equal("old", Assert.Single(await West.FailBackAsync()).Group);
-        Assert.Equal((null, "1"), (await West.ReadCopyAsync("k", "old"), await West.ReadCopyAsync("other", "old")));
-    }
-
-    [Fact]
     public async Task Deleting_the_standby_makes_it_writable_and_fences_nobody()
     {
         await PairAsync();

@@ -134,6 +134,27 @@ public sealed class StandbyScenarios
     });
 
     [Fact]
+    public Task A_failback_saves_the_lost_writes_of_a_deleted_store_before_it_follows() => Scene.Play(
+        scene =>
+        {
+            ScratchOperator scratch = new(scene.World, scene.Commands);
+            scratch.Create(scene.East);
+            scene.Await(() => scene.West.Standby!.ListedScratch?.Head is { IsPrimary: false, HasData: true });
+            scene.World.Network.Isolated.Add(scene.East);
+            scratch.Write(scene.East);
+            scene.Await(() => scene.West.Standby!.ListedScratch!.State.Role == GeoRole.Primary);
+            scratch.Delete(scene.West);
+            scene.World.Network.Isolated.Clear();
+            scene.Await(() => scene.Primary.Role == GeoRole.Fenced);
+
+            scene.Commands.Failback(scene.East);
+
+            scene.Await(() => scratch.IsGone);
+            Assert.Equal(1, Assert.Single(scene.East.Standby!.Scratch[0].State.Reports).Changes);
+        },
+        scratchGroups: 1);
+
+    [Fact]
     public Task Removing_the_arbiter_does_not_finish_a_switchover_behind_the_primary() => Scene.Play(scene =>
     {
         scene.HoldSwitchover();
@@ -332,10 +353,16 @@ public sealed class StandbyScenarios
             string.Concat(West.Standby!.Running.Select(node => node.Agent.LastStatus?.FailoverObstacle));
 
         // A pool thread has no synchronization context.
-        public static Task Play(Action<Scene> script, int groups = 3, int nodes = 1) => Task.Run(() =>
+        public static Task Play(
+            Action<Scene> script, int groups = 3, int nodes = 1, int scratchGroups = 0) => Task.Run(() =>
         {
-            SimulationConfig config =
-                GeoProfile.DrawStandby(2) with { Nodes = nodes, Groups = groups, ClockDriftPartsPerMillion = 200_000 };
+            SimulationConfig config = GeoProfile.DrawStandby(2) with
+            {
+                Nodes = nodes,
+                Groups = groups + scratchGroups,
+                ScratchGroups = scratchGroups,
+                ClockDriftPartsPerMillion = 200_000,
+            };
             GeoWorld world = new(new SimulationCase(config, FaultPlan.None), FailoverMode.Arbiter);
             StandbySite.AddTo(world);
             Scene scene = new(world, new(world, new(world)));

@@ -71,15 +71,18 @@ internal static class GeoProfile
         OperationsPerSecond = 12,
     };
 
-    /// <summary>Draws a <see cref="StandbyRun"/>: a catalog and two to four stores in each cluster.</summary>
+    /// <summary>Draws a <see cref="StandbyRun"/>: a catalog and two to four stores in each cluster. Every
+    /// fourth seed also deletes and recreates a store.</summary>
     public static SimulationConfig DrawStandby(ulong seed)
     {
         RandomStream random = new(seed, RandomPurpose.Knobs, 27);
         SimulationConfig config = Draw(seed);
+        int scratchGroups = seed % 4 == 3 ? 5 : 0;
         return config with
         {
             HasStandbyCluster = true,
-            Groups = random.Chance(0.7) ? 3 : (int)random.Between(4, 5),
+            Groups = (random.Chance(0.7) ? 3 : (int)random.Between(4, 5)) + scratchGroups,
+            ScratchGroups = scratchGroups,
             Nodes = random.Chance(0.5) ? 3 : 1,
             PaddingBytes = 0,
             ClockDriftPartsPerMillion = seed % 2 == 0 ? 200_000 : config.ClockDriftPartsPerMillion,

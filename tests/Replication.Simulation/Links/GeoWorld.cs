@@ -35,6 +35,7 @@ internal sealed class GeoWorld
             // An arbiter is a store, also for a log.
             Subject = mode == FailoverMode.Arbiter ? SubjectKind.Geo : run.Config.Subject,
             Groups = 1,
+            ScratchGroups = 0,
             Nodes = Random.Chance(0.3) ? run.Config.Nodes : 1,
             FaultIntervalMilliseconds = 2 * run.Config.FaultIntervalMilliseconds,
         };

@@ -88,7 +88,8 @@ internal sealed class SimulatedLinkTransport(GeoWorld world, Site home, NodeProc
     {
         // Messages for a whole cluster go to its first group, which stands in for the catalog.
         Site peer = world.Sites.First(site => site.Address.ClusterId == cluster.ClusterId);
-        Exchange exchange = new(peer.Groups.FirstOrDefault(each => each.Name == group) ?? peer.Groups[0]);
+        Exchange exchange = new(peer.Groups.FirstOrDefault(each => each.Name == group)
+            ?? (group == SimulatedGroup.ScratchStore ? peer.Standby!.ListedScratch : null) ?? peer.Groups[0]);
         if (world.Network.DelayOf(home, exchange.Peer, isReply: false) is { } delay)
         {
             SimulatedCallback.After(home.Cluster, lateness + delay, () => Deliver(exchange, serve));

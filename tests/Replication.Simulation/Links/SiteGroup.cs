@@ -21,6 +21,8 @@ internal sealed class SiteGroup(GeoWorld world, Site site, int index, Simulation
 
     public string Name => site.Cluster.Groups[index].Name;
 
+    public bool IsScratch => index >= config.Groups - config.ScratchGroups;
+
     /// <summary>Gets the newest link state that any node has applied.</summary>
     public GeoState State { get; private set; } = GeoState.None;
 
@@ -73,7 +75,8 @@ internal sealed class SiteGroup(GeoWorld world, Site site, int index, Simulation
 
     private void Observe(GroupReplica replica, SiteNode node, GroupHead? last, GroupHead head)
     {
-        if (node.IsStore && head.HasData && (head.Revision != last?.Revision || head.HistoryId != last.HistoryId))
+        if (node.IsStore && !IsScratch && head.HasData
+            && (head.Revision != last?.Revision || head.HistoryId != last.HistoryId))
         {
             world.Prefixes.Published(site, replica, node, head);
         }
@@ -110,12 +113,13 @@ internal sealed class SiteGroup(GeoWorld world, Site site, int index, Simulation
         site.Cluster.Write(
             $"link state {State.Version}: {State.Role} in epoch {State.Epoch} at revision {head.Revision}"
             + site.Cluster.Suffix(replica.Of));
-        if (change is { } probe)
+        if (change is { } probe && !IsScratch)
         {
             site.Cluster.Probes.Reached(probe);
         }
 
-        if (State.Role == GeoRole.Fenced && world.Mode == FailoverMode.None)
+        // The copy of a recreated store stops until it is set aside.
+        if (!IsScratch && State.Role == GeoRole.Fenced && world.Mode == FailoverMode.None)
         {
             site.Cluster.Violate("geo-switchover", $"{site.Name} is fenced, although there was no failover");
         }

@@ -60,6 +60,12 @@ internal static class RecordSamples
                 [Machine.Id])),
             ["dormant-report"] = Of(new StoreReport(5, false, false, [ReplicaReport.OfDormant(Machine.Id)])),
             ["catalog-sync"] = Of(new CatalogSync(GroupRecord.OfCatalog(new(7), Nodes), 5, 0, Changes)),
+            ["catalog-deletions"] = Of(new CatalogSync(GroupRecord.OfCatalog(new(7), Nodes), 3, 0,
+            [
+                new(new(new(8), "a", Kind: null) { Epoch = 2 }, 1) { History = new([5, 6], [new(0, 0), new(9, 1)]) },
+                .. GroupRename.Of([new(Store, 1)], KeptName.Of("a", Store.Id), new("a", 1000, 2000, 3, 2)),
+                .. GroupRename.Of([new(Store with { Name = KeptName.Of("a", Store.Id) }, 1)], "b", kept: null),
+            ])),
             ["restored-copy"] = Of(new StageReply(5, 2, StageOutcome.Done, "a", new(
                 Progress, [new(new(1), Copy, new(3), At, [At], default, Two, ReplicaTraits.Eligible)], [], [], 4,
                 [new(Copy, 1)], Saved.Placement))),

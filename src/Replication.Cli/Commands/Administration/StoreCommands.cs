@@ -146,6 +146,12 @@ internal static class StoreCommands
     private static async Task DeleteAsync(ClientContext context)
     {
         string name = context.Arguments.GetRequiredValue(Name);
+        if (KeptName.IsKept(name))
+        {
+            await KeptCopyCommands.DeleteAsync(context, name);
+            return;
+        }
+
         IReadOnlyList<StoreInfo> stores = await context.Client.WaitAsync("Listing", context.Client.ListStoresAsync());
         if (PartitionName.TryParse(name, out PartitionName partition)
             && stores.Any(each => each.Name == partition.Store && each.Partitions == partition.Count))

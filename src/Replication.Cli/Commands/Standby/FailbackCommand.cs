@@ -1,6 +1,8 @@
 using System.CommandLine;
+using System.Runtime.ExceptionServices;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
+using Replication.Errors;
 using Replication.Geo;
 using Replication.Parsing;
 using Replication.Primitives;
@@ -32,18 +34,33 @@ internal static class FailbackCommand
             CreateDirectory(directory);
         }
 
-        IReadOnlyList<GroupDivergence> reports =
-            await StandbyCommands.WaitAsync(context, "Failing back", standby.FailbackAsync(), before.Peer);
+        (IReadOnlyList<GroupDivergence> reports, LinkException? stall) =
+            await StandbyCommands.WaitAsync(context, "Failing back", standby.TryFailbackAsync(), before.Peer);
+        ILookup<string, DivergenceReport> known = before.Groups
+            .SelectMany(group => group.Reports, (group, report) => (group.Name, Report: report))
+            .ToLookup(each => each.Name, each => each.Report);
+        HashSet<string> kept = [.. before.KeptCopies.Select(copy => copy.Name)];
         bool isChanged = before.Role != GeoRole.Standby || before.IsFailingBack || !reports.All(
-            each => before.Groups.Any(own => own.Name == each.Group && own.Reports.Contains(each.Report)));
-        LostWrites[] lost = LostWrites.Of(reports, before);
+            each => known[each.Group].Contains(each.Report) || kept.Contains(PartitionName.StoreOf(each.Group)));
+        LostWrites[] lost = LostWrites.Of(reports, await standby.GetStatusAsync());
+        ExceptionDispatchInfo? failure = stall is null ? null : ExceptionDispatchInfo.Capture(stall);
         for (int i = 0; directory is not null && i < lost.Length; i++)
         {
-            lost[i] = lost[i] with { File = Path.Combine(directory, lost[i].FileNameIn(before.ClusterId)) };
-            await Terminal.WithProgressAsync($"Saving '{lost[i].Name}'", SaveAsync(context, lost[i]));
+            LostWrites saved = lost[i] with { File = Path.Combine(directory, lost[i].FileNameIn(before.ClusterId)) };
+            try
+            {
+                await Terminal.WithProgressAsync($"Saving '{saved.Name}'", SaveAsync(context, saved));
+                lost[i] = saved;
+            }
+            catch (ReplicationException error)
+            {
+                // One store must not cost the others their files.
+                failure ??= ExceptionDispatchInfo.Capture(error);
+            }
         }
 
-        string outcome = isChanged
+        string outcome = stall is not null ? "The failback is not finished. Repeat it for the remaining reports."
+            : isChanged
             ? $"This cluster is the standby of {before.Peer}.{(lost.Length == 0 ? " No write was lost." : "")}"
             : "Nothing changed: this cluster is already the standby. " + (lost.Length == 0
                 ? "To fail back a former primary, give its --endpoints."
@@ -52,6 +69,7 @@ internal static class FailbackCommand
             context,
             [outcome, .. lost.Length == 0 ? [] : LostWrites.Describe(lost)],
             new JsonObject { ["changed"] = isChanged, ["lost"] = LostWrites.ToJson(lost) });
+        failure?.Throw();
     }
 
     // A file's name identifies its reports, and it appears only when it is whole.

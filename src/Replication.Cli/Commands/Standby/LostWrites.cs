@@ -17,14 +17,18 @@ internal sealed record LostWrites(string Name, GroupKind Kind, GroupDivergence[]
 
     private bool IsComplete => Reports.All(each => each.Report.IsComplete);
 
-    public static LostWrites[] Of(IEnumerable<GroupDivergence> reports, StandbyStatus status) =>
-    [
-        .. reports.OrderBy(each => each.Group, StringComparer.Ordinal).ThenBy(each => each.Report.Id)
-            .GroupBy(each => PartitionName.StoreOf(each.Group), (name, own) => new LostWrites(
-                name,
-                status.Groups.FirstOrDefault(group => group.Name == own.First().Group)?.Kind ?? GroupKind.KeyValueStore,
-                [.. own])),
-    ];
+    public static LostWrites[] Of(IEnumerable<GroupDivergence> reports, StandbyStatus status)
+    {
+        ILookup<string, GroupKind> kinds = status.Groups.Select(group => (group.Name, group.Kind))
+            .Concat(status.KeptCopies.Select(copy => (copy.Name, copy.Kind)))
+            .ToLookup(each => PartitionName.StoreOf(each.Name), each => each.Kind);
+        return
+        [
+            .. reports.OrderBy(each => each.Group, StringComparer.Ordinal).ThenBy(each => each.Report.Id).GroupBy(
+                each => PartitionName.StoreOf(each.Group),
+                (name, own) => new LostWrites(name, kinds[name].FirstOrDefault(GroupKind.KeyValueStore), [.. own])),
+        ];
+    }
 
     /// <summary>Formats one report for the cluster, and says what to do with it.</summary>
     public static IEnumerable<string> Describe(LostWrites[] all) =>
@@ -33,6 +37,7 @@ internal sealed record LostWrites(string Name, GroupKind Kind, GroupDivergence[]
         .. all.Select(lost => $"  {StandbyText.NameOf(lost.Kind)} "
             + $"{GroupNames.Join(lost.Reports.Select(each => each.Group))}: {lost.Changes}"
             + (lost.IsComplete ? "" : ", incomplete (the history was compacted)")
+            + (KeptName.IsKept(lost.Name) ? " (deleted or replaced on the primary)" : "")
             + (lost.File is null ? "" : $", in {lost.File}")),
         all.Any(lost => lost.File is null)
             ? "'standby failback --output DIRECTORY' saves them, and 'link divergence' prints those of one group."

@@ -19,6 +19,7 @@ internal static class StandbyCommands
         PromotionCommands.Switchover(),
         PromotionCommands.Failover(),
         FailbackCommand.Create(),
+        KeptCopyCommands.Restore(),
         StandbySetupCommands.Delete(),
     };
 

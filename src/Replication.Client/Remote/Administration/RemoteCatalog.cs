@@ -68,8 +68,10 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
     {
         CatalogCalls.CheckLength(name);
 
-        // A partition is never listed. The server explains why it cannot be deleted.
-        bool isListed = id == default && !Primitives.PartitionName.TryParse(name, out _);
+        // A partition is never listed. The server explains why it cannot be deleted. Nor is a kept copy, whose name
+        // identifies it.
+        bool isListed =
+            id == default && !Primitives.PartitionName.TryParse(name, out _) && !Primitives.KeptName.IsKept(name);
         if (isListed)
         {
             // The request may be sent more than once, and must not hit a newer group of this name.

@@ -24,6 +24,9 @@ internal static class StandbyMethods
     public static readonly RemoteMethod<StartEmptyRequest, StandbyChangeResponse> StartEmpty =
         new("StandbyAdmin/StartEmpty", CallKind.Write, AccessRule.Admin) { AuditWords = r => [r.Name] };
 
+    public static readonly RemoteMethod<RestoreKeptCopyRequest, StandbyChangeResponse> Restore =
+        new("StandbyAdmin/Restore", CallKind.Write, AccessRule.Admin) { AuditWords = r => [r.KeptCopy, r.Name] };
+
     public static readonly RemoteMethod<DeleteStandbyRequest, StandbyChangeResponse> Delete =
         new("StandbyAdmin/Delete", CallKind.Write, AccessRule.Admin)
         {
@@ -43,5 +46,8 @@ internal static class StandbyMethods
         new("StandbyAdmin/Failback", CallKind.Write, AccessRule.Admin);
 
     public static RemoteMethod[] All =>
-        [GetStatus, Create, ConfirmFirstStart, Verify, Update, StartEmpty, Delete, Switchover, Failover, Failback];
+    [
+        GetStatus, Create, ConfirmFirstStart, Verify, Update, StartEmpty, Restore, Delete, Switchover, Failover,
+        Failback,
+    ];
 }

@@ -26,6 +26,7 @@ internal static class StandbyResponses
             IsFailingBack = status.IsFailingBack,
             AcceptsWrites = status.AcceptsWrites,
             Excluded = { status.Excluded },
+            KeptCopies = { status.KeptCopies.Select(Of) },
             Problems = { status.Problems },
             UnprotectedOutboxes = { status.UnprotectedOutboxes.Select(Of) },
         };
@@ -68,13 +69,7 @@ internal static class StandbyResponses
         StandbyGroup group = new()
         {
             Name = copy.Name,
-            Kind = copy.Kind switch
-            {
-                GroupKind.KeyValueStore => StandbyGroup.Types.Kind.Store,
-                GroupKind.ReplicatedLog => StandbyGroup.Types.Kind.Log,
-                GroupKind.StateMachine => StandbyGroup.Types.Kind.StateMachine,
-                _ => StandbyGroup.Types.Kind.Unspecified,
-            },
+            Kind = KindOf(copy.Kind),
             State = (StandbyGroup.Types.State)copy.State,
             Problem = copy.Problem ?? "",
             Reports = { copy.Reports.Select(LinkResponses.Of) },
@@ -96,6 +91,31 @@ internal static class StandbyResponses
 
         return group;
     }
+
+    private static StandbyStatusResponse.Types.KeptCopy Of(KeptCopy copy)
+    {
+        StandbyStatusResponse.Types.KeptCopy kept = new()
+        {
+            Name = copy.Name,
+            Store = copy.Store,
+            Kind = KindOf(copy.Kind),
+            DeletedAtUnixMs = copy.DeletedAt.ToUnixTimeMilliseconds(),
+        };
+        if (copy.KeptUntil is { } until)
+        {
+            kept.KeptUntilUnixMs = until.ToUnixTimeMilliseconds();
+        }
+
+        return kept;
+    }
+
+    private static StandbyGroup.Types.Kind KindOf(GroupKind kind) => kind switch
+    {
+        GroupKind.KeyValueStore => StandbyGroup.Types.Kind.Store,
+        GroupKind.ReplicatedLog => StandbyGroup.Types.Kind.Log,
+        GroupKind.StateMachine => StandbyGroup.Types.Kind.StateMachine,
+        _ => StandbyGroup.Types.Kind.Unspecified,
+    };
 
     private static StandbyChangeResponse.Types.Lost Of(GroupDivergence lost) =>
         new() { Group = lost.Group, Report = LinkResponses.Of(lost.Report) };

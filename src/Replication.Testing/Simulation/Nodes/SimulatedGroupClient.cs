@@ -15,7 +15,7 @@ namespace Replication.Testing.Simulation.Nodes;
 /// simulation, on its thread.</summary>
 internal sealed class SimulatedGroupClient(GroupReplica replica) : GroupClient
 {
-    public override string Name => replica.Of.Name;
+    public override string Name => replica.Of.IsScratch ? SimulatedGroup.ScratchStore : replica.Of.Name;
 
     public override GroupStatus Status => replica.Group.Status;
 

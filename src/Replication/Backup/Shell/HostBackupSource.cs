@@ -66,7 +66,8 @@ internal sealed class HostBackupSource(
     public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken) =>
         Task.FromResult<IReadOnlyList<string>>(
         [
-            .. groups.All.Where(group => !group.Record.IsPlaced).Select(group => group.Name),
+            .. groups.All.Where(group => !group.Record.IsPlaced && !KeptName.IsKept(group.Name))
+                .Select(group => group.Name),
             .. placement.View.Stores.SelectMany(store => store.Groups).Where(group => group.IsPlaced)
                 .Select(group => group.Name),
             .. DormantNames,
@@ -206,6 +207,11 @@ internal sealed class HostBackupSource(
     private async Task<GroupState> ExportEngineAsync(
         HostedGroup group, ExportRequest request, BlockingStream.Writer output, CancellationToken token)
     {
+        if (group.Guard is PrimaryGuard { IsKept: true })
+        {
+            throw new BackupException(BackupError.Invalid, KeptName.Explain(group.Name));
+        }
+
         if (group.Guard is PrimaryGuard { IsRestoring: true })
         {
             throw new BackupException(BackupError.Unavailable, PrimaryGuard.ExplainRestoring(group.Name));

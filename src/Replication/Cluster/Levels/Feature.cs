@@ -78,4 +78,7 @@ internal enum Feature
 
     /// <summary>A store skips the revisions that lost writes may have had.</summary>
     RevisionSkips,
+
+    /// <summary>A deletion records the group's history, and the catalog can rename a deleted store's copy.</summary>
+    KeptCopies,
 }

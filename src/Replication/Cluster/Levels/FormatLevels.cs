@@ -41,6 +41,7 @@ internal static class FormatLevels
             Feature.Downtime,
             Feature.IndexRules,
             Feature.RevisionSkips,
+            Feature.KeptCopies,
         ]),
     ];
 

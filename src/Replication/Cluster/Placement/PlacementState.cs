@@ -85,6 +85,14 @@ internal sealed record PlacementState
         Unspread = Unspread.Remove(removed.Store),
     };
 
+    /// <summary>Renames a placed or unplaced group. Returns this instance if it has that name or is unknown.</summary>
+    public PlacementState Rename(GroupId id, string name) =>
+        Find(id) is { } placed && placed.Name != name
+            ? With(placed with { Name = name }) with { Version = Version + 1, Unspread = Unspread.Remove(placed.Store) }
+        : Roster.Find(id) is { } unplaced && unplaced.Name != name
+            ? this with { Version = Version + 1, Roster = Roster.With(unplaced with { Name = name }) }
+        : this;
+
     /// <summary>Changes how many replicas a placed group should have, and cancels a move that may not suit that.
     /// </summary>
     public PlacementState Resize(GroupId id, int replicas)

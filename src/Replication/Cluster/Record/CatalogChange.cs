@@ -1,4 +1,5 @@
 using Replication.Cluster.Levels;
+using Replication.Geo.State;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Storage.Identity;
@@ -28,11 +29,23 @@ internal sealed record CatalogChange(GroupRecord Group, int Incarnation)
     /// <summary>Gets the groups that are adopted with other members than the cluster's.</summary>
     public IReadOnlyList<GroupId> Pinned { get; init; } = [];
 
+    /// <summary>Gets what a primary's removal deletes, for its standby; null if that is not recorded.</summary>
+    public DeletedHistory? History { get; init; }
+
+    /// <summary>Gets the group's name before its last <see cref="GroupRename"/>; null without one.</summary>
+    public string? RenamedFrom { get; init; }
+
+    /// <summary>Gets the name with which a renamed group was created. It is derived, and not stored.</summary>
+    public string? FirstName { get; init; }
+
+    public KeptState? Kept { get; init; }
+
     /// <summary>Gets whether only the nodes that ask for the group host it.</summary>
     public bool IsLocal => Source == GroupSource.PerNode || Group.Kind == GroupKind.StateMachine;
 
     /// <summary>Gets whether release 0.3 cannot read it.</summary>
-    public bool NeedsRecord => Source != GroupSource.Created || Level != ClusterLevel.None || Group.Origin is not null;
+    public bool NeedsRecord =>
+        Source != GroupSource.Created || Level != ClusterLevel.None || Group.Origin is not null || History is not null;
 
     public static CatalogChange OfLevel(ClusterLevel level, Membership nodes) =>
         new(new GroupRecord(default, "(level)", Kind: null), 0) { Level = level, Seed = nodes };
@@ -59,4 +72,7 @@ internal enum GroupSource : byte
 
     /// <summary>The change is no new group, but a <see cref="ReplicaUpdate"/>.</summary>
     Update = 3,
+
+    /// <summary>The change is no new group, but a <see cref="GroupRename"/>.</summary>
+    Rename = 4,
 }

@@ -4,6 +4,7 @@ using Replication.Cluster.Levels;
 using Replication.Cluster.Placement;
 using Replication.Codecs;
 using Replication.Errors;
+using Replication.Geo.State;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Storage.Identity;
@@ -20,6 +21,8 @@ internal static class CatalogCodec
     private const byte StandbyVersion = 5;
     private const byte GuardedVersion = 6;
     private const int RecordFields = 13;
+    private const int HistoryFields = 14;
+    private const int RenameFields = 15;
     private const int RestoredFields = 16;
     private const byte SyncTag = 1;
     private const byte RequestTag = 2;
@@ -153,9 +156,12 @@ internal static class CatalogCodec
         return reader.End ? packet : throw Malformed("trailing bytes");
     }
 
+    public static MessagePackSerializationException Malformed(string what) => new($"Catalog data has {what}.");
+
     // Release 0.2 can read everything but epochs and placement.
     private static byte VersionOf(IReadOnlyList<CatalogChange> changes) =>
-        changes.Any(change => change.Level >= ClusterLevel.Guarded) ? GuardedVersion
+        changes.Any(change => change is { Level: >= ClusterLevel.Guarded } or { History: not null }
+            or { Source: GroupSource.Rename }) ? GuardedVersion
         : changes.Any(change => change.Level >= ClusterLevel.Standby) ? StandbyVersion
         : changes.Any(change => change.NeedsRecord) ? RecordVersion
         : changes.Any(change => change.Group.Epoch > 0 || change.Replicas > 0) ? UpgradedVersion : Version;
@@ -176,6 +182,8 @@ internal static class CatalogCodec
         {
             (GroupRecord group, int incarnation) = change;
             int fields = group.Origin is not null ? RestoredFields
+                : change.Source == GroupSource.Rename ? RenameFields
+                : change.History is not null ? HistoryFields
                 : change.NeedsRecord ? RecordFields : change.Replicas > 0 ? 8 : group.Epoch > 0 ? 7 : 6;
             writer.WriteArrayHeader(fields);
             writer.Write(group.Id.Value);
@@ -209,6 +217,14 @@ internal static class CatalogCodec
                 writer.Write(origin.Backup);
                 writer.Write(origin.ContentId);
             }
+            else if (fields == RenameFields)
+            {
+                DeletionCodec.WriteRename(ref writer, change);
+            }
+            else if (change.History is DeletedHistory history)
+            {
+                DeletionCodec.WriteHistory(ref writer, history);
+            }
         }
     }
 
@@ -218,7 +234,7 @@ internal static class CatalogCodec
         for (int at = 0; at < changes.Length; at++)
         {
             int fields = reader.ReadArrayHeader();
-            if (fields is not (6 or 7 or 8 or RecordFields or RestoredFields))
+            if (fields is not (6 or 7 or 8 or (>= RecordFields and <= RestoredFields)))
             {
                 throw Malformed("a change with the wrong number of fields");
             }
@@ -253,7 +269,7 @@ internal static class CatalogCodec
         change = change with
         {
             Group = change.Group with { IsSeeded = reader.ReadBoolean() },
-            Source = (GroupSource)reader.ReadInRange(0, (long)GroupSource.Update),
+            Source = (GroupSource)reader.ReadInRange(0, (long)GroupSource.Rename),
             Seed = ReadFounders(ref reader),
             Level = (ClusterLevel)reader.ReadInRange(0, (long)FormatLevels.Newest),
             Pinned = PlacementFields.ReadList(ref reader, PlacementFields.ReadGroupId) is [_, ..] ids ? ids : [],
@@ -265,8 +281,13 @@ internal static class CatalogCodec
             change = change with { Group = change.Group with { Origin = origin } };
         }
 
+        change = fields == RenameFields ? DeletionCodec.ReadRename(ref reader, change)
+            : fields == HistoryFields ? change with { History = DeletionCodec.ReadHistory(ref reader) }
+            : change;
         return change switch
         {
+            _ when (change.Source == GroupSource.Rename) != (fields == RenameFields) =>
+                throw Malformed("a rename with the wrong number of fields"),
             { NeedsRecord: false } => throw Malformed("a creation with the fields of the record"),
             { Level: not ClusterLevel.None, Seed: null } => throw Malformed("a level without nodes"),
             _ => change,
@@ -362,6 +383,4 @@ internal static class CatalogCodec
     private static int ReadCount(ref StrictReader reader) => (int)reader.ReadInRange(0, int.MaxValue);
 
     private static long ReadBallot(ref StrictReader reader) => reader.ReadInRange(0, long.MaxValue / 2);
-
-    private static MessagePackSerializationException Malformed(string what) => new($"Catalog data has {what}.");
 }

@@ -31,7 +31,7 @@ internal sealed class CatalogMachine : IStateMachine
         try
         {
             return CatalogCodec.ReadChanges(command)
-                .Any(change => !change.Group.IsRemoved && change.Source != GroupSource.Update);
+                .Any(change => !change.Group.IsRemoved && change.Source < GroupSource.Update);
         }
         catch (Exception e) when (e is NewerFormatException or MessagePackSerializationException)
         {
@@ -69,16 +69,25 @@ internal sealed class CatalogMachine : IStateMachine
         }
 
         PlacementState before = _placement;
-        _placement = commands.Aggregate(before, (state, each) => state.Apply(each));
-        return _placement.Version > before.Version ? CatalogVerdict.Accepted : CatalogVerdict.Obsolete;
+        PlacementState after = commands.Aggregate(before, (state, each) => state.Apply(each));
+        if (changes is [{ Source: GroupSource.Rename }, ..])
+        {
+            // Renames take effect only together with their standby record.
+            return after.Version > before.Version ? ExecuteAll(changes, after) : CatalogVerdict.Obsolete;
+        }
+
+        _placement = after;
+        return after.Version > before.Version ? CatalogVerdict.Accepted : CatalogVerdict.Obsolete;
     }
 
     public CatalogVerdict Execute(CatalogChange change) => ExecuteAll([change]);
 
     /// <summary>Makes all of the changes, or none.</summary>
-    public CatalogVerdict ExecuteAll(IReadOnlyList<CatalogChange> changes)
+    /// <param name="changes">The changes.</param>
+    /// <param name="start">The placement that they start from; null for the current one.</param>
+    public CatalogVerdict ExecuteAll(IReadOnlyList<CatalogChange> changes, PlacementState? start = null)
     {
-        (CatalogState state, PlacementState placement) = (_state, _placement);
+        (CatalogState state, PlacementState placement) = (_state, start ?? _placement);
         foreach (CatalogChange change in changes)
         {
             if (change.Source == GroupSource.Update)
@@ -101,7 +110,7 @@ internal sealed class CatalogMachine : IStateMachine
             }
 
             (state, placement) = (state.With(change), PlacementAfter(placement, change));
-            placement = RosterAfter(state, placement, change);
+            placement = change.Source == GroupSource.Rename ? placement : RosterAfter(state, placement, change);
         }
 
         (_placement, _state) = (placement, state);
@@ -125,6 +134,7 @@ internal sealed class CatalogMachine : IStateMachine
     private static PlacementState PlacementAfter(PlacementState placement, CatalogChange change) => change switch
     {
         { Group.IsRemoved: true } => placement.Remove(change.Group.Id),
+        { Source: GroupSource.Rename } => placement.Rename(change.Group.Id, change.Group.Name),
         { Replicas: > 0 } => placement.Add(new(change.Group.Id, change.Group.Name, change.Replicas, NodesOf(change))),
         _ => placement,
     };

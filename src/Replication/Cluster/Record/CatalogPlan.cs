@@ -11,6 +11,9 @@ namespace Replication.Cluster.Record;
 internal sealed record CatalogPlan(
     IReadOnlyList<GroupRecord> Remove, IReadOnlyList<GroupRecord> Create, IReadOnlyList<string> Conflicts)
 {
+    /// <summary>Gets the groups to rename, as the node has them. These steps come between the others.</summary>
+    public IReadOnlyList<GroupRecord> Rename { get; private init; } = [];
+
     /// <param name="catalog">The committed changes that the node knows.</param>
     /// <param name="hosted">The node's groups.</param>
     /// <param name="wasRemoved">Tells whether the node has removed a group. It must never host that one again, because
@@ -23,14 +26,17 @@ internal sealed record CatalogPlan(
     {
         // Absence proves nothing: the state may be old, or a recovery may have lost the creation.
         ILookup<bool, GroupRecord> isRemoved = hosted.ToLookup(group => catalog.Removed.Contains(group.Id));
-        Dictionary<string, GroupRecord> kept = isRemoved[false].ToDictionary(each => each.Name, StringComparer.Ordinal);
+        ILookup<bool, GroupRecord> isRenamed = isRemoved[false].ToLookup(group => catalog.NameOf(group) != group.Name);
+        Dictionary<string, GroupRecord> kept = isRenamed[false].ToDictionary(each => each.Name, StringComparer.Ordinal);
+        HashSet<GroupId> renamed = [.. isRenamed[true].Select(group => group.Id)];
         List<GroupRecord> create = [];
         List<string> conflicts = [];
         IEnumerable<CatalogChange> listed = store is null ? catalog.Groups.Values : catalog.GroupsOf(store);
         foreach (GroupRecord wanted in listed.Select(change => change.In(incarnation).Group))
         {
             // The placement agent creates placed groups.
-            if (wasRemoved(wanted.Id) || (wanted.IsPlaced && !kept.ContainsKey(wanted.Name)))
+            if (wasRemoved(wanted.Id) || ((wanted.IsPlaced || renamed.Contains(wanted.Id))
+                && !kept.ContainsKey(wanted.Name)))
             {
                 continue;
             }
@@ -46,6 +52,9 @@ internal sealed record CatalogPlan(
             }
         }
 
-        return new CatalogPlan([.. isRemoved[true]], create, conflicts);
+        return new CatalogPlan([.. isRemoved[true]], create, conflicts)
+        {
+            Rename = [.. isRenamed[true].Where(group => !kept.ContainsKey(catalog.NameOf(group)))],
+        };
     }
 }

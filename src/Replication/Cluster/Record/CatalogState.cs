@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Replication.Cluster.Levels;
+using Replication.Geo.State;
 using Replication.Primitives;
 using Replication.Storage.Identity;
 
@@ -53,6 +54,22 @@ internal sealed record CatalogState
     private ImmutableDictionary<string, int> Floors { get; init; } =
         ImmutableDictionary.Create<string, int>(StringComparer.Ordinal);
 
+    private ImmutableDictionary<GroupId, string> NewNames { get; init; } = [];
+
+    private ImmutableDictionary<long, ImmutableList<CatalogChange>> Deletions { get; init; } = [];
+
+    /// <summary>Gets the name that a node's group should have.</summary>
+    public string NameOf(GroupRecord group) => NewNames.GetValueOrDefault(group.Id, group.Name);
+
+    public bool WasRenamed(GroupId group) => NewNames.ContainsKey(group);
+
+    /// <summary>Gets the name that a kept store had. Any other name is returned unchanged.</summary>
+    public string OriginalOf(string name) => !KeptName.IsKept(name) ? name
+        : Groups.GetValueOrDefault(FirstGroupOf(PartitionName.StoreOf(name)))?.Kept?.Store ?? KeptName.Trim(name);
+
+    /// <summary>Finds the removals whose history has a <see cref="DeletedHistory.KeyOf"/>.</summary>
+    public IEnumerable<CatalogChange> DeletionsOf(long key) => Deletions.GetValueOrDefault(key) ?? [];
+
     /// <summary>Finds the group of any kind that has a name, or the first partition.</summary>
     public CatalogChange? Find(string name) =>
         Groups.GetValueOrDefault(name) ?? GroupsOf(name).FirstOrDefault() ?? Local.GetValueOrDefault(name);
@@ -100,6 +117,13 @@ internal sealed record CatalogState
             return change.Level > Level ? CatalogVerdict.Accepted : CatalogVerdict.Obsolete;
         }
 
+        if (change.Source == GroupSource.Rename)
+        {
+            return GroupRename.IsPossible(this, change) && !HasOtherLayout(change.Group.Name)
+                ? CatalogVerdict.Accepted
+                : CatalogVerdict.Obsolete;
+        }
+
         if (change.Source != GroupSource.Created)
         {
             // The limits do not apply, because a node has the group already.
@@ -145,6 +169,11 @@ internal sealed record CatalogState
             return this with { Changes = Changes.Add(change), Groups = Groups.SetItems(entries), HasPlaced = true };
         }
 
+        if (change.Source == GroupSource.Rename)
+        {
+            return Renamed(change) with { Changes = Changes.Add(change) };
+        }
+
         if (change.IsLocal)
         {
             return this with { Changes = Changes.Add(change), Local = Local.SetItem(name, change) };
@@ -166,6 +195,7 @@ internal sealed record CatalogState
                 DeletedNames = DeletedNames.Add(PartitionName.StoreOf(name)),
                 PartitionCounts = isPartition ? PartitionCounts.Remove(partition.Store) : PartitionCounts,
                 Epochs = EpochsAfter(change.Group),
+                Deletions = DeletionsAfter(change),
             }
             : this with
             {
@@ -186,6 +216,43 @@ internal sealed record CatalogState
     public CatalogState WithPage(int from, IEnumerable<CatalogChange> page) => from > Changes.Count
         ? this
         : page.Skip(Changes.Count - from).Aggregate(this, (state, change) => state.With(change));
+
+    private string FirstGroupOf(string store) =>
+        PartitionCounts.TryGetValue(store, out int count) ? $"{new PartitionName(store, 0, count)}" : store;
+
+    private CatalogState Renamed(CatalogChange rename)
+    {
+        (string former, GroupRecord group) = (rename.RenamedFrom!, rename.Group);
+        if (Groups.GetValueOrDefault(former) is not { } entry)
+        {
+            return this;
+        }
+
+        CatalogState next = this with
+        {
+            Groups = Groups.Remove(former).SetItem(group.Name, entry with
+            {
+                Group = entry.Group with { Name = group.Name },
+                Source = GroupSource.Created,
+                RenamedFrom = former,
+                FirstName = entry.FirstName ?? former,
+                Kept = rename.Kept,
+            }),
+            NewNames = NewNames.SetItem(group.Id, group.Name),
+            PartitionCounts = PartitionName.TryParse(group.Name, out PartitionName name)
+                ? PartitionCounts.Remove(PartitionName.StoreOf(former)).SetItem(name.Store, name.Count)
+                : PartitionCounts,
+        };
+        return rename.Kept is not { } kept ? next : next with
+        {
+            DeletedNames = DeletedNames.Add(kept.Store),
+            Epochs = EpochsAfter(new(group.Id, former, Kind: null) { Epoch = kept.HighestEpoch }),
+        };
+    }
+
+    private ImmutableDictionary<long, ImmutableList<CatalogChange>> DeletionsAfter(CatalogChange removal) =>
+        (removal.History?.Ids ?? []).Select(id => DeletedHistory.KeyOf(removal.Group.Name, id)).Aggregate(
+            Deletions, (all, key) => all.SetItem(key, (all.GetValueOrDefault(key) ?? []).Add(removal)));
 
     private bool HasOtherLayout(string group) => PartitionName.TryParse(group, out PartitionName name)
         ? Groups.ContainsKey(name.Store) || PartitionCounts.GetValueOrDefault(name.Store, name.Count) != name.Count

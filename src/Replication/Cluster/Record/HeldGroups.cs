@@ -31,7 +31,8 @@ internal sealed class HeldGroups(IRecordNode node)
         List<HeldGroup> open = [];
         List<string> conflicts = [];
         bool isBusy = false;
-        foreach (HeldGroup group in node.ListGroups().Where(group => !group.Record.IsFromCatalog))
+        foreach (HeldGroup group in node.ListGroups()
+            .Where(group => !group.Record.IsFromCatalog && catalog.NameOf(group.Record) == group.Record.Name))
         {
             string name = group.Record.Name;
             if (Declarations.IsOpen(catalog, name, group.IsDeclared ? GroupSource.Declared : GroupSource.PerNode))

@@ -26,7 +26,7 @@ internal static class CatalogReconciler
     public static CatalogState WithHeldGroups(CatalogState state, ReplicaFacts[] replicas, PlacementState placement)
     {
         ILookup<string, GroupRecord> held = replicas.Select(each => each.Record)
-            .Where(record => record.IsFromCatalog && !state.Removed.Contains(record.Id))
+            .Where(record => record.IsFromCatalog && !state.Removed.Contains(record.Id) && !state.WasRenamed(record.Id))
             .ToLookup(record => record.Name, StringComparer.Ordinal);
 
         // A founder that creates its replica after the recovery cannot learn the members from the log.
@@ -91,6 +91,7 @@ internal static class CatalogReconciler
         Dictionary<GroupId, CatalogChange> listed = survivors.Listed.ToDictionary(c => c.Group.Id);
         PlacementState state = survivors.Placement.Groups.Where(group => !listed.ContainsKey(group.Id))
             .Aggregate(survivors.Placement, (next, group) => next.Remove(group.Id));
+        state = listed.Values.Aggregate(state, (next, entry) => next.Rename(entry.Group.Id, entry.Group.Name));
         Roster roster = state.Roster.Groups.Values.Where(group => !listed.ContainsKey(group.Id))
             .Aggregate(state.Roster, (next, group) => next.Remove(group.Id));
         foreach (SurvivingGroup group in survivors.Groups.Where(group => listed.ContainsKey(group.Id)))

@@ -13,21 +13,19 @@ internal static class Coverage
         store.Kind == GroupKind.StateMachine ? "It is a custom state machine, which no link can copy. Exclude it."
         : primary.Find(store.Name) is { IsActiveActive: true, Problem: { } problem } ? problem
         : own is not null && (own.Kind, own.Partitions) != (store.Kind, store.Partitions)
-            ? $"It is {Describe(store)} on the primary, and {Describe(own)} on the standby. Delete it on the standby, "
-                + "or exclude it."
+            ? $"It is {Describe(store)} on the primary, and {Describe(own)} on the standby. Run 'standby failback "
+                + "--output DIRECTORY' on the standby, which saves what it has there. If the name is still taken after "
+                + "that, delete it on the standby. To keep both, exclude it."
         : null;
 
     /// <summary>Lists the primary's stores that need a link here. A failover must not let them look empty.</summary>
-    public static IEnumerable<ListedStore> Awaited(StandbyRecord record, ClusterFacts? primary, ClusterFacts own)
-    {
-        ILookup<string, ListedStore> present = (record.IsSource ? own.Stores : []).ToLookup(store => store.Name);
-        return (primary?.Stores ?? record.Awaited).Where(store =>
+    public static IEnumerable<ListedStore> Awaited(StandbyRecord record, ClusterFacts? primary, ClusterFacts own) =>
+        (primary?.Stores ?? record.Awaited).Where(store =>
             store.Kind != GroupKind.StateMachine && !record.Excludes(store.Name)
             && primary?.Find(store.Name) is not ({ IsActiveActive: true } or { IsOtherCopy: true })
-            && !Array.TrueForAll(
-                present[store.Name].FirstOrDefault(store).Groups,
-                group => own.Find(group) is { Link: not null } or { IsActiveActive: true }));
-    }
+            && (own.FindStore(store.Name) is not { } present || !Array.TrueForAll(
+                (record.IsSource ? present : store).Groups,
+                group => own.Find(group) is { Link: not null } or { IsActiveActive: true })));
 
     /// <summary>Describes every group of either cluster.</summary>
     /// <param name="record">This cluster's record.</param>
@@ -79,8 +77,10 @@ internal static class Coverage
                         or { HasData: false } or { IsWritten: false }) => (CopyState.Excluded, null),
                 _ when !isAtSource => (
                     CopyState.Unprotected,
-                    "Only the standby has it. If it was deleted on the primary, delete it on the standby too. If it "
-                    + "never reached the primary, create it there, and import its report with --allow-unproven."),
+                    "Only the standby has it, and no deletion on the primary covers it, so this may be the only copy. "
+                    + "To bring it back, create it on the primary, run 'standby failback --output DIRECTORY' on the "
+                    + "standby, and import its report with --allow-unproven. If you are sure that nothing in it is "
+                    + "needed, delete it on the standby."),
                 _ when group.Kind == GroupKind.StateMachine =>
                     (CopyState.Unprotected, GapOf(new(group.Name, group.Kind), own, null)),
                 ({ IsOtherCopy: true, Source: { } from }, _)
@@ -127,6 +127,7 @@ internal static class Coverage
         {
             null => true,
             { Link: null } unlinked => unlinked is { IsEmpty: false, Problem: null },
+            { } orphan when DeletionRules.IsOrphan(primary, orphan) => !DeletionRules.IsDispensable(primary, orphan),
             { State.Role: GeoRole.Standby } => false,
             { State.Role: GeoRole.Fenced } saved when !primary.Lists(name) =>
                 saved is { FailbackReportId: 0, IsWritten: true },

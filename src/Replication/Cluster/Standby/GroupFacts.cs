@@ -72,6 +72,8 @@ internal sealed record GroupEntry(long Stamp, TimeSpan? Rpo, bool IsCurrent, Gro
 internal sealed class ClusterFacts
 {
     private readonly Dictionary<string, GroupFacts> _groups = new(StringComparer.Ordinal);
+    private ILookup<string, ListedStore>? _stores;
+    private ILookup<string, GroupDeletion>? _deletions;
 
     public ClusterFacts(ListedStore[] stores, IEnumerable<GroupFacts> groups)
     {
@@ -100,6 +102,9 @@ internal sealed class ClusterFacts
     /// <summary>Gets whether any group has passed the gate for index rules, and so the cluster has.</summary>
     public bool AllowsIndexRules { get; }
 
+    /// <summary>Gets the primary's deletions of histories that the asker has.</summary>
+    public GroupDeletion[] Deletions { get; init; } = [];
+
     /// <summary>Gets what the nodes reported about themselves.</summary>
     public string[] Problems { get; init; } = [];
 
@@ -127,6 +132,12 @@ internal sealed class ClusterFacts
     private ILookup<long, GroupFacts> ByStamp => field ??= _groups.Values.ToLookup(group => group.Stamp);
 
     public GroupFacts? Find(string group) => _groups.GetValueOrDefault(group);
+
+    public ListedStore? FindStore(string name) =>
+        (_stores ??= Stores.ToLookup(store => store.Name, StringComparer.Ordinal))[name].FirstOrDefault();
+
+    public IEnumerable<GroupDeletion> DeletionsOf(string group) =>
+        (_deletions ??= Deletions.ToLookup(deletion => deletion.Group, StringComparer.Ordinal))[group];
 
     /// <summary>Tells whether the cluster has a group, whether or not its leader replied.</summary>
     public bool Lists(string group) =>

@@ -23,13 +23,14 @@ internal enum GroupAction
     /// <summary>Adds a follower's link at the primary, and then here.</summary>
     Register,
 
-    /// <summary>Saves all of a group that the primary does not have.</summary>
+    /// <summary>Saves the writes of a group that the primary does not have, or has deleted without them.</summary>
     Report,
 }
 
 /// <param name="Action">What to do.</param>
 /// <param name="State">The link state afterwards.</param>
-internal sealed record GroupStep(GroupAction Action, GeoState State);
+/// <param name="Cut">The revision after which a report begins.</param>
+internal sealed record GroupStep(GroupAction Action, GeoState State, long Cut = 0);
 
 /// <summary>One group as its leader sees it.</summary>
 /// <param name="Name">The group.</param>
@@ -45,7 +46,16 @@ internal sealed record GroupView(string Name, GroupHead Head, Func<bool> IsEmpty
     /// <summary>Gets whether the primary has no end of a follower's link.</summary>
     public bool IsUnregistered { get; init; }
 
-    public GroupFacts? Other => Peer?.Find(Name);
+    /// <summary>Gets whether the other cluster uses the name for another kind or number of partitions.</summary>
+    public bool IsReplaced => Peer is not null && DeletionRules.IsReplaced(Peer, Name, Head.FirstKept is not null);
+
+    /// <summary>Gets its last revision that the primary's deletion covers; null without such a deletion.</summary>
+    public long? DeletedThrough => Peer is { Deletions.Length: > 0 } && Head.HasData
+        ? DeletionRules.CutOf(
+            Peer, Name, new(Head.Epochs, Head.Revision, 0) { Segments = Head.Segments is [] ? null : Head.Segments })
+        : null;
+
+    public GroupFacts? Other => IsReplaced ? null : Peer?.Find(Name);
 }
 
 /// <summary>Brings the role and the link of a group in line with the cluster's record. Pure.</summary>
@@ -220,6 +230,11 @@ internal static class GroupRules
             return null;
         }
 
+        if (group.DeletedThrough is not null || group.IsReplaced)
+        {
+            return SaveOrphan(cluster, group, link);
+        }
+
         if (cluster.IsFollower && (group.IsUnregistered || link.Peer.ClusterId != cluster.Peer!.ClusterId))
         {
             return source is not { Role: GeoRole.Primary } ? null
@@ -237,6 +252,22 @@ internal static class GroupRules
         // An earlier failback has saved a group that the primary did not have then.
         bool isSaved = state is { Role: GeoRole.Fenced, FailbackReportId: > 0 } && group.Other is { HasData: true };
         return (cluster.IsFailingBack || isSaved) && state.Role != GeoRole.Standby ? FailBack(group, link) : null;
+    }
+
+    // Such a group never copies again. It is set aside once a failback has saved what no deletion covers.
+    private static GroupStep? SaveOrphan(StandbyRecord cluster, GroupView group, Link link)
+    {
+        (GeoState state, long cut) = (group.Head.Geo, group.DeletedThrough ?? 0);
+        return state switch
+        {
+            { IsFailingBack: true } => Set(state with { IsFailingBack = false }),
+            _ when !cluster.IsFailingBack || !group.Head.HasData || !group.Head.IsWritten
+                || cut == group.Head.Revision => null,
+            { Role: not GeoRole.Fenced } =>
+                Set(LinkRules.Fence(state, link, state.Epoch) with { FailbackReportId = 0 }),
+            { FailbackReportId: 0, Reports.Length: < LinkChecks.MaxReports } => new(GroupAction.Report, state, cut),
+            _ => null,
+        };
     }
 
     private static GroupStep? FailBack(GroupView group, Link link)

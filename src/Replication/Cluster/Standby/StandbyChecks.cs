@@ -102,7 +102,7 @@ internal static class StandbyChecks
     public static LinkException Changed() =>
         new(LinkError.Unavailable, "Another change came first. Check 'standby status' and retry.");
 
-    private static void ValidateNames(IReadOnlyList<string>? names)
+    public static void ValidateNames(IReadOnlyList<string>? names)
     {
         string? problem = names is not { Count: <= MaxExcluded } ? $"Give a list of at most {MaxExcluded} names."
             : names.Any(name => name is not { Length: >= 1 and <= 128 }) ? "A name must have 1 to 128 characters."

@@ -24,6 +24,7 @@ internal enum StandbyCall
     Failback = 16,
     AwaitPromotion = 17,
     AwaitFailback = 18,
+    Restore = 19,
 
     // From the other cluster.
     Heartbeat = 30,
@@ -35,6 +36,7 @@ internal enum StandbyCall
     // From another node of this cluster.
     Survey = 50,
     FindCopy = 51,
+    Inspect = 52,
 }
 
 /// <summary>A request or reply about a standby cluster: the version byte, then this record as <see cref="LinkJson"/>
@@ -76,6 +78,16 @@ internal sealed record StandbyMessage(StandbyCall Call)
 
     /// <summary>Gets the stores, unless the asker has them.</summary>
     public ListedStore[]? Stores { get; init; }
+
+    /// <summary>Gets the <see cref="DeletedHistory.KeyOf"/> each copy whose deletion a standby would follow.</summary>
+    public long[]? Histories { get; init; }
+
+    public GroupDeletion[]? Deletions { get; init; }
+
+    /// <summary>Gets the groups to inspect, or a kept copy and the name under which to restore it.</summary>
+    public string[]? Names { get; init; }
+
+    public InspectedGroup[]? Inspected { get; init; }
 
     /// <summary>Gets whether a survey needs positions that include every acknowledged write.</summary>
     public bool Confirms { get; init; }
@@ -131,7 +143,7 @@ internal sealed record StandbyMessage(StandbyCall Call)
     public string? ErrorText { get; init; }
 
     [JsonIgnore]
-    public bool IsFromOperator => Call is >= StandbyCall.Create and <= StandbyCall.AwaitFailback;
+    public bool IsFromOperator => Call is >= StandbyCall.Create and <= StandbyCall.Restore;
 
     [JsonIgnore]
     public bool IsFromPeer => Call is >= StandbyCall.Heartbeat and <= StandbyCall.Promise;
@@ -149,9 +161,10 @@ internal sealed record StandbyMessage(StandbyCall Call)
 
     /// <summary>Decodes a reply, and throws the error that it carries.</summary>
     public static StandbyMessage DecodeReply(ReadOnlyMemory<byte> bytes) =>
-        Decode(bytes) is var reply && reply.Error is { } error
-            ? throw new LinkException(error, reply.ErrorText ?? "")
-            : reply;
+        Decode(bytes) is var reply && reply.ToException() is { } error ? throw error : reply;
+
+    /// <summary>Gets the error that a reply carries; null for none.</summary>
+    public LinkException? ToException() => Error is { } error ? new(error, ErrorText ?? "") : null;
 
     public byte[] Encode() => LinkJson.Frame([Version], this, StandbyJson.Default.StandbyMessage, []);
 
@@ -167,6 +180,9 @@ internal sealed record StandbyMessage(StandbyCall Call)
     private bool IsWellFormed() =>
         Nodes is null or { IsWellFormed: true } && (Record is null || IsValid(Record))
         && Array.TrueForAll(Stores ?? [], IsValid)
+        && Array.TrueForAll(Names ?? [], name => name is { Length: > 0 and <= 128 })
+        && Array.TrueForAll(Deletions ?? [], each => each is { Group: { }, History.IsWellFormed: true })
+        && Array.TrueForAll(Inspected ?? [], each => each is { Name: { }, History.IsWellFormed: true })
         && Array.TrueForAll(
             Entries ?? [],
             entry => entry is { Facts: null }

@@ -78,7 +78,8 @@ internal static class MeshChecks
         {
             throw new LinkException(
                 LinkError.NotEmpty,
-                $"{cluster} already has keys with the prefix '{rule.Prefix}'. Delete them, or merge another prefix.");
+                $"{cluster} already has keys with the prefix '{rule.Prefix}'. Export and delete them, or merge another "
+                + "prefix.");
         }
     }
 
@@ -116,8 +117,9 @@ internal static class MeshChecks
 
     public static string LeftBehind(Mesh mesh, long member) =>
         $"{mesh.Peers.First(peer => peer.Id == member).Address} has missed deletes that {mesh.Self.Address} no longer "
-        + $"remembers: it was absent for more than {mesh.MaxAbsence}, or lost data. It must be seeded again: delete "
-        + $"link '{mesh.Name}' and the merged keys there, then create the link again.";
+        + $"remembers: it was absent for more than {mesh.MaxAbsence}, or lost data. It must be seeded again: export "
+        + $"the merged keys there, which may have writes that no peer has. Then delete link '{mesh.Name}' and those "
+        + "keys there, and create the link again.";
 
     public static LinkException NotAMember() => new(
         LinkError.NotFound,

@@ -83,7 +83,9 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, O
         GroupHead head, Link link, PeerState source, long cut, CopyPipeline pipeline, CopyTurn turn,
         CancellationToken cancellationToken)
     {
-        bool hasDiverged = head.HasData && cut < head.Revision;
+        // An empty log is a prefix of any other, but a standby cluster keeps it apart from a later log of its name.
+        bool isRelated = Array.Exists(source.Position.Epochs, epoch => epoch.HistoryId == head.Epochs[0].HistoryId);
+        bool hasDiverged = head.HasData && (cut < head.Revision || (link.IsManaged && !isRelated));
         if (link.IsManaged
             && (!source.Ships
                 || (source.Role == GeoRole.Primary && replica.Environment.Cluster.Role is { Role: GeoRole.Primary })))
@@ -112,6 +114,11 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, O
         else if (hasDiverged && link.IsWhole && !head.Geo.IsFailingBack)
         {
             await StopAsync(head, link, cut, pipeline).ConfigureAwait(false);
+        }
+        else if (link.IsManaged && (source.Position.FirstKept is null) != (head.FirstKept is null))
+        {
+            throw new LinkException(
+                LinkError.WrongState, $"'{replica.Group.Name}' is a store in one cluster, and a log in the other.");
         }
         else if (hasDiverged || head.Geo.IsFailingBack || head.Progress is not { IsSeeded: true, Seed: null }
             || !await TryFollowAsync(head, link, pipeline, turn, cancellationToken).ConfigureAwait(false))

@@ -25,6 +25,7 @@ internal sealed class LinkedGroup
         (_replica, _stop) = (replica, stop);
         replica.Group.AwaitCommitsWhile(() => replica.Published.HasWaiters);
         replica.Guard.Cluster = (replica.Environment.Cluster, PartitionName.StoreOf(replica.Group.Name));
+        replica.Guard.IsKept = KeptName.IsKept(replica.Group.Name);
         _contacts = new LinkContacts(replica);
         ArbiterLease arbiter = new(replica, _contacts);
         _loops = new LinkLoops(replica, _contacts, arbiter);
@@ -54,14 +55,14 @@ internal sealed class LinkedGroup
         : _loops.Mesh.AddTo(new(
             _replica.Environment.ClusterId, state.Role, state.Epoch, head.HasData ? head.Revision : 0,
             !head.HasData || head.Progress.Seed is not null || state.IsFailingBack,
-            [.. state.Links.Select(link => _contacts.Peers.StatusOf(link, head))],
+            _replica.Guard.IsKept ? [] : [.. state.Links.Select(link => _contacts.Peers.StatusOf(link, head))],
             state.Reports));
 
     /// <summary>Called once when the node has started, and after each publication. Never blocks.</summary>
     public void Published()
     {
         long version = _replica.State.Version;
-        if (version == 0)
+        if (version == 0 || _replica.Guard.IsKept)
         {
             return;
         }

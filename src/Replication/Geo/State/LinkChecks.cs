@@ -149,7 +149,8 @@ internal static class LinkChecks
     }
 
     public static LinkException TooManyReports() => new(
-        LinkError.WrongState, $"This cluster already keeps {MaxReports} divergence reports. Delete one first.");
+        LinkError.WrongState,
+        $"This cluster already keeps {MaxReports} divergence reports. Save and delete one with 'link divergence'.");
 
     private static void Require(bool condition, string message)
     {

@@ -23,6 +23,9 @@ internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<b
     /// <summary>Gets the guard of the whole node, and the name of the store or log there.</summary>
     public (ClusterGuard Guard, string Store)? Cluster { get; set; }
 
+    /// <summary>Gets or sets whether the group has a <see cref="KeptName"/>, and so serves nothing.</summary>
+    public bool IsKept { get; set; }
+
     public bool IsRestoring => IsRestoredCopy && State.IsRestoring;
 
     private GeoState State =>
@@ -37,9 +40,14 @@ internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<b
     public GeoState FirstStateAt(LogId id) =>
         IsRestoredCopy && !RecoveryTerms.FollowsReplacement(id) ? GeoState.Restoring : GeoState.None;
 
-    /// <summary>Refuses a read of an unfinished or missing copy, which would look empty.</summary>
+    /// <summary>Refuses a read of an unfinished or missing copy, which would look empty, and of a kept one.</summary>
     public void RequireRestored(string group)
     {
+        if (IsKept)
+        {
+            throw new KeyValueStoreException(StoreError.NotReplicated, KeptName.Explain(group));
+        }
+
         if (IsRestoring)
         {
             throw new KeyValueStoreException(StoreError.NotReplicated, ExplainRestoring(group));
@@ -60,7 +68,7 @@ internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<b
         && (Cluster is not var (cluster, store) || cluster.HasLease(store, state, now));
 
     public bool IsActive(GeoState state, Instant now) =>
-        state.Role == GeoRole.Primary && HasLease(state, now)
+        state.Role == GeoRole.Primary && !IsKept && HasLease(state, now)
         && (Cluster is not var (cluster, store) || cluster.HasRole(store, state));
 
     public bool MayAppend(ReadOnlyMemory<byte> payload, Instant now) => IsActive(State, now) || !NeedsPrimary(payload);
@@ -75,6 +83,7 @@ internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<b
 
     public NotPrimaryException Refusal(string group) => (State, Cluster?.Guard.Role) switch
     {
+        _ when IsKept => new(KeptName.Explain(group), []),
         ({ Source.IsManaged: true }, { Role: GeoRole.Primary })
             when engine.PublishedMetadata is GroupHead { HasData: false } => new(LinkHealth.Unfilled(group), []),
         ({ Source: { } source } state, _) => new(

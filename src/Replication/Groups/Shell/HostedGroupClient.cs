@@ -19,6 +19,7 @@ internal sealed class HostedGroupClient : GroupClient
     private readonly bool _callersStep;
     private readonly Func<Exception?> _refusal;
     private readonly CompletionQueue _completions;
+    private volatile Exception? _retirement;
 
     /// <summary>Creates a client.</summary>
     /// <param name="group">The group.</param>
@@ -31,6 +32,7 @@ internal sealed class HostedGroupClient : GroupClient
         bool callersStep, Func<Exception?> refusal)
     {
         _group = group;
+        Name = group.Name;
         _inbox = inbox;
         _clock = clock;
         _callersStep = callersStep;
@@ -38,7 +40,7 @@ internal sealed class HostedGroupClient : GroupClient
         _completions = completions;
     }
 
-    public override string Name => _group.Name;
+    public override string Name { get; }
 
     public override GroupStatus Status => _group.Status;
 
@@ -157,7 +159,11 @@ internal sealed class HostedGroupClient : GroupClient
     /// <summary>Asks for a checkpoint that includes everything applied so far.</summary>
     public void RequestCheckpoint() => _inbox.Post(new CheckpointCommand(_group));
 
-    private Exception? Refusal => _group.Slot.Removal is { } removal ? HostErrors.For(removal) : _refusal();
+    /// <summary>Makes all further calls fail, although the group runs on.</summary>
+    public void Retire(Exception reason) => _retirement = reason;
+
+    private Exception? Refusal =>
+        (_retirement ?? _group.Slot.Removal) is { } removal ? HostErrors.For(removal) : _refusal();
 
     // A step for each of many calls would send each its own messages. A large one is worth them.
     private bool IsLone => !_group.HasCalls && !_completions.IsPublishing;

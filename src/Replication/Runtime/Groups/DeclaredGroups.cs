@@ -67,13 +67,18 @@ internal static class DeclaredGroups
     private static GroupRecord? Find(GroupRecord declared, ReplicaHostDefinition definition, HostCatalog catalog)
     {
         CatalogState saved = catalog.Saved.Catalog;
-        GroupRecord? record = catalog.Find(declared.Name) ?? catalog.Find(declared.Id)
-            ?? Declarations.RecordOf(declared, catalog.Vote.Level, saved, definition.Directory.Incarnation);
+        GroupRecord? record = catalog.Find(declared.Name) ?? UnlessRenamed(catalog.Find(declared.Id))
+            ?? UnlessRenamed(
+                Declarations.RecordOf(declared, catalog.Vote.Level, saved, definition.Directory.Incarnation));
         if (record is null or { IsRemoved: true } && saved.Find(declared.Name) is not { Replicas: > 0 })
         {
             definition.LoggerFactory.CreateLogger("Replication").RemovedGroupDefined(declared.Name);
         }
 
         return record is { HasReplica: true } ? record : null;
+
+        // The kept copy of a declared store still has the id of that name.
+        GroupRecord? UnlessRenamed(GroupRecord? found) =>
+            found is not null && (catalog.NameOf(found.Id) ?? found.Name) == declared.Name ? found : null;
     }
 }

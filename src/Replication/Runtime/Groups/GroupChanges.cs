@@ -202,6 +202,26 @@ internal sealed class GroupChanges
         return removed is not null || wasDormant;
     }
 
+    /// <summary>Renames a group or a freed replica, unless it has gone or another group has that name.</summary>
+    public Task RenameAsync(GroupRecord old, string name) => Post(old.Name, () =>
+    {
+        GroupRecord? known = _catalog.Find(old.Id) ?? _catalog.Find(old.Name);
+        if (_groups.Find(old.Name) is { } group && group.Id == old.Id && _groups.Find(name) is null)
+        {
+            HostedGroup next = group.As((known?.Id == old.Id ? known : group.Record) with { Name = name });
+            OrFail(() => _catalog.Write(next.Record));
+            _groups.Remove(group);
+            _runtime.Rename(next, new(old.Name, $"Group '{old.Name}' was removed from this node."));
+            _groups.Add(next);
+        }
+        else if (known is { IsFreed: true })
+        {
+            OrFail(() => _catalog.Write(known with { Name = name }));
+        }
+
+        return Task.CompletedTask;
+    });
+
     public void ThrowIfStopped() => _runtime.ThrowIfStopped();
 
     /// <summary>Ends what was begun, and refuses the rest: the host is stopped.</summary>
@@ -289,6 +309,13 @@ internal sealed class GroupChanges
         GroupRecord? known = _catalog.Find(wanted.Id);
         if (_catalog.IsRemoved(wanted.Id) || PlacedRecords.Place(known, wanted) is not { } record)
         {
+            return false;
+        }
+
+        if (known is not null && (known.Name != wanted.Name || (!known.IsFreed && _groups.Find(known.Name) is null
+            && _runtime.FindPlace(known.Id) is not null)))
+        {
+            // It is being renamed.
             return false;
         }
 

@@ -46,8 +46,12 @@ internal sealed class GroupOpener(
         ExecutorLoop loop = executors[(placed - 1) % executors.Length];
         GroupSettings settings =
             parts.Settings(hosted.Record, start.BootId, Math.Max(placed, parts.Groups.Count));
-        ReplicaGroup group = new(origin, settings, loop.Executor.Turn, log.Read);
+        return Attach(new(origin, settings, loop.Executor.Turn, log.Read), loop, hosted);
+    }
 
+    /// <summary>Gives a replica a client, and what callers use on top of that.</summary>
+    public GroupPlace Attach(ReplicaGroup group, ExecutorLoop loop, HostedGroup hosted)
+    {
         HostedGroupClient client = new(group, loop.Inbox, clock, loop.Completions, loop.CallersStep, refusal);
         hosted.Attach(client, parts.Options, links, parts.Metrics);
         return new GroupPlace(group, loop, hosted);

@@ -84,6 +84,9 @@ internal sealed class HostCatalog
     /// <summary>Gets whether a group was removed.</summary>
     public bool IsRemoved(GroupId group) => _removed.ContainsKey(group);
 
+    /// <summary>Gets the name that has an identity; null if none has.</summary>
+    public string? NameOf(GroupId group) => _names.GetValueOrDefault(group);
+
     /// <summary>Takes an identity for a name; that of a removed group stays taken.</summary>
     /// <param name="group">The identity.</param>
     /// <param name="name">The name.</param>
@@ -100,6 +103,11 @@ internal sealed class HostCatalog
 
     private void Note(GroupRecord record)
     {
+        if (NameOf(record.Id) is { } former && former != record.Name && Find(former)?.Id == record.Id)
+        {
+            _records.TryRemove(former, out _);
+        }
+
         if (record.IsCatalog)
         {
             Replicated = record;

@@ -133,6 +133,16 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
         }
     }
 
+    /// <summary>Gets the same state machine under another record, without what callers use.</summary>
+    public HostedGroup As(GroupRecord renamed) => new(renamed, machine)
+    {
+        Engine = Engine,
+        Duties = Duties,
+        LogDuties = LogDuties,
+        LogMachine = LogMachine,
+        Producers = Producers,
+    };
+
     /// <summary>Takes note that the running group has become placed.</summary>
     public void Adopted(GroupRecord placed)
     {

@@ -114,14 +114,14 @@ internal sealed class HostedGroups : IDisposable
     /// <summary>Gets <see cref="All"/> and <see cref="Catalog"/>.</summary>
     public IReadOnlyList<HostedGroup> WithCatalog => _catalog is { } catalog ? [.. All, catalog] : All;
 
-    /// <summary>Gets the names, in ordinal order.</summary>
+    /// <summary>Gets the names, in ordinal order, without those of kept copies.</summary>
     public IReadOnlyList<string> Names
     {
         get
         {
             lock (_namesGate)
             {
-                return _names ??= [.. _groups.Keys.Order(StringComparer.Ordinal)];
+                return _names ??= [.. _groups.Keys.Where(name => !KeptName.IsKept(name)).Order(StringComparer.Ordinal)];
             }
         }
     }

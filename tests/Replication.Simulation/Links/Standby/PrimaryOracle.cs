@@ -2,6 +2,7 @@ using Replication.Cluster.Standby;
 using Replication.Geo;
 using Replication.Kv;
 using Replication.Raft.Primitives;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 
 namespace Replication.Simulation.Links;
@@ -71,7 +72,8 @@ internal sealed class PrimaryOracle
             return;
         }
 
-        foreach (GroupCopy copy in status.Groups.Where(copy => copy.State != CopyState.Excluded))
+        foreach (GroupCopy copy in status.Groups.Where(
+            copy => copy is { State: not CopyState.Excluded, Name: not SimulatedGroup.ScratchStore }))
         {
             SiteGroup store = standby.Groups.First(group => group.Name == copy.Name);
             RequireCopied(store, startedAt, copy.Rpo, "standby-rpo", $"the status of {site.Name}");

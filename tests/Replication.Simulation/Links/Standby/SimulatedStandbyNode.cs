@@ -11,12 +11,16 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
 
 namespace Replication.Simulation.Links;
 
 /// <summary>What a node knows of its catalog.</summary>
-internal sealed record CatalogCopy(long Revision, StandbyRecord? Record, ListedStore[] Stores);
+internal sealed record CatalogCopy(long Revision, StandbyRecord? Record, ListedStore[] Stores)
+{
+    public ScratchState Scratch { get; init; } = ScratchState.None;
+}
 
 /// <summary>One process of a site, as its production agent sees it. The first group stands in for the catalog: it
 /// is a store with a key for the record, and one for each store that was created later.</summary>
@@ -28,7 +32,7 @@ internal sealed class SimulatedStandbyNode : IStandbyNode
 
     private readonly StandbySite _site;
     private readonly GroupReplica _replica;
-    private readonly List<LinkedGroup> _groups = [];
+    private readonly List<(SimulatedGroup Of, LinkedGroup Links)> _groups = [];
     private SiteNode? _catalog;
 
     public SimulatedStandbyNode(StandbySite site, GroupReplica replica, LinkEnvironment environment, CatalogCopy saved)
@@ -36,6 +40,7 @@ internal sealed class SimulatedStandbyNode : IStandbyNode
         (_site, _replica, Copy) = (site, replica, saved);
         Environment = environment with { Cluster = new() };
         Catalog = new SimulatedGroupClient(replica);
+        Scratch = new(site, this);
         Agent = new(this);
     }
 
@@ -53,13 +58,21 @@ internal sealed class SimulatedStandbyNode : IStandbyNode
 
     public StandbyRecord? Record => Copy.Record;
 
+    public SimulatedKeptCatalog Scratch { get; }
+
+    public IKeptCatalog Kept => Scratch;
+
     // Every group runs from the start, but an agent sees only those that are listed.
+    public IEnumerable<LinkedGroup> Listed => _groups
+        .Where(group => group.Of.IsScratch ? ListsScratch(group.Of.Index) : Lists(group.Of.Name))
+        .Select(group => group.Links);
+
     public IEnumerable<LinkedGroup> Groups
     {
         get
         {
             Scans++;
-            return _groups.Where(group => Lists(group.Replica.Group.Name));
+            return Listed;
         }
     }
 
@@ -77,13 +90,18 @@ internal sealed class SimulatedStandbyNode : IStandbyNode
 
     public bool IsFull => false;
 
+    public static TxnCondition IsNext(string key, long version) =>
+        version == 1 ? TxnCondition.Absent(key) : TxnCondition.Value(key, TxnComparison.Equal, $"{version - 1}");
+
+    public bool ListsScratch(int group) => Copy.Scratch.Current is int at && _site.Scratch[at].Index == group;
+
     public bool Lists(string store) => Array.Exists(Stores, each => each.Name == store);
 
     public void Add(GroupReplica replica, SiteNode node)
     {
         if (replica != _replica)
         {
-            _groups.Add(node.Links);
+            _groups.Add((replica.Of, node.Links));
             return;
         }
 
@@ -105,20 +123,31 @@ internal sealed class SimulatedStandbyNode : IStandbyNode
             _site.DecidedAt.TryAdd((record.Epoch, promotion.Rpo), Process.Node.Cluster.Now);
         }
 
-        TxnCondition isNext = record.Version == 1
-            ? TxnCondition.Absent(VersionKey)
-            : TxnCondition.Value(VersionKey, TxnComparison.Equal, $"{record.Version - 1}");
-        byte[] json = JsonSerializer.SerializeToUtf8Bytes(record, StandbyJson.Default.StandbyRecord);
-        return CommitAsync(
-            new KeyValueTransaction().If(isNext)
-                .Then(TxnOperation.Put(VersionKey, $"{record.Version}"), TxnOperation.Put(RecordKey, json)),
-            cancellationToken);
+        return CommitAsync(record, [], [], cancellationToken);
+    }
+
+    /// <summary>Commits a change together with a record, if one is given and the current one has the version before.
+    /// </summary>
+    public ValueTask<bool> CommitAsync(
+        StandbyRecord? record, TxnCondition[] conditions, TxnOperation[] changes, CancellationToken cancellationToken)
+    {
+        if (record is not null)
+        {
+            byte[] json = JsonSerializer.SerializeToUtf8Bytes(record, StandbyJson.Default.StandbyRecord);
+            conditions = [.. conditions, IsNext(VersionKey, record.Version)];
+            changes =
+                [.. changes, TxnOperation.Put(VersionKey, $"{record.Version}"), TxnOperation.Put(RecordKey, json)];
+        }
+
+        return CommitAsync(new KeyValueTransaction().If(conditions).Then(changes), cancellationToken);
     }
 
     public string? RefusalOf(ListedStore store) => null;
 
-    public Task CreateAsync(ListedStore store, CancellationToken cancellationToken) => CommitAsync(
-        new KeyValueTransaction().Then(TxnOperation.Put(StorePrefix + store.Name, "")), cancellationToken).AsTask();
+    public Task CreateAsync(ListedStore store, CancellationToken cancellationToken) =>
+        store.Name == SimulatedGroup.ScratchStore
+            ? Scratch.CreateAsync(cancellationToken)
+            : CommitAsync(null, [], [TxnOperation.Put(StorePrefix + store.Name, "")], cancellationToken).AsTask();
 
     public async ValueTask<ReadOnlyMemory<byte>> AskAsync(
         NodeId node, ReadOnlyMemory<byte> request, TimeSpan timeout, CancellationToken cancellationToken)
@@ -162,6 +191,7 @@ internal sealed class SimulatedStandbyNode : IStandbyNode
 
         long reads = _replica.TableReads;
         (StandbyRecord? record, ListedStore[] stores) = (Record, Copy.Stores);
+        ScratchState scratch = Copy.Scratch;
         using var state = (EngineSnapshot)_catalog.Machine.RevisionEngine!.CaptureSnapshot();
         foreach (Row row in state.Rows(KeySpace.User, default, default))
         {
@@ -170,6 +200,12 @@ internal sealed class SimulatedStandbyNode : IStandbyNode
             {
                 record = JsonSerializer.Deserialize(state.RecordOf(row).Value.Span, StandbyJson.Default.StandbyRecord);
             }
+            else if (key == SimulatedKeptCatalog.Key && row.Revisions.Mod > Copy.Revision)
+            {
+                scratch = JsonSerializer.Deserialize<ScratchState>(state.RecordOf(row).Value.Span)!;
+                ListedStore listing = StandbySite.ListingOf(SimulatedGroup.ScratchStore);
+                stores = scratch.IsListed ? [.. stores.Union([listing])] : [.. stores.Except([listing])];
+            }
             else if (key.StartsWith(StorePrefix, StringComparison.Ordinal) && !Lists(key[StorePrefix.Length..]))
             {
                 stores = [.. stores, StandbySite.ListingOf(key[StorePrefix.Length..])];
@@ -177,7 +213,7 @@ internal sealed class SimulatedStandbyNode : IStandbyNode
         }
 
         _replica.Process.OracleReads += _replica.TableReads - reads;
-        Copy = new(head.Revision, record, stores);
+        Copy = new(head.Revision, record, stores) { Scratch = scratch };
         _site.Applied(this);
         Agent.Refresh();
     }

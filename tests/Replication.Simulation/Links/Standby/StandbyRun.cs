@@ -19,6 +19,7 @@ internal sealed class StandbyRun
     private readonly StandbyClients _clients;
     private readonly PrimaryOracle _oracle;
     private readonly StandbyOperator _operator;
+    private readonly ScratchOperator _scratch;
 
     private StandbyRun(GeoWorld world)
     {
@@ -27,6 +28,7 @@ internal sealed class StandbyRun
         _clients = new(world);
         _oracle = new(world);
         _operator = new(world, _oracle);
+        _scratch = new(world, _operator);
         _clients.Served += _oracle.Served;
     }
 
@@ -76,6 +78,11 @@ internal sealed class StandbyRun
         while (Timeline.Now < end && Timeline.Violation is null)
         {
             faults.Step();
+            if (_world.East.Standby!.Scratch.Count > 0)
+            {
+                _scratch.Step();
+            }
+
             _oracle.CheckLeases();
             _world.RunFor(_world.Random.Between(1, 2 * GeoFaults.StepMilliseconds));
         }
@@ -120,8 +127,9 @@ internal sealed class StandbyRun
         {
             _world.Ends.ToList().ForEach(_operator.Deploy);
             _operator.Repair();
+            _scratch.Remove();
             _world.RunFor(1_000);
-            if (_clients.ReadReports() && second >= minSeconds && !_operator.IsBusy
+            if (_clients.ReadReports() && second >= minSeconds && !_operator.IsBusy && _scratch.IsGone
                 && FindSettledPrimary() is { } primary && _clients.ConfirmAll(primary, healedAt))
             {
                 return primary;

@@ -1,6 +1,7 @@
 using Replication.Cluster.Standby;
 using Replication.Geo;
 using Replication.Geo.Shell;
+using Replication.Kv;
 using Replication.Primitives;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
@@ -19,7 +20,8 @@ internal sealed class StandbySite
 
     private StandbySite(GeoWorld world, Site site, bool startsEmpty)
     {
-        (_world, Site, Stores) = (world, site, [.. site.Groups.Skip(1)]);
+        (_world, Site, Stores) = (world, site, [.. site.Groups.Skip(1).Where(group => !group.IsScratch)]);
+        Scratch = [.. site.Groups.Where(group => group.IsScratch)];
         _newest = new(0, null, startsEmpty ? [] : [.. Stores.SkipLast(1).Select(group => ListingOf(group.Name))]);
         _nodes = new SimulatedStandbyNode?[site.Cluster.Nodes.Count];
         _saved = [.. _nodes.Select(_ => _newest)];
@@ -32,6 +34,13 @@ internal sealed class StandbySite
 
     /// <summary>Gets the groups with data. The last is listed only by a later deploy.</summary>
     public IReadOnlyList<SiteGroup> Stores { get; }
+
+    /// <summary>Gets the groups that take turns under one name.</summary>
+    public IReadOnlyList<SiteGroup> Scratch { get; }
+
+    public ScratchState ScratchState => _newest.Scratch;
+
+    public SiteGroup? ListedScratch => ScratchState.Current is int index ? Scratch[index] : null;
 
     public StandbyRecord Record => _newest.Record ?? StandbyRecord.None;
 
@@ -73,7 +82,14 @@ internal sealed class StandbySite
         int at = replica.Process.Node.Number - 1;
         if (replica.Of.Index > 0)
         {
-            return environment with { Cluster = _nodes[at]!.Environment.Cluster };
+            SimulatedStandbyNode node = _nodes[at]!;
+            return environment with
+            {
+                Cluster = node.Environment.Cluster,
+                Transport = replica.Of.IsScratch
+                    ? new ScratchTransport(environment.Transport!, () => node.ListsScratch(replica.Of.Index))
+                    : environment.Transport,
+            };
         }
 
         _nodes[at] = new(this, replica, environment, _saved[at]);
@@ -112,6 +128,24 @@ internal sealed class StandbySite
         Changed?.Invoke(before);
     }
 
+    /// <summary>Checks a scratch group that was set aside. Each write must be in a store that the other cluster has
+    /// deleted, or in a report that stays.</summary>
+    public void CheckKept(int group, bool expires)
+    {
+        StandbySite other = _world.OtherEnd(Site).Standby!;
+        Site.Cluster.Write($"scratch store {group} is set aside");
+        if (Scratch[group].Head is { HasData: true, IsWritten: true } copy
+            && (copy.Geo is not { Role: GeoRole.Fenced, FailbackReportId: > 0 }
+                || (expires && copy.Geo.Reports[^1].Changes > 0))
+            && !other.ScratchState.Deletions.Any(deletion => other.Scratch[deletion.Group].Head!
+                .Check(new(0, copy.HistoryId, copy.Revision, default)) == StoreError.None))
+        {
+            Site.Cluster.Violate(
+                "standby-deletion",
+                $"{Site.Name} gives up revision {copy.Revision} of a store, which {other.Site.Name} has not deleted");
+        }
+    }
+
     /// <summary>Tells whether this standby and its primary agree, and have nothing left to do.</summary>
     public bool IsSettledWith(StandbySite primary) =>
         Record is { IsFailingBack: false, Claim: null, Awaited: [] }
@@ -121,7 +155,8 @@ internal sealed class StandbySite
 
     public override string ToString() => $"{Site.Name}: record {Describe(Record)}. "
         + string.Concat(Running.Select(node => node.Agent.LastStatus).SelectMany(status => status?.Problems ?? []))
-        + string.Concat(Stores.Select(store => $" [{store.Name}: {store}]"));
+        + string.Concat(Stores.Select(store => $" [{store.Name}: {store}]"))
+        + (ListedScratch is { } scratch ? $" [scratch: {scratch}]" : "");
 
     private static string Describe(StandbyRecord record) =>
         $"{record.Version}: {record.Role} in epoch {record.Epoch}, terms {record.Terms.Number}, "

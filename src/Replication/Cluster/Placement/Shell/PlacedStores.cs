@@ -50,8 +50,8 @@ internal sealed class PlacedStores(
         }
     }
 
-    /// <summary>Deletes a store, and records the highest epoch that any of its replicas knows.</summary>
-    public async Task<bool> DeleteAsync(string name, CatalogChange[] groups, CancellationToken token)
+    /// <summary>Creates the removals of a store, with the highest epoch that any of its replicas knows.</summary>
+    public async Task<GroupRecord[]> RemovalsOfAsync(string name, CatalogChange[] groups, CancellationToken token)
     {
         int epoch = 0;
         if (groups[0].Group.Kind == GroupKind.KeyValueStore)
@@ -69,9 +69,8 @@ internal sealed class PlacedStores(
             epoch = reports.Values.SelectMany(report => report.Replicas).Select(each => each.Epoch).Append(1).Max();
         }
 
-        IEnumerable<CatalogChange> removals = groups.Select(each =>
-            new CatalogChange(new(each.Group.Id, each.Group.Name, Kind: null) { Epoch = epoch }, host.Incarnation));
-        return await client.ChangeAsync(name, [.. removals], token).ConfigureAwait(false);
+        return Array.ConvertAll(
+            groups, each => new GroupRecord(each.Group.Id, each.Group.Name, Kind: null) { Epoch = epoch });
     }
 
     // Returns null if someone else has created the name in the meantime.
@@ -180,7 +179,7 @@ internal sealed class PlacedStores(
 
         foreach ((NodeId node, StoreReport report) in reports)
         {
-            if (report.Replicas.Any(each => !state.Removed.Contains(each.Group)))
+            if (report.Replicas.Any(each => !state.Removed.Contains(each.Group) && !state.WasRenamed(each.Group)))
             {
                 throw new CatalogException(
                     CatalogError.NameConflict,

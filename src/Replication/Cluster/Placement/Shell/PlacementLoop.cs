@@ -187,14 +187,15 @@ internal sealed class PlacementLoop : IPlacementNode
     public void Found(PlacedGroup group)
     {
         // A created group has the id of its name only if it was restored. It starts from its backup, and never empty.
-        if (FindCreation(group) is { Group: var listed }
-            && !(listed.IsFromCatalog && group.Id == GroupId.FromName(group.Name)))
+        CatalogChange? creation = FindCreation(group);
+        bool hasIdOfName = group.Id == GroupId.FromName(creation?.FirstName ?? group.Name);
+        if (creation is { Group: var listed } && !(listed.IsFromCatalog && hasIdOfName))
         {
             // A declared group was running before it was placed, so the replica waits for its leader.
             GroupRecord record = listed with
             {
                 Generation = PlacedGroup.FirstGeneration,
-                Founders = group.Id == GroupId.FromName(group.Name) ? null : listed.Founders,
+                Founders = hasIdOfName ? null : listed.Founders,
             };
             Change(group, "create", token => PlaceAsync(record, token));
         }

@@ -1,6 +1,7 @@
 using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Placement.Shell;
 using Replication.Errors;
+using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
@@ -17,6 +18,11 @@ internal sealed class CatalogCalls(
 {
     /// <summary>Gets or sets what changes replica counts. It is set before any call.</summary>
     public ReplicaCounts Counts { get; set; } = null!;
+
+    /// <summary>Gets or sets what gives the histories that a deletion of some groups records for the standby. It is
+    /// set before any call, and may refuse the deletion by throwing.</summary>
+    public Func<string[], CancellationToken, Task<Dictionary<string, DeletedHistory>>> PrepareDeletion { get; set; } =
+        null!;
 
     private CatalogState Applied => host.Groups.CatalogMachine.State;
 
@@ -110,7 +116,7 @@ internal sealed class CatalogCalls(
                 CatalogState state = replica.State;
                 IEnumerable<StoreInfo> others = hosted
                     .Where(group => group.Kind != GroupKind.StateMachine && !state.Groups.ContainsKey(group.Name)
-                        && !state.Removed.Contains(group.Id))
+                        && !state.Removed.Contains(group.Id) && !state.WasRenamed(group.Id))
                     .Select(each => InfoOf(each) with { IsInCatalog = false, IsDeclared = host.Declares(each.Name) });
                 return
                 [
@@ -312,8 +318,7 @@ internal sealed class CatalogCalls(
         }
 
         bool isDeleted = listed is not null && (id == default || id == listed.Id)
-            && await (listed.IsPlaced ? placed.DeleteAsync(name, groups, token) : RemoveAsync(state, listed, token))
-                .ConfigureAwait(false);
+            && await RemoveAsync(state, name, groups, token).ConfigureAwait(false);
         if (listed is not null)
         {
             await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
@@ -323,10 +328,18 @@ internal sealed class CatalogCalls(
         return isDeleted;
     }
 
-    private async Task<bool> RemoveAsync(CatalogState state, GroupRecord listed, CancellationToken token)
+    private async Task<bool> RemoveAsync(
+        CatalogState state, string name, CatalogChange[] groups, CancellationToken token)
     {
-        GroupRecord removal = await host.RemovalOfAsync(state, listed, token).ConfigureAwait(false);
-        return await ProposeAsync(removal, token).ConfigureAwait(false);
+        GroupRecord[] removals = groups[0].Group is { IsPlaced: false } listed
+            ? [await host.RemovalOfAsync(state, listed, token).ConfigureAwait(false)]
+            : await placed.RemovalsOfAsync(name, groups, token).ConfigureAwait(false);
+        Dictionary<string, DeletedHistory> histories =
+            await PrepareDeletion(Array.ConvertAll(removals, each => each.Name), token).ConfigureAwait(false);
+        CatalogChange[] changes = Array.ConvertAll(
+            removals,
+            each => new CatalogChange(each, host.Incarnation) { History = histories.GetValueOrDefault(each.Name) });
+        return await client.ChangeAsync(name, changes, token).ConfigureAwait(false);
     }
 
     private Task<bool> ProposeAsync(GroupRecord group, CancellationToken token) =>

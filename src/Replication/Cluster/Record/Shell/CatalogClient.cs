@@ -99,6 +99,12 @@ internal sealed class CatalogClient(CatalogContext host, CatalogFounder founder,
         await ExecuteAsync("the placement", CatalogMachine.CommandOf(commands), token).ConfigureAwait(false)
             == CatalogVerdict.Accepted;
 
+    /// <summary>Renames groups and replaces the standby record, all or nothing, and returns whether it did.</summary>
+    public async Task<bool> RenameAsync(CatalogChange[] renames, SetStandby record, CancellationToken token) =>
+        await ExecuteAsync(
+            $"'{renames[0].RenamedFrom}'", CatalogCodec.WriteChanges(renames, PlacementCodec.WriteCommands([record])),
+            token).ConfigureAwait(false) == CatalogVerdict.Accepted;
+
     private bool Holds(HostedGroup group) => CatalogContext.MembersOf(group).Find(host.Self) is { HoldsData: true };
 
     // Gives up after the read timeout.

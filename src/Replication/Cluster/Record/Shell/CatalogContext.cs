@@ -81,12 +81,15 @@ internal sealed record CatalogContext(
     /// <summary>Tells whether this node's startup definition has a name.</summary>
     public bool Declares(string name) => DeclaredGroups.List(Definition).Any(group => group.Name == name);
 
-    /// <summary>Tells whether the residency rules allow a store on a node.</summary>
-    public bool Allows(string store, NodeId node) =>
-        Definition.Transport is not IPlacementPolicy policy || policy.AllowsPlacement(store, node);
+    /// <summary>Tells whether the residency rules allow a store on a node. A kept copy has those of its store.
+    /// </summary>
+    public bool Allows(string store, NodeId node) => Definition.Transport is not IPlacementPolicy policy
+        || policy.AllowsPlacement(KeptName.IsKept(store) ? Groups.KnownCatalog().OriginalOf(store) : store, node);
 
     public CopyRule CommitRuleOf(string store) =>
-        Definition.Options.GroupCommitRules.TryGetValue(store, out CopyRule? own) ? own : Definition.Options.CommitRule;
+        Definition.Options.GroupCommitRules.TryGetValue(KeptName.Trim(store), out CopyRule? own)
+            ? own
+            : Definition.Options.CommitRule;
 
     public void Send(NodeId peer, CatalogPacket packet)
     {

@@ -11,13 +11,14 @@ namespace Replication.Cluster.Record.Shell;
 
 /// <summary>Keeps the newest committed changes that this node has heard of, passes them on, and creates and removes its
 /// groups to match. Thread-safe.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
+[SuppressMessage("Design", "CA1001", Justification = "The semaphores never create a wait handle.")]
 internal sealed class CatalogReplica(CatalogContext host, Action changed)
 {
     // Even with the longest member lists, a page stays below the size limit of a message.
     private const int PageChanges = 16;
 
     private readonly SemaphoreSlim _reconciling = new(1);
+    private readonly SemaphoreSlim _saving = new(1);
     private volatile CatalogState _heard = host.Records.Saved.Catalog;
     private volatile bool _isCatchingUp;
     private IReadOnlyList<string> _conflicts = [];
@@ -85,16 +86,28 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
         }
     }
 
-    /// <summary>Saves what this node knows, if that has changed. One call at a time.</summary>
-    public async Task SaveAsync(PlacementState placement, CancellationToken token)
+    /// <summary>Saves what this node knows, if that has changed.</summary>
+    /// <param name="placement">The placement; null for the newer of the applied and the saved one.</param>
+    /// <param name="token">Ends the wait.</param>
+    public async Task SaveAsync(PlacementState? placement, CancellationToken token)
     {
-        CatalogState state = State;
-        if ((state.HasRecord || state.HasPlaced) && !host.IsRecovering()
-            && (state.Changes.Count, placement.Version) != (_saved.Catalog.Changes.Count, _saved.Placement.Version))
+        // A node that stops saves once more, with a canceled token.
+        await _saving.WaitAsync(CancellationToken.None).ConfigureAwait(false);
+        try
         {
-            SavedRecord record = new(state, placement);
-            await host.Changes.SaveAsync(record).WaitAsync(token).ConfigureAwait(false);
-            _saved = record;
+            CatalogState state = State;
+            placement ??= host.Placement is var own && own.Version > _saved.Placement.Version ? own : _saved.Placement;
+            if ((state.HasRecord || state.HasPlaced) && !host.IsRecovering()
+                && (state.Changes.Count, placement.Version) != (_saved.Catalog.Changes.Count, _saved.Placement.Version))
+            {
+                SavedRecord record = new(state, placement);
+                await host.Changes.SaveAsync(record).WaitAsync(token).ConfigureAwait(false);
+                _saved = record;
+            }
+        }
+        finally
+        {
+            _saving.Release();
         }
     }
 
@@ -124,7 +137,11 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
         try
         {
             CatalogState state = State;
-            IEnumerable<HostedGroup> hosted = name is null ? host.Groups.All : host.Groups.OfStore(name);
+
+            // The groups of a restored copy may still have their former name.
+            IEnumerable<HostedGroup> hosted = name is null || state.GroupsOf(name) is [{ RenamedFrom: not null }, ..]
+                ? host.Groups.All
+                : host.Groups.OfStore(name);
             CatalogPlan plan = CatalogPlan.Of(
                 state, hosted.Select(group => group.Record), host.Records.IsRemoved, host.Incarnation, name);
             string[] conflicts = [.. plan.Conflicts.Where(each => !WillBeReplaced(state, each))];
@@ -138,6 +155,7 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
                 plan.Remove.Concat(host.Records.Freed.Where(freed => state.Removed.Contains(freed.Id)));
             await Task.WhenAll(deleted.Where(old => IsWanted(old.Name))
                 .Select(old => host.Changes.RemoveAsync(old.Name, old.Id))).WaitAsync(token).ConfigureAwait(false);
+            await RenameAsync(state, plan, token).ConfigureAwait(false);
             await Task.WhenAll(plan.Create.Select(host.Changes.CreateListedAsync)).WaitAsync(token)
                 .ConfigureAwait(false);
         }
@@ -156,4 +174,29 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
     private bool WillBeReplaced(CatalogState state, string name) => state.HasRecord
         && host.Groups.Find(name) is { } own && own.Id != state.Groups[name].Group.Id
         && !CatalogContext.HasLog(own) && host.Groups.Kinds.WasDefined(own.Id);
+
+    private async Task RenameAsync(CatalogState state, CatalogPlan plan, CancellationToken token)
+    {
+        GroupRecord[] groups =
+        [
+            .. plan.Rename,
+            .. host.Records.Freed
+                .Where(freed => state.NameOf(freed) != freed.Name && !state.Removed.Contains(freed.Id)),
+        ];
+        if (groups is [])
+        {
+            return;
+        }
+
+        // After a restart, an older state would give the groups their former names again.
+        await SaveAsync(placement: null, token).ConfigureAwait(false);
+
+        // Those that get a kept name go first, because a restored copy may take what they free.
+        ILookup<bool, GroupRecord> isKept = groups.ToLookup(group => KeptName.IsKept(state.NameOf(group)));
+        foreach (IEnumerable<GroupRecord> some in new[] { isKept[true], isKept[false] })
+        {
+            await Task.WhenAll(some.Select(group => host.Changes.RenameAsync(group, state.NameOf(group))))
+                .WaitAsync(token).ConfigureAwait(false);
+        }
+    }
 }

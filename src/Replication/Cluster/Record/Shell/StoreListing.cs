@@ -10,6 +10,7 @@ internal static class StoreListing
 {
     public static IEnumerable<StoreInfo> Of(CatalogState state) => state.Groups.Values
         .Where(change => !PartitionName.TryParse(change.Group.Name, out PartitionName name) || name.Index == 0)
+        .Where(change => !KeptName.IsKept(change.Group.Name))
         .Select(InfoOf);
 
     /// <summary>Lists the groups of those stores and logs that are in the catalog.</summary>

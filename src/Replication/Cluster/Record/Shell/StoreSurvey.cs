@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Replication.Groups;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
 
@@ -48,8 +47,7 @@ internal sealed class StoreSurvey(CatalogContext host, HostRuntime runtime)
     public StoreReport Answer(StoreQuery query)
     {
         ReplicaHostOptions options = host.Definition.Options;
-        IEnumerable<HostedGroup> groups = host.Groups.Names.Where(name => PartitionName.StoreOf(name) == query.Store)
-            .Select(host.Groups.Find).OfType<HostedGroup>();
+        IEnumerable<HostedGroup> groups = host.Groups.OfStore(query.Store);
         ReplicaReport[] dormant = runtime.Dormant.Find(query.Store) is { Record: not null, Log.IsEmpty: false } kept
             ? [ReplicaReport.OfDormant(kept.Id)]
             : [];

@@ -114,6 +114,19 @@ public sealed class StandbyCluster
     public async Task<IReadOnlyList<GroupDivergence>> FailbackAsync(CancellationToken cancellationToken = default) =>
         (await FinishAsync(new(StandbyCall.Failback), cancellationToken).ConfigureAwait(false)).Reports ?? [];
 
+    /// <summary>Opens a kept copy as a writable store or log of this cluster. Its name is then excluded, until
+    /// <see cref="StandbyUpdate.Include"/> names it.</summary>
+    /// <param name="keptCopy">The <see cref="KeptCopy.Name"/>.</param>
+    /// <param name="name">A name that neither cluster uses.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public Task RestoreAsync(string keptCopy, string name, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(keptCopy);
+        ArgumentNullException.ThrowIfNull(name);
+        StandbyChecks.ValidateNames([keptCopy, name]);
+        return FinishAsync(new(StandbyCall.Restore) { Names = [keptCopy, name] }, cancellationToken);
+    }
+
     /// <summary>Lets a store or log that had no complete copy at a failover start empty on this primary. Of a
     /// partitioned one, only such partitions are emptied. A later failback reports the former data.</summary>
     public async Task EmptyAsync(string name, CancellationToken cancellationToken = default)
@@ -130,6 +143,15 @@ public sealed class StandbyCluster
         {
             await _links(group.Name).CallAsync(new(LinkCall.Empty, ""), cancellationToken).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>Fails back like <see cref="FailbackAsync"/>. If some groups make no progress, it returns the reports
+    /// of the others together with the error.</summary>
+    internal async Task<(IReadOnlyList<GroupDivergence> Reports, LinkException? Error)> TryFailbackAsync()
+    {
+        StandbyMessage reply = await ExchangeAsync(new(StandbyCall.Failback), default).ConfigureAwait(false);
+        LinkException? error = reply.ToException();
+        return reply.Reports is null && error is not null ? throw error : (reply.Reports ?? [], error);
     }
 
     private async Task<GroupComparison> CompareAsync(string group, CancellationToken cancellationToken)
@@ -158,13 +180,18 @@ public sealed class StandbyCluster
         }
     }
 
-    // A server replies within seconds. If the work goes on, its reply is the request that waits for it.
     private async Task<StandbyMessage> FinishAsync(StandbyMessage request, CancellationToken cancellationToken)
+    {
+        StandbyMessage reply = await ExchangeAsync(request, cancellationToken).ConfigureAwait(false);
+        return reply.ToException() is { } error ? throw error : reply;
+    }
+
+    // A server replies within seconds. If the work goes on, its reply is the request that waits for it.
+    private async Task<StandbyMessage> ExchangeAsync(StandbyMessage request, CancellationToken cancellationToken)
     {
         do
         {
-            request = StandbyMessage.DecodeReply(
-                await _call(request.Encode(), cancellationToken).ConfigureAwait(false));
+            request = StandbyMessage.Decode(await _call(request.Encode(), cancellationToken).ConfigureAwait(false));
         }
         while (request.Call != StandbyCall.Reply);
 

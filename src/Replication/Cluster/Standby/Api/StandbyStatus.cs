@@ -58,6 +58,9 @@ public sealed record StandbyStatus(Guid ClusterId, GeoRole? Role, long Epoch, IR
     /// <summary>Gets what concerns the whole cluster and needs attention, each with its remedy.</summary>
     public IReadOnlyList<string> Problems { get; init; } = [];
 
+    /// <summary>Gets the copies of deleted stores and logs that this cluster keeps, in order of name.</summary>
+    public IReadOnlyList<KeptCopy> KeptCopies { get => field ?? []; init; }
+
     /// <summary>Gets the outboxes whose writes and events a failover can separate.</summary>
     public IReadOnlyList<UnprotectedOutbox> UnprotectedOutboxes { get; init; } = [];
 }

@@ -204,6 +204,13 @@ internal sealed class ClusterSwitchover(
             return;
         }
 
+        if (primary.Facts.Deletions.Length > 0
+            && own.Stores.Any(store => DeletionRules.IsDeleted(store, own, primary.Facts)))
+        {
+            // The promotion would bring a deleted store back.
+            return;
+        }
+
         if (primary.Record.Terms.Id != record.Terms.Id)
         {
             // The primary could still call the attempt off at its former arbiter.

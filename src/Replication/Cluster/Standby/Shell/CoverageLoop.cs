@@ -7,7 +7,7 @@ namespace Replication.Cluster.Standby.Shell;
 /// <summary>Gives the standby every store and log of the primary, and notes what it cannot copy. One loop runs the
 /// rounds, on the catalog's leader.</summary>
 internal sealed class CoverageLoop(
-    StandbyContext context, GroupSurvey survey, PeerContact contact, ArbiterClient arbiter)
+    StandbyContext context, GroupSurvey survey, PeerContact contact, ArbiterClient arbiter, KeptCopies kept)
 {
     // Each batch makes the catalog's agents go over all groups.
     private const int ParallelCreations = 64;
@@ -30,6 +30,11 @@ internal sealed class CoverageLoop(
             && record.Role == GeoRole.Standby
                 ? last
                 : null;
+        if (view is not null && await kept.FollowAsync(record, own, view, cancellationToken).ConfigureAwait(false))
+        {
+            return context.Record.Version > record.Version ? TimeSpan.Zero : StandbyContext.Interval;
+        }
+
         StandbyRecord next = Review(record, own, view?.Facts);
         if (!next.IsArmed
             && (view is null ? IsLeased(next, own) : StandbyRules.MayArm(next, view.Record, view.Facts, own))
@@ -134,7 +139,11 @@ internal sealed class CoverageLoop(
         }
         catch (Exception error) when (error is ReplicationException or ArgumentException)
         {
-            return error is QuorumUnavailableException ? null : $"The standby cannot create it. {error.Message}";
+            bool lacksRoom = error is CatalogException { Error: CatalogError.LimitReached }
+                && context.Node.Kept.Copies is not [];
+            return error is QuorumUnavailableException ? null
+                : $"The standby cannot create it. {error.Message}"
+                    + (lacksRoom ? " Its kept copies count too. Delete those that you no longer need." : "");
         }
     }
 }

@@ -100,7 +100,10 @@ internal sealed class GroupFollower(StandbyContext context, PeerContact contact)
             {
                 GroupHead? head = replica.Head;
                 StandbyRecord record = await context.ReadAsync(stop).ConfigureAwait(false);
-                if ((step = Decide(group, head, record, leasedTerms)) is null
+
+                // A copy that was set aside before a promotion may still have its name on this node.
+                if (context.Node.Kept.Find(replica.Group.Name) != group
+                    || (step = Decide(group, head, record, leasedTerms)) is null
                     || !await ActAsync(group, head!, step, record, stop).ConfigureAwait(false)
                     || Decide(group, replica.Head, record, leasedTerms) is null)
                 {
@@ -136,7 +139,7 @@ internal sealed class GroupFollower(StandbyContext context, PeerContact contact)
             case GroupAction.Promote:
                 return await PromoteAsync(group, head.Geo, step.State, record, stop).ConfigureAwait(false);
             case GroupAction.Report:
-                await DivergenceWriter.SaveAsync(replica, head, link!, cut: 0).ConfigureAwait(false);
+                await DivergenceWriter.SaveAsync(replica, head, link!, step.Cut).ConfigureAwait(false);
                 await replica.CatchUpAsync(stop).ConfigureAwait(false);
                 return true;
             case GroupAction.Register:

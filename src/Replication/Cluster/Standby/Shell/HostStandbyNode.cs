@@ -21,8 +21,8 @@ namespace Replication.Cluster.Standby.Shell;
 
 /// <summary>A running host, as its standby agent sees it. Thread-safe.</summary>
 internal sealed class HostStandbyNode(
-    CatalogContext host, HostRuntime runtime, HostPlacement placement, CatalogClient client, CatalogCalls calls)
-    : IStandbyNode
+    CatalogContext host, HostRuntime runtime, HostPlacement placement, CatalogClient client, CatalogCalls calls,
+    IKeptCatalog kept) : IStandbyNode
 {
     private readonly ConcurrentDictionary<long, TaskCompletionSource<ReadOnlyMemory<byte>>> _asked = [];
     private volatile Parsed<SetStandby, StandbyRecord>? _record;
@@ -60,8 +60,9 @@ internal sealed class HostStandbyNode(
         }
     }
 
-    public IEnumerable<LinkedGroup> Groups =>
-        host.Groups.Names.Select(name => host.Groups.Find(name)?.Links).OfType<LinkedGroup>();
+    public IKeptCatalog Kept => kept;
+
+    public IEnumerable<LinkedGroup> Groups => host.Groups.Names.Select(Kept.Find).OfType<LinkedGroup>();
 
     public ListedStore[] Stores
     {

@@ -22,7 +22,9 @@ internal interface IStandbyNode
     /// </summary>
     StandbyRecord? Record { get; }
 
-    /// <summary>Gets this node's stores and logs.</summary>
+    IKeptCatalog Kept { get; }
+
+    /// <summary>Gets this node's stores and logs, without kept copies.</summary>
     IEnumerable<LinkedGroup> Groups { get; }
 
     /// <summary>Gets the cluster's stores, logs and state machines. It is the same instance until they change.

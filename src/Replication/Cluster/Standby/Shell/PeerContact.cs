@@ -77,13 +77,17 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
             Known = known?.Facts.Stamps ?? [],
             StoresHash = known?.Reply.StoresHash ?? 0,
             Confirms = !context.Record.IsSource,
+            Histories = context.Record is { IsSource: true, IsPaired: true } ? null : ListHistories(),
         };
         StandbyMessage reply = await CallAsync(cluster, request, cancellationToken).ConfigureAwait(false);
         ClusterFacts before = known?.Facts ?? ClusterFacts.None;
         return new(
             sentAt,
-            reply with { Entries = null, Stores = null },
-            new(reply.Stores ?? before.Stores, before.Resolve(reply.Entries ?? [])));
+            reply with { Entries = null, Stores = null, Deletions = null },
+            new(reply.Stores ?? before.Stores, before.Resolve(reply.Entries ?? []))
+            {
+                Deletions = reply.Deletions ?? [],
+            });
     }
 
     /// <summary>Makes a reply the <see cref="View"/>, unless that is newer. Returns the one before.</summary>
@@ -110,7 +114,8 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
             RequirePaired(context.Record, view.Reply);
             PeerView? old = Keep(view);
             Distribute(view);
-            if (view.Record.Version != old?.Record.Version || view.Reply.StoresHash != old.Reply.StoresHash)
+            if (view.Record.Version != old?.Record.Version || view.Reply.StoresHash != old.Reply.StoresHash
+                || view.Facts.Deletions.Length > old.Facts.Deletions.Length)
             {
                 context.Wake();
             }
@@ -209,7 +214,7 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
 
         // The list must have every store that was created before the record began to drain, or was armed.
         StandbyMessage reply = Signed(StandbyMessage.Reply);
-        ListedStore[] stores = context.Node.Stores;
+        (ListedStore[] stores, GroupDeletion[]? deletions) = ListStores(request.Histories);
         long hash = HashOf(stores);
         return reply with
         {
@@ -217,7 +222,38 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
             FailoverProblem = facts.FailoverProblem,
             StoresHash = hash,
             Stores = hash == request.StoresHash ? null : stores,
+            Deletions = deletions,
         };
+    }
+
+    // Both come from one state of the catalog, so a name is never gone without its deletion.
+    private (ListedStore[] Stores, GroupDeletion[]? Deletions) ListStores(long[]? histories)
+    {
+        while (true)
+        {
+            ListedStore[] stores = context.Node.Stores;
+            GroupDeletion[]? deletions = histories is null ? null : context.Node.Kept.FindDeletions(histories);
+            if (deletions is null || ReferenceEquals(stores, context.Node.Stores))
+            {
+                return (stores, deletions);
+            }
+        }
+    }
+
+    // The catalog's leader decides for all groups, and each group's leader for its own.
+    private long[] ListHistories()
+    {
+        IEnumerable<(string Name, long Id)> local =
+            from each in context.Node.Groups
+            let head = each.Replica.Head
+            where head is { Epochs.Length: > 0 }
+            select (each.Replica.Group.Name, head!.HistoryId);
+        return
+        [
+            .. local.Union(survey.Last.Groups.Select(group => (group.Name, Id: group.State.Position.Point.HistoryId)))
+                .Where(each => context.Node.Kept.MayKeep(each.Name))
+                .Select(each => DeletedHistory.KeyOf(each.Name, each.Id)),
+        ];
     }
 
     private void RequirePaired(StandbyRecord own, StandbyMessage reply)

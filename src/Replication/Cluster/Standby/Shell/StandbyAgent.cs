@@ -24,6 +24,7 @@ internal sealed class StandbyAgent
     private readonly StandbyUpdater _updater;
     private readonly ClusterSwitchover _switchover;
     private readonly ClusterFailover _failover;
+    private readonly KeptCopies _kept;
     private readonly CoverageLoop _coverage;
     private readonly StandbyReporter _reporter;
 
@@ -42,7 +43,9 @@ internal sealed class StandbyAgent
         _updater = new(_context, _contact, arbiter, _pairing);
         _switchover = new(_context, _survey, _contact, arbiter);
         _failover = new(_context, _survey, _contact, arbiter, _promises, _lease);
-        _coverage = new(_context, _survey, _contact, arbiter);
+        _kept = new(_context, _survey, _contact);
+        _coverage = new(_context, _survey, _contact, arbiter, _kept);
+        Inspector = new(_context);
         _reporter = new(_context, _survey, _contact, _lease);
         _context.Refresh();
     }
@@ -57,6 +60,8 @@ internal sealed class StandbyAgent
     public PublishSignal Changed => _context.Changed;
 
     public JobTurns Jobs { get; }
+
+    public GroupInspector Inspector { get; }
 
     /// <summary>Gets whether this node may acknowledge writes now, without I/O.</summary>
     public bool AcceptsWrites => _reporter.AcceptsWrites;
@@ -87,6 +92,7 @@ internal sealed class StandbyAgent
         _context.RepeatAsync(_contact.RunAsync, StandbyJob.Heartbeat, isWoken: false, stop),
         _context.RepeatAsync(new GroupFollower(_context, _contact).RunAsync, kind: null, isWoken: true, stop),
         _context.RepeatAsync(_coverage.RunAsync, StandbyJob.Coverage, isWoken: true, stop),
+        _context.RepeatAsync((_, token) => _kept.RunAsync(token), StandbyJob.Expiry, isWoken: false, stop),
         _context.RepeatAsync(_switchover.RunAsync, StandbyJob.Switchover, isWoken: true, stop),
         _context.RepeatAsync(_failover.RunAsync, StandbyJob.Failover, isWoken: false, stop),
         _context.RepeatAsync(_lease.RenewAsync, StandbyJob.Arbiter, isWoken: false, stop),
@@ -156,6 +162,8 @@ internal sealed class StandbyAgent
                 case StandbyCall.FindCopy:
                     GeoStatus? copy = _survey.FindCopy(request.Name, needsLeader: true);
                     return (StandbyMessage.Reply with { Copy = copy }).Encode();
+                case StandbyCall.Inspect:
+                    return (StandbyMessage.Reply with { Inspected = Inspector.Serve(request.Names ?? []) }).Encode();
                 default:
                     await _context.ReadAsync(cancellationToken).ConfigureAwait(false);
                     return (await DispatchAsync(request, cancellationToken).ConfigureAwait(false)).Encode();
@@ -240,7 +248,10 @@ internal sealed class StandbyAgent
                 {
                     Warning = await _updater.DeleteAsync(record, request.IsPeerStopped, token).ConfigureAwait(false),
                 };
-            case { Call: StandbyCall.Create or StandbyCall.Update }:
+            case { Call: StandbyCall.Restore, Names: [var kept, var name] }:
+                await _kept.RestoreAsync(record, kept, name, token).ConfigureAwait(false);
+                return StandbyMessage.Reply;
+            case { Call: StandbyCall.Create or StandbyCall.Update or StandbyCall.Restore }:
                 throw new LinkException(LinkError.Invalid, $"The standby call {request.Call} is incomplete.");
             case var _ when !record.IsPaired:
                 throw StandbyChecks.NoPeer();

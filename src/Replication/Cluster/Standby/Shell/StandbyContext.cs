@@ -17,6 +17,7 @@ internal enum StandbyJob
     Failover,
     Arbiter,
     Coverage,
+    Expiry,
 }
 
 /// <summary>The record, the clock and the loops that the parts of a standby agent share. Thread-safe.</summary>

@@ -52,6 +52,7 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
             Excluded = record.Excluded,
             Rpo = rpos.Contains(null) ? null : rpos.Max(),
             Problems = problems,
+            KeptCopies = Array.ConvertAll(context.Node.Kept.Copies, kept => kept.Copy),
             UnprotectedOutboxes = Coverage.SplitOutboxes(groups, own.Groups.Concat(other?.Groups ?? [])),
         };
     }
@@ -133,28 +134,47 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
 
         StandbyRecord record = context.Record;
         ClusterFacts own = await survey.RunAsync(cancellationToken).ConfigureAwait(false);
-        if (record is { IsFailingBack: false })
+        if (record is { IsFailingBack: false, Role: not GeoRole.Standby })
         {
-            IEnumerable<GroupDivergence> reports =
-                from each in own.Groups
-                from report in each.Reports
-                where report.Id == each.FailbackReportId && report.Changes > 0 && each.Link is not null
-                select new GroupDivergence(each.Name, report);
-            return record.Role == GeoRole.Standby
-                ? StandbyMessage.Reply with { Reports = [.. reports] }
-                : throw StandbyChecks.Changed();
+            throw StandbyChecks.Changed();
         }
 
-        string[] pending = [.. Coverage.FailingBack(record, own, contact.View?.Facts ?? own)];
+        string[] pending =
+            record.IsFailingBack ? [.. Coverage.FailingBack(record, own, contact.View?.Facts ?? own)] : [];
         bool isStalled = pending.Length > 0 && pending.All(name => own.Find(name) is null or { Problem: not null });
-        return isStalled && stalls >= MaxStalls
-            ? throw new LinkException(
-                LinkError.Unavailable,
-                $"The failback goes on in the background, but makes no progress with {StandbyChecks.Quote(pending)}. "
+        if (record.IsFailingBack && !(isStalled && stalls >= MaxStalls))
+        {
+            return new(StandbyCall.AwaitFailback) { Stalls = isStalled ? stalls + 1 : 0 };
+        }
+
+        GroupDivergence[]? kept =
+            await new GroupInspector(context).FindKeptReportsAsync(cancellationToken).ConfigureAwait(false);
+        if (kept is null && stalls < MaxStalls)
+        {
+            await context.DelayAsync(StandbyContext.Interval / 4, cancellationToken).ConfigureAwait(false);
+            return new(StandbyCall.AwaitFailback) { Stalls = stalls + 1 };
+        }
+
+        string? problem = isStalled
+            ? $"The failback goes on in the background, but makes no progress with {StandbyChecks.Quote(pending)}. "
                 + (own.Find(pending[0]) is { Reports.Length: >= LinkChecks.MaxReports }
                     ? LinkChecks.TooManyReports().Message
-                    : own.Find(pending[0])?.Problem ?? "It has no leader."))
-            : new(StandbyCall.AwaitFailback) { Stalls = isStalled ? stalls + 1 : 0 };
+                    : own.Find(pending[0])?.Problem ?? "It has no leader.")
+            : kept is null ? "A kept copy that has lost writes has no leader. Start its nodes, and repeat the failback."
+            : null;
+        IEnumerable<GroupDivergence> reports =
+            from each in own.Groups
+            from report in each.Reports
+            where report.Id == each.FailbackReportId && report.Changes > 0 && each.Link is not null
+            select new GroupDivergence(each.Name, report);
+
+        // A group that fails must not hold back the reports of the others.
+        return StandbyMessage.Reply with
+        {
+            Reports = [.. reports, .. kept ?? []],
+            Error = problem is null ? null : LinkError.Unavailable,
+            ErrorText = problem,
+        };
     }
 
     private async Task<bool> AwaitFormerPrimaryAsync(StandbyRecord record, CancellationToken cancellationToken)
