@@ -12,14 +12,16 @@ namespace Replication.Cluster.Standby.Shell;
 internal sealed class ClusterSwitchover(
     StandbyContext context, GroupSurvey survey, PeerContact contact, ArbiterClient arbiter)
 {
-    // The time starts again whenever another group has drained or caught up.
     private static readonly TimeSpan CatchUpTime = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(20);
 
-    // By then a working standby has taken over or given up.
-    private static readonly TimeSpan MaxDrainTime = CatchUpTime + TimeSpan.FromSeconds(2);
-
     private (long Attempt, int Steps, Instant At) _progress;
+
+    // Progress shows only after several surveys and heartbeats, each of which goes over all groups.
+    private TimeSpan MaxStallTime => CatchUpTime + (5 * context.ScanTime);
+
+    // By then a working standby has taken over or given up.
+    private TimeSpan MaxDrainTime => MaxStallTime + TimeSpan.FromSeconds(2);
 
     /// <summary>On the standby: checks that it can take over, and stops the primary. Returns the attempt.</summary>
     public async Task<long> BeginAsync(StandbyRecord record, CancellationToken cancellationToken)
@@ -117,7 +119,7 @@ internal sealed class ClusterSwitchover(
             return context.Paced(StandbyContext.Interval / 4);
         }
 
-        if (waited > CatchUpTime || record is not { Role: GeoRole.Standby, Claim: null })
+        if (waited > MaxStallTime || record is not { Role: GeoRole.Standby, Claim: null })
         {
             await context.TrySetAsync(record with { Abandoned = attempt }, cancellationToken).ConfigureAwait(false);
         }
@@ -158,11 +160,12 @@ internal sealed class ClusterSwitchover(
                     ? "this standby could accept no writes. Run 'replication doctor' here, and free or add space."
                 : LinkChecks.CompareLimits(
                     primary.Reply.Limits ?? context.Environment.Limits, context.Environment.Limits);
+            TimeSpan maxRpo = MaxStallTime;
             GroupCopy? behind = Array.Find(
                 Coverage.Describe(record, own, primary.Facts, record.Gaps),
                 group => group is not ({ State: CopyState.Excluded } or { State: CopyState.Copied, Problem: null })
                     || (group.State == CopyState.Copied && primary.Record.Role == GeoRole.Primary
-                        && !(group.Rpo <= CatchUpTime)));
+                        && !(group.Rpo <= maxRpo)));
             if (refusal is null && behind is null)
             {
                 if (record.Terms.Arbiter is not null)

@@ -27,7 +27,8 @@ internal sealed class GroupReporter(StandbyContext context)
             group => confirms && group.Replica.State is { Role: GeoRole.Primary, ClusterEpoch: > 0 }
                 ? ConfirmAsync(group.Replica, cancellationToken)
                 : Task.FromResult(false));
-        await context.WaitAsync(Task.WhenAll(confirmed), ConfirmTime, cancellationToken).ConfigureAwait(false);
+        await context.WaitAsync(Task.WhenAll(confirmed), ConfirmTime + (context.ScanTime / 2), cancellationToken)
+            .ConfigureAwait(false);
         await context.Node.Catalog.LeaveStepAsync();
         List<GroupFacts> facts = new(led.Length);
         for (int at = 0; at < led.Length; at++)

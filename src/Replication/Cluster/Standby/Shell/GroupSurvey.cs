@@ -112,8 +112,9 @@ internal sealed class GroupSurvey(StandbyContext context, JobTurns jobs)
     {
         try
         {
+            TimeSpan timeout = request.Call == StandbyCall.Survey ? Patience + context.ScanTime : Patience;
             return StandbyMessage.DecodeReply(
-                await context.Node.AskAsync(node, request.Encode(), Patience, token).ConfigureAwait(false));
+                await context.Node.AskAsync(node, request.Encode(), timeout, token).ConfigureAwait(false));
         }
         catch (Exception error) when (
             error is ReplicationException or OperationCanceledException or ObjectDisposedException)

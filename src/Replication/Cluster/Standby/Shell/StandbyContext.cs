@@ -30,7 +30,7 @@ internal sealed class StandbyContext(IStandbyNode node, StandbySettings? setting
 
     private const int MaxAttempts = 5;
 
-    private static readonly TimeSpan PollTimePerGroup = TimeSpan.FromMicroseconds(250);
+    private static readonly TimeSpan TimePerGroup = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     private readonly ConcurrentDictionary<StandbyJob, string> _problems = new(1, 0);
@@ -54,6 +54,9 @@ internal sealed class StandbyContext(IStandbyNode node, StandbySettings? setting
     public Instant Now => node.Catalog.Now;
 
     public bool IsLeader => node.Catalog.Status.Raft.Role == RaftRole.Leader;
+
+    /// <summary>Gets how long a look at all groups may take on a busy machine.</summary>
+    public TimeSpan ScanTime => TimePerGroup * node.Stores.Sum(store => store.Partitions ?? 1);
 
     /// <summary>Gets the record that the guard has.</summary>
     public StandbyRecord Record => Volatile.Read(ref _record) ?? StandbyRecord.None;
@@ -153,8 +156,7 @@ internal sealed class StandbyContext(IStandbyNode node, StandbySettings? setting
     /// <summary>Gets the pause between two looks at all groups, which is at most <see cref="Interval"/>.</summary>
     /// <remarks>Both a look and the change that it waits for take longer with more groups. With a fixed pause, the
     /// total would be quadratic.</remarks>
-    public TimeSpan Paced(TimeSpan least) => new(Math.Clamp(
-        PollTimePerGroup.Ticks * node.Stores.Sum(store => store.Partitions ?? 1), least.Ticks, Interval.Ticks));
+    public TimeSpan Paced(TimeSpan least) => new(Math.Clamp(ScanTime.Ticks / 4, least.Ticks, Interval.Ticks));
 
     public Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
         node.Catalog.DelayAsync(delay, cancellationToken);
@@ -200,7 +202,14 @@ internal sealed class StandbyContext(IStandbyNode node, StandbySettings? setting
                 stop.ThrowIfCancellationRequested();
                 node.Catalog.ThrowIfStopped();
                 (StandbyRecord record, long wakes) = (Refresh(), Volatile.Read(ref _wakes));
-                Instant next = Now + await RunOnceAsync(job, record, kind, stop).ConfigureAwait(false);
+                Instant start = Now;
+                Instant next = start + await RunOnceAsync(job, record, kind, stop).ConfigureAwait(false);
+                if (isWoken || kind == StandbyJob.Heartbeat)
+                {
+                    // These go over all groups. On a busy machine, they must leave time for the groups' own work.
+                    next = Instant.Max(next, Now + new TimeSpan(Math.Min((Now - start).Ticks, ScanTime.Ticks)));
+                }
+
                 PublishSignal signal = isWoken ? Woken : Changed;
                 for (Task raised = signal.Next();
                     Record.Version == record.Version && (!isWoken || Volatile.Read(ref _wakes) == wakes)
