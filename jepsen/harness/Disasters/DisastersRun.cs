@@ -40,6 +40,7 @@ internal sealed class DisastersRun(TestOptions options, string directory, Action
         {
             await StepAsync(step, shell, recorder, async random =>
             {
+                run.Takeovers.CopyingUntil = DateTimeOffset.UtcNow;
                 await DisasterTable.RunAsync(step, run, random);
                 await CheckAsync(run, service);
             });
@@ -125,9 +126,14 @@ internal sealed class DisastersRun(TestOptions options, string directory, Action
     [
         Valid("orders", run.Ledger.Describe()),
         Valid("data", $"Orders, seats, events, receipts and indexes agreed after each of {StepCount} steps."),
+        new(ImportCheck.Name, run.Imports.Verdict),
+        new(DeletionCheck.Name, run.Deletions.Verdict),
         Valid("one primary", $"The regions took turns, with {run.Handovers.Seen} handovers."),
         Valid("service", "The job ran, and every instance accepted the cookies."),
-        Valid("standby", $"It had an equal copy after each step. {run.Interruptions} commands were interrupted."),
+        Valid(
+            "standby",
+            $"It had an equal copy after each step. {run.Interruptions} commands were interrupted, and "
+            + $"{run.Takeovers.Waits} failovers waited for the operator."),
         Valid("doctor", $"It named {run.Doctor.Named} faults, and its commands cured {run.Doctor.Cured} findings."),
     ];
 }

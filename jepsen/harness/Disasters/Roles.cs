@@ -1,7 +1,7 @@
 using System.Text.Json;
 using Harness.Disasters.Checks;
-using Harness.Disasters.Clients;
 using Harness.Operations;
+using KvProcesses.Workloads;
 
 namespace Harness.Disasters;
 
@@ -10,11 +10,18 @@ internal static class Roles
 {
     private const string Check = "standby";
 
+    // The lag is also unknown for a moment while a group elects a leader.
+    private static readonly TimeSpan OperatorDelay = TimeSpan.FromSeconds(15);
+
     /// <summary>Waits until the standby has a copy of everything, and would take over.</summary>
     public static Task AwaitProtectionAsync(ShopDeployment run) => Eventually.HoldsAsync(Check, async () =>
     {
         string[] stores =
-            [ShopPrograms.Store, Names.Log, ShopPrograms.Receipts, ShopPrograms.CookieKeys, .. run.Ledger.Stores];
+        [
+            ShopPrograms.Store, Names.Log, ShopPrograms.Receipts, ShopPrograms.CookieKeys, .. run.Ledger.Stores,
+            .. run.Deletions.Stores.Where(store => store.IsRecreated).Select(store => store.Name),
+        ];
+        run.Takeovers.CopyingUntil = DateTimeOffset.UtcNow;
         StandbyView view = await StandbyView.OfAsync(run.Standby, run.Shell);
         string[] missing = [.. stores.Where(store => view.Groups.Where(group => Names.StoreOf(group.Name) == store)
             .Select(group => group.State).Distinct().ToArray() is not ["copied"])];
@@ -31,10 +38,25 @@ internal static class Roles
         await run.Customers.AwaitOrdersAsync(run.Primary);
     }
 
-    public static Task AwaitWritesAsync(ShopDeployment run, DataRegion region) =>
-        Eventually.HoldsAsync(Check, async () => await StandbyView.OfAsync(region, run.Shell) is { Writes: false } view
-            ? $"{region.Name} has not become the primary. It is {view}"
-            : null);
+    /// <summary>Waits until a region is the primary. If it stays too far behind for that, the operator fails over.
+    /// </summary>
+    public static async Task AwaitWritesAsync(ShopDeployment run, DataRegion region)
+    {
+        DateTimeOffset? waitsSince = null;
+        await Eventually.HoldsAsync(Check, async () =>
+        {
+            StandbyView view = await StandbyView.OfAsync(region, run.Shell);
+            waitsSince = view.WaitsForOperator ? waitsSince ?? DateTimeOffset.UtcNow : null;
+            if (DateTimeOffset.UtcNow - waitsSince > OperatorDelay)
+            {
+                run.Takeovers.NoteWait(waitsSince!.Value, $"{view}");
+                await region.Site.ToolAsync("standby failover --yes");
+                view = await StandbyView.OfAsync(region, run.Shell);
+            }
+
+            return view.Writes ? null : $"{region.Name} has not become the primary. It is {view}";
+        });
+    }
 
     /// <summary>Waits until the standby has replaced the primary, and checks what it has.</summary>
     /// <param name="run">The run.</param>
@@ -56,30 +78,14 @@ internal static class Roles
     }
 
     /// <summary>Follows the doctor in the region that was replaced.</summary>
-    /// <returns>The files of the report, by store.</returns>
-    public static async Task<Dictionary<string, string>> FailBackAsync(ShopDeployment run)
+    public static async Task<LostWrites> FailBackAsync(ShopDeployment run)
     {
         await run.Doctor.ChooseAsync(run.Standby.Site, "fenced-cluster", "standby failback");
-        return await SaveReportAsync(run);
+        return await LostWrites.SaveAsync(run);
     }
 
-    /// <summary>Runs or repeats a failback, and tells the ledger what its report lists.</summary>
-    /// <returns>The files of the report, by store.</returns>
-    public static async Task<Dictionary<string, string>> SaveReportAsync(ShopDeployment run)
-    {
-        string output =
-            await run.Standby.Site.ToolAsync($"standby failback --yes --output {run.NewName("lost")} --json");
-        Dictionary<string, string> files = Site.Rows(output)[0].GetProperty("lost").EnumerateArray().ToDictionary(
-            lost => lost.GetProperty("name").GetString()!, lost => lost.GetProperty("file").GetString()!);
-        foreach ((string store, string file) in files)
-        {
-            JsonElement[] rows = Site.Rows(await File.ReadAllTextAsync(Path.Combine(run.Shell.Directory, file)));
-            run.Ledger.AddReported(ShopData.FactsOf(
-                store, rows.Where(row => row.TryGetProperty("type", out JsonElement type) && type.ValueEquals("put"))));
-        }
-
-        return files;
-    }
+    public static async Task FailBackAndImportAsync(ShopDeployment run, SplitMix64 random) =>
+        await (await FailBackAsync(run)).ImportAsync(run, random);
 
     /// <summary>Finds the primary after a fault that may or may not have changed it, and fails the other back.
     /// </summary>

@@ -34,6 +34,12 @@ internal sealed class ShopDeployment
 
     public HandoverCheck Handovers { get; } = new(Network.East);
 
+    public TakeoverCheck Takeovers { get; } = new();
+
+    public DeletionCheck Deletions { get; } = new();
+
+    public ImportCheck Imports { get; } = new();
+
     public IReadOnlyList<DataRegion> Regions => [East, West];
 
     /// <summary>Gets the primary, as far as the operator knows.</summary>

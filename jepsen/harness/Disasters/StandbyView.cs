@@ -9,6 +9,11 @@ internal sealed record StandbyView(
     string? Role, bool AcceptsWrites, bool FailingBack, bool AutomaticFailover, double? RpoMs, string[] Problems,
     StandbyView.Group[] Groups)
 {
+    public KeptCopy[] KeptCopies { get; init; } = [];
+
+    public bool WaitsForOperator => Role == "standby"
+        && Problems.Any(problem => problem.Contains("to accept the loss", StringComparison.Ordinal));
+
     public bool Writes => this is { Role: "primary", AcceptsWrites: true };
 
     public bool Follows => this is { Role: "standby", FailingBack: false, Problems: [] };
@@ -36,4 +41,6 @@ internal sealed record StandbyView(
             .Select(group => $"'{group.Name}' is {group.State}. {group.Problem}").Concat(Problems));
 
     internal sealed record Group(string Name, string State, string? Problem);
+
+    internal sealed record KeptCopy(string Name, string Store);
 }

@@ -10,8 +10,7 @@ namespace Harness.Disasters.Checks;
 /// </remarks>
 internal static class DataCheck
 {
-    /// <returns>The facts that the primary has.</returns>
-    public static async Task<HashSet<string>> RunAsync(ShopDeployment run)
+    public static async Task<ShopState> RunAsync(ShopDeployment run)
     {
         Site site = run.Primary.Site;
         DateTimeOffset asOf = DateTimeOffset.UtcNow;
@@ -20,11 +19,11 @@ internal static class DataCheck
         HashSet<string> facts =
             [.. ShopData.FactsOf(ShopPrograms.Store, rows), .. await ShopData.ReadFactsAsync(run.Shell, site, stores)];
         run.Ledger.Compare(facts, asOf);
-        Orders before = new(ShopData.Under<ShopData.Order>("orders/", rows));
+        Orders before = new(ShopData.Under<ShopData.Order>(ShopData.Orders, rows));
         CheckSeats(before, new(ShopData.Under<string>("seats/", rows)));
 
         string[] events = await AwaitEventsAsync(run, facts);
-        await AwaitReceiptsAsync(run, before.Keys);
+        Dictionary<string, int> receipts = await AwaitReceiptsAsync(run, before.Keys);
         List<(Lookup Lookup, string[] Ids)> results = [];
         foreach ((int index, Lookup lookup) in LookupsOf(site.Release).Index())
         {
@@ -34,10 +33,23 @@ internal static class DataCheck
         rows = await ShopData.ScanAsync(run.Shell, site, ShopPrograms.Store);
         Require("events", "events have no write", events
             .Except(ShopData.FactsOf(ShopPrograms.Store, rows)).Except(run.Ledger.ExtraEvents()));
-        Orders after = new(ShopData.Under<ShopData.Order>("orders/", rows));
+        Orders after = new(ShopData.Under<ShopData.Order>(ShopData.Orders, rows));
         results.ForEach(result => CheckLookup(result.Lookup, result.Ids, before, after));
-        return facts;
+        foreach (DeletedStore store in run.Deletions.Stores)
+        {
+            string[]? keys = store.IsRecreated
+                ? Array.ConvertAll(await ShopData.ScanAsync(run.Shell, site, store.Name), ShopData.KeyOf)
+                : await TryListAsync(run, store.Name);
+            DeletionCheck.Check(store, keys, await TryListAsync(run, store.KeptAs));
+        }
+
+        return new(facts, before, events, receipts);
     }
+
+    private static async Task<string[]?> TryListAsync(ShopDeployment run, string store) =>
+        await run.Shell.QueryAsync(run.Primary.Site.CommandOf($"scan --store {store} --json")) is { ExitCode: 0 } scan
+            ? Array.ConvertAll(Site.Rows(scan.Output), ShopData.KeyOf)
+            : null;
 
     private static void CheckSeats(Orders orders, Dictionary<string, string> seats)
     {
@@ -55,22 +67,19 @@ internal static class DataCheck
         Eventually.GetAsync("events", async () =>
         {
             string[] events = await GetAsync(run, "events", turn: 0);
-            string[] missing = [.. facts.Except(events).Where(fact =>
-                fact.StartsWith(ShopData.Placed, StringComparison.Ordinal)
-                || fact.StartsWith(ShopData.Shipped, StringComparison.Ordinal))];
+            string[] missing = [.. facts.Except(events).Where(ShopData.HasEvent)];
             return (missing is [] ? events : null, Describe("writes have no event", missing));
         });
 
     // A receipt may outlive its order, but no order gets two.
-    private static Task AwaitReceiptsAsync(ShopDeployment run, IEnumerable<string> orders) =>
-        Eventually.HoldsAsync("receipts", async () =>
+    private static Task<Dictionary<string, int>> AwaitReceiptsAsync(ShopDeployment run, IEnumerable<string> orders) =>
+        Eventually.GetAsync("receipts", async () =>
         {
             JsonElement[] rows = await ShopData.ScanAsync(run.Shell, run.Primary.Site, ShopPrograms.Receipts);
             var counts = ShopData.Under<int>("receipts/", rows).ToDictionary(r => r.Key.Trim('{', '}'), r => r.Value);
             Require("receipts", "orders have several receipts", counts.Keys.Where(id => counts[id] > 1));
-            return orders.Except(counts.Keys).ToArray() is [_, ..] missing
-                ? Describe("orders have no receipt", missing)
-                : null;
+            string[] missing = [.. orders.Except(counts.Keys)];
+            return (missing is [] ? counts : null, Describe("orders have no receipt", missing));
         });
 
     private static Lookup[] LookupsOf(Release release) =>

@@ -55,6 +55,19 @@ internal sealed class Customers(IReadOnlyList<DataRegion> regions, CallRecorder 
         }
     }
 
+    /// <summary>Orders a certain seat, until that is acknowledged or the seat is sold.</summary>
+    public Task BuyAsync(DataRegion region, int seat, SplitMix64 random) =>
+        Eventually.HoldsAsync("availability", async () =>
+        {
+            ShopData.Order order = new(random.Pick(People), seat, Coupon: null, Shipped: false, Note: null);
+            string id = $"o{Interlocked.Increment(ref _ids)}";
+            Write write = await WriteAsync(
+                ShopData.Placed + id, region, random.Pick(region.Site.Machines), $"orders/{id}?geo=false", order);
+            return write.IsAcknowledged || write.Detail.Contains("Aborted", StringComparison.Ordinal)
+                ? null
+                : $"{region.Name} does not sell seat {seat}: {write.Detail}";
+        });
+
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();

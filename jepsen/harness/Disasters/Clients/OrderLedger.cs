@@ -15,13 +15,16 @@ internal sealed class OrderLedger
     private readonly List<(DateTimeOffset From, DateTimeOffset To)> _restores = [];
     private readonly HashSet<string> _lost = [], _reported = [];
     private readonly List<Write> _unreported = [];
-    private int _inReports;
+    private int _inReports, _withDisks;
 
     public IReadOnlyCollection<Write> Writes => _writes;
 
     /// <summary>Gets the stores of later deploys that have acknowledged a write.</summary>
     public IEnumerable<string> Stores => _writes.Where(write => write.IsAcknowledged)
         .Select(write => ShopData.AddedStoreOf(write.Fact)).OfType<string>().Distinct();
+
+    /// <summary>Gets the facts that the current step has lost, and that a report must list.</summary>
+    public IEnumerable<string> Missed => _unreported.Select(write => write.Fact);
 
     public void Add(Write write) => _writes.Enqueue(write);
 
@@ -50,6 +53,9 @@ internal sealed class OrderLedger
 
     public void AddReported(IEnumerable<string> facts) => _reported.UnionWith(facts);
 
+    /// <summary>Withdraws the excuse of the lost writes that are back.</summary>
+    public void NoteImported(IEnumerable<string> present) => _lost.ExceptWith(present);
+
     /// <summary>Compares the outcomes with the primary's data. An allowed loss is not missed again.</summary>
     /// <param name="present">The facts that the data shows.</param>
     /// <param name="asOf">A time before it was read.</param>
@@ -74,6 +80,7 @@ internal sealed class OrderLedger
 
             _lost.Add(write.Fact);
             _unreported.AddRange(_allowances[allowance].NeedsReport ? [write] : []);
+            _withDisks += _allowances[allowance].NeedsReport ? 0 : 1;
         }
 
         if (missing is [var first, ..])
@@ -100,5 +107,5 @@ internal sealed class OrderLedger
     public string Describe() =>
         $"Of {_writes.Count(write => write.IsAcknowledged)} acknowledged writes, "
         + $"{_writes.Count(write => write is { IsAcknowledged: true, IsGeo: true })} were GeoAcked. {_inReports} were "
-        + $"lost and reported, and {_lost.Count - _inReports} were lost with their disks.";
+        + $"lost and reported, and {_withDisks} were lost with their disks.";
 }

@@ -8,6 +8,9 @@ namespace Harness.Disasters.Clients;
 /// <remarks>The fact of placing or shipping an order is also how the service names its event.</remarks>
 internal static class ShopData
 {
+    /// <summary>The start of the key of each order.</summary>
+    public const string Orders = "orders/";
+
     public const string Placed = "placed/";
     public const string Shipped = "shipped/";
     public const string Noted = "noted/";
@@ -17,6 +20,12 @@ internal static class ShopData
 
     public static string? AddedStoreOf(string fact) =>
         fact.StartsWith(AddedStore, StringComparison.Ordinal) ? fact.Split('/')[0] : null;
+
+    public static bool HasEvent(string fact) =>
+        fact.StartsWith(Placed, StringComparison.Ordinal) || fact.StartsWith(Shipped, StringComparison.Ordinal);
+
+    /// <summary>Gets the key of a row; empty if that is not text.</summary>
+    public static string KeyOf(JsonElement row) => row.TryGetProperty("key", out JsonElement key) ? $"{key}" : "";
 
     /// <summary>Reads a whole store, which is one state unless it has partitions.</summary>
     public static Task<JsonElement[]> ScanAsync(Shell shell, Site site, string store, string level = "linearizable") =>
@@ -47,12 +56,12 @@ internal static class ShopData
     public static IEnumerable<string> FactsOf(string store, IEnumerable<JsonElement> rows) =>
         AddedStoreOf(store) is not null ? rows.Select(row => $"{store}/{row.GetProperty("key")}")
         : store != ShopPrograms.Store ? []
-        : Under<Order>("orders/", rows).SelectMany(order => order.Value.FactsOf(order.Key));
+        : Under<Order>(Orders, rows).SelectMany(order => order.Value.FactsOf(order.Key));
 
     /// <summary>Gets the items of a collection, by id.</summary>
     public static IEnumerable<KeyValuePair<string, T>> Under<T>(string prefix, IEnumerable<JsonElement> rows) =>
         from row in rows
-        let key = row.TryGetProperty("key", out JsonElement text) ? text.GetString()! : ""
+        let key = KeyOf(row)
         where key.StartsWith(prefix, StringComparison.Ordinal)
         let value = JsonSerializer.Deserialize<T>(row.GetProperty("value").GetString()!, JsonSerializerOptions.Web)
         select KeyValuePair.Create(key[prefix.Length..], value);

@@ -27,6 +27,8 @@ internal static class DisasterTable
         ["rollback-field"] = (run, random) => VersionSteps.RollBackAsync(run, ShopPrograms.Field, random),
         ["rollback-index"] = (run, random) => VersionSteps.RollBackAsync(run, ShopPrograms.Index, random),
         ["rollback-store"] = VersionSteps.RollBackStoreAsync,
+        ["delete-store"] = (run, random) => DeletionSteps.DeleteAsync(run, recreates: false, random),
+        ["recreate-store"] = (run, random) => DeletionSteps.DeleteAsync(run, recreates: true, random),
         ["revert-primary"] = ImageSteps.RevertPrimaryAsync,
         ["revert-standby"] = ImageSteps.RevertStandbyAsync,
         ["empty-primary"] = RebuildSteps.EmptyPrimaryAsync,

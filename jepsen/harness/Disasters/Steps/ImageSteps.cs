@@ -40,7 +40,7 @@ internal static class ImageSteps
 
         run.NotePrimary(intact);
         await run.Customers.AwaitOrdersAsync(intact);
-        if (had.Except(await DataCheck.RunAsync(run)).FirstOrDefault() is { } lost)
+        if (had.Except((await DataCheck.RunAsync(run)).Facts).FirstOrDefault() is { } lost)
         {
             throw new ViolationException("orders", $"{intact.Name} had {lost} before the rollback, and has lost it.");
         }

@@ -1,7 +1,5 @@
-using Harness.Disasters.Clients;
 using Harness.Operations;
 using Harness.Operations.Steps;
-using KvProcesses.Processes;
 using KvProcesses.Workloads;
 using Replication.Errors;
 
@@ -12,7 +10,6 @@ internal static class OutageSteps
 {
     // Longer than the default lease.
     private const int OutageSeconds = 14;
-    private const int WritesStayLost = 13;
 
     /// <summary>Loses all or most nodes of a primary that is ahead of its standby, and imports the lost writes.
     /// </summary>
@@ -26,18 +23,7 @@ internal static class OutageSteps
         run.Network.Heal(resets: true);
         await Roles.AwaitFailoverAsync(run);
         await lost.RestartAsync();
-        foreach ((string store, string file) in await Roles.FailBackAsync(run))
-        {
-            if (store == ShopPrograms.Store || ShopData.AddedStoreOf(store) is not null)
-            {
-                string command = run.Primary.Site.CommandOf($"import {file} --store {store}");
-                ProgramResult result = await run.Shell.TryAsync(command);
-                if (result.ExitCode != WritesStayLost)
-                {
-                    Shell.Require(command, result);
-                }
-            }
-        }
+        await Roles.FailBackAndImportAsync(run, random);
     }
 
     public static async Task IsolatePrimaryAsync(ShopDeployment run, SplitMix64 random)
@@ -45,7 +31,7 @@ internal static class OutageSteps
         run.Network.Isolate(run.Primary.Name);
         await Roles.AwaitFailoverAsync(run);
         run.Network.Heal(resets: random.Flip());
-        await Roles.FailBackAsync(run);
+        await Roles.FailBackAndImportAsync(run, random);
     }
 
     public static async Task LoseStandbyAsync(ShopDeployment run)

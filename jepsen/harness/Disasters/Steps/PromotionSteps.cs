@@ -22,7 +22,7 @@ internal static class PromotionSteps
         await run.Standby.Site.ToolAsync(Failover);
         await Roles.AwaitFailoverAsync(run);
         run.Network.Heal(resets: random.Flip());
-        await Roles.FailBackAsync(run);
+        await Roles.FailBackAndImportAsync(run, random);
     }
 
     /// <summary>Loses the primary while the copy of one store or log is far behind the others.</summary>
@@ -36,11 +36,13 @@ internal static class PromotionSteps
         await lost.CrashAsync();
         await Roles.AwaitFailoverAsync(run);
         await lost.RestartAsync();
-        await Roles.FailBackAsync(run);
+        LostWrites report = await Roles.FailBackAsync(run);
         foreach (DataRegion region in run.Regions)
         {
             await run.Doctor.FollowAsync(region.Site, ["lagging-link"]);
         }
+
+        await report.ImportAsync(run, random);
     }
 
     public static async Task InterruptSwitchoverAsync(ShopDeployment run, SplitMix64 random)
@@ -75,7 +77,7 @@ internal static class PromotionSteps
         // The failback could finish, and the primary then stay away for a lease, which would be another step.
         await InterruptAsync(run, "standby failback --yes", maxMilliseconds: 4000, random, sparesPrimary: true);
         await run.Standby.Site.AwaitReadyAsync(run.Standby.Site.Machines);
-        await Roles.SaveReportAsync(run);
+        await (await LostWrites.SaveAsync(run)).ImportAsync(run, random);
     }
 
     // Slow lines stretch the command on the standby. The tool is killed within it, and a fault follows at once.

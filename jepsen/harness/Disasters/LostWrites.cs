@@ -1,0 +1,81 @@
+using System.Text.Json;
+using Harness.Disasters.Checks;
+using Harness.Disasters.Clients;
+using Harness.Operations;
+using Harness.Operations.Steps;
+using KvProcesses.Processes;
+using KvProcesses.Workloads;
+
+namespace Harness.Disasters;
+
+/// <summary>The report of a failback, and its import.</summary>
+/// <param name="Files">The files, by store or log.</param>
+/// <param name="Facts">The facts that they list.</param>
+/// <param name="Orders">The last state of each order that they list, by id.</param>
+internal sealed record LostWrites(
+    Dictionary<string, string> Files, HashSet<string> Facts, Dictionary<string, ShopData.Order> Orders)
+{
+    private const int NeedsDecision = 13;
+
+    /// <summary>Runs or repeats a failback, and tells the ledger what its report lists.</summary>
+    public static async Task<LostWrites> SaveAsync(ShopDeployment run)
+    {
+        string output =
+            await run.Standby.Site.ToolAsync($"standby failback --yes --output {run.NewName("lost")} --json");
+        LostWrites report = new([], [], []);
+        foreach (JsonElement lost in Site.Rows(output)[0].GetProperty("lost").EnumerateArray())
+        {
+            string store = lost.GetProperty("name").GetString()!;
+            string file = report.Files[store] = lost.GetProperty("file").GetString()!;
+            JsonElement[] puts = Array.FindAll(
+                await ReadAsync(run, file),
+                row => row.TryGetProperty("type", out JsonElement type) && type.ValueEquals("put"));
+            report.Facts.UnionWith(ShopData.FactsOf(store, puts));
+            foreach ((string id, ShopData.Order order) in ShopData.Under<ShopData.Order>(ShopData.Orders, puts))
+            {
+                report.Orders[id] = order;
+            }
+        }
+
+        run.Ledger.AddReported(report.Facts);
+        return report;
+    }
+
+    /// <summary>Imports the files in any order, some of them twice, and checks the result. First, another customer
+    /// buys the seat of one lost order.</summary>
+    public async Task ImportAsync(ShopDeployment run, SplitMix64 random)
+    {
+        string[] lost = [.. run.Ledger.Missed.Where(Facts.Contains)];
+        int[] seats = [.. Orders.Where(order => lost.Contains(ShopData.Placed + order.Key))
+            .Select(order => order.Value.Seat).OfType<int>()];
+        if (seats.Length > 1)
+        {
+            await run.Customers.BuyAsync(run.Primary, random.Pick(seats), random);
+        }
+
+        HashSet<string> undecided = [];
+        foreach (string store in random.Shuffle(Files.Keys.Concat(Files.Keys.Where(_ => random.Flip())).ToArray()))
+        {
+            string kind = store == Names.Log ? "log" : "store";
+            string command = run.Primary.Site.CommandOf($"import {Files[store]} --{kind} {store} --json");
+            ProgramResult result = await run.Shell.TryAsync(command);
+            string summary = result.ExitCode == NeedsDecision ? result.Output : Shell.Require(command, result);
+            if (store == ShopPrograms.Store
+                && Site.Rows(summary)[0].GetProperty("decisionsFile").GetString() is { } file)
+            {
+                undecided.UnionWith((await ReadAsync(run, file)).Select(ShopData.KeyOf)
+                    .Where(key => key.StartsWith(ShopData.Orders, StringComparison.Ordinal))
+                    .Select(key => key[ShopData.Orders.Length..]));
+            }
+        }
+
+        // Once these orders have their receipts, the consumer has passed every imported event.
+        await run.Customers.AwaitOrdersAsync(run.Primary);
+        ShopState state = await DataCheck.RunAsync(run);
+        run.Imports.Check(lost, Orders, undecided, state);
+        run.Ledger.NoteImported(state.Facts);
+    }
+
+    private static async Task<JsonElement[]> ReadAsync(ShopDeployment run, string file) =>
+        Site.Rows(await File.ReadAllTextAsync(Path.Combine(run.Shell.Directory, file)));
+}
