@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Harness.Operations.Clients;
 using KvProcesses.Workloads;
+using Replication;
 using Replication.Grpc;
 using Replication.Kv;
 
