@@ -97,7 +97,7 @@ public static class BackupArchive
     /// <param name="options">The members, and what to restore.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The plan. Every call makes a new one.</returns>
-    /// <exception cref="BackupException">A manifest is damaged or missing, or the options do not fit.</exception>
+    /// <exception cref="BackupException">A file is damaged or missing, or the options do not fit.</exception>
     /// <exception cref="EncryptionKeyException">A master key is missing or wrong.</exception>
     /// <exception cref="DataDirectoryException">The cluster id or a member is invalid.</exception>
     public static async Task<ClusterRestorePlan> PlanRestoreAsync(
@@ -142,6 +142,7 @@ public static class BackupArchive
             encrypt = await EncryptedDirectory.PrepareAsync(directory, keys, cancellationToken).ConfigureAwait(false);
         }
 
+        options.Warn?.Invoke(choice.Warnings);
         DirectoryRestore restore = new(location, directory, options) { Cluster = cluster, Encrypt = encrypt };
         List<RestoredGroup> restored =
             await BlockingStream.RunAsync(() => restore.Run(node.NodeId)).ConfigureAwait(false);

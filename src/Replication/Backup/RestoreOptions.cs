@@ -19,9 +19,13 @@ public sealed class RestoreOptions
     /// <summary>Gets or sets the last revision to restore. Exactly one of the groups must be a store.</summary>
     public long? Revision { get; set; }
 
-    /// <summary>Gets or sets the log time of the last change to restore, instead of a revision. Groups without
-    /// revisions get their last copy that has no later change.</summary>
+    /// <summary>Gets or sets the log time of the last change to restore, instead of a revision. State machines
+    /// get their last copy that has no later change.</summary>
     public HybridTimestamp? Timestamp { get; set; }
+
+    /// <summary>Gets or sets whether to restore a store although the backups lack records of the log that its outbox
+    /// feeds, so that restored writes may have no events. The default is false.</summary>
+    public bool AllowMissingEvents { get; set; }
 
     /// <summary>Gets or sets the lowest epoch that stores start in: above the backup's, and at most 60,000. They also
     /// start above every epoch that the location knows. Set it if a later one may have issued fencing tokens.</summary>
@@ -52,6 +56,13 @@ public sealed class RestoreOptions
     /// <summary>Gets or sets what tells whether a member may hold the store or log with a name; null allows all.
     /// </summary>
     public Func<string, ClusterMember, bool>? AllowsPlacement { get; set; }
+
+    /// <summary>Gets or sets what receives the warnings that are known before anything is written.</summary>
+    internal Action<IEnumerable<string>>? Warn { get; set; }
+
+    /// <summary>Gets whether a store is only read afterwards, so that it keeps all history and starts no epoch.
+    /// </summary>
+    internal bool KeepsHistory { get; init; }
 
     internal RestoreOptions WithBackup(int number)
     {

@@ -190,21 +190,4 @@ public sealed class BackupFailureTests : BackupTestBase
         Task<TransactionResult[]> FillAsync(char fill) =>
             Task.WhenAll(Enumerable.Range(0, 100).Select(i => Store.PutAsync($"k{i}", new string(fill, 100_000))));
     }
-
-    private sealed class StallingStorage(IBackupStorage inner, Func<Task> afterFirstFile) : IBackupStorage
-    {
-        private Task? _stall;
-
-        public Task<IReadOnlyList<string>> ListAsync(CancellationToken token) => inner.ListAsync(token);
-
-        public Task<byte[]?> ReadAsync(string name, CancellationToken token) => inner.ReadAsync(name, token);
-
-        public Task DeleteAsync(string name, CancellationToken token) => inner.DeleteAsync(name, token);
-
-        public async Task CreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken token)
-        {
-            await inner.CreateAsync(name, content, token);
-            await (_stall ??= afterFirstFile());
-        }
-    }
 }

@@ -112,8 +112,10 @@ public sealed class RewindTests : BackupTestBase
         await FailsAsync(BackupError.Invalid, "'tenant' cannot", RestoreToAsync(disk, named));
         IReadOnlyList<RestoredGroup> groups = await RestoreToAsync(disk, new() { Timestamp = time });
 
-        Assert.Matches("left out: events, tenant", groups[0].Warnings[0]);
-        Assert.Equal("good", await (await StartAsync(disk)).KeyValueStore("kv").GetStringAsync("k"));
+        Assert.Matches("left out: tenant", groups[0].Warnings[0]);
+        ReplicaHost host = await StartAsync(disk);
+        Assert.Equal("good", await host.KeyValueStore("kv").GetStringAsync("k"));
+        Assert.Equal(1, await host.ReplicatedLog("events").AppendStringAsync("first"));
     }
 
     [Fact]

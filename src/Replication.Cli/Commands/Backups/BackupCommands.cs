@@ -57,6 +57,9 @@ internal static class BackupCommands
     private static readonly Option<int?> Epoch =
         CommandLine.Number("--epoch", "the stores' lowest new epoch (default: above every backup's)", int.MaxValue);
 
+    private static readonly Option<bool> AllowMissingEvents =
+        CommandLine.Flag("--allow-missing-events", "restore a store although the backups lack events of its writes");
+
     private static readonly Option<bool> DryRun =
         CommandLine.Flag("--dry-run", "write nothing; print a new plan's id and each member's share");
 
@@ -83,7 +86,7 @@ internal static class BackupCommands
             .WithSettings("DataDirectory", "ClusterId", "NodeId", "Member").With(Number, Revision, Timestamp, Epoch);
         restore.Options.Single(option => option.Name == "--member").Description =
             "this node's id and address; with --dry-run or --plan, those of all members";
-        restore.With(DryRun, Plan).WithSettings("Policy").Options[^1].Description =
+        restore.With(AllowMissingEvents, DryRun, Plan).WithSettings("Policy").Options[^1].Description =
             "apply this policy's residency rules to the members' regions";
         AddKey(create.With(Compress, OmitHistory, AllowPlainText), "encrypt the backup with this key file");
         AddKey(verify.WithConfig(), "also authenticate and decrypt the backups with this key file");
@@ -99,11 +102,11 @@ internal static class BackupCommands
         return new("backup", "Create, list, prune, verify or restore backups.")
         {
             ClientContext.Define(create.With(S3Endpoint, S3Region, S3SingleWriter), CreateAsync, hasStore: false),
-            BackupPruneCommands.List().With(S3Endpoint, S3Region),
+            BackupPruneCommands.List().WithS3(),
             BackupPruneCommands.Prune().With(S3Endpoint, S3Region, S3SingleWriter),
-            verify.With(S3Endpoint, S3Region).Runs(VerifyAsync),
-            restore.With(S3Endpoint, S3Region).WithConfig().WithHiddenSettings().Runs(RestoreAsync),
-            RestoreStoreCommand.Create().With(S3Endpoint, S3Region),
+            verify.WithS3().Runs(VerifyAsync),
+            restore.WithS3().WithConfig().WithHiddenSettings().Runs(RestoreAsync),
+            RestoreStoreCommand.Create().WithS3(),
         };
     }
 
@@ -182,6 +185,7 @@ internal static class BackupCommands
             Revision = parsed.GetValue(Revision),
             Timestamp = parsed.GetValue(Timestamp),
             Epoch = parsed.GetValue(Epoch),
+            AllowMissingEvents = parsed.GetValue(AllowMissingEvents),
             Members = settings.Ranked(settings.Members.Values),
             PlanId = parsed.GetValue(Plan),
         };
@@ -245,11 +249,12 @@ internal static class BackupCommands
                 + "command once with --dry-run, which prints the plan's id.");
         }
 
+        options.Warn = WarnOnce();
         IReadOnlyList<RestoredGroup> groups = await RunAsync(
             parsed, parsed.GetValue(Location)!, "Restoring", (storage, stop) => BackupArchive.RestoreAsync(
                 storage, new PhysicalFileSystem(settings.DataDirectory), settings.Host.ClusterId, node, options, stop));
-        PrintRows(parsed, [.. groups.Select(RowOf)]);
-        Warn(groups.SelectMany(group => group.Warnings));
+        PrintRows(parsed, [.. groups.Select(group => RowOf(group, parsed.GetValue(CommandLine.Json)))]);
+        options.Warn(groups.SelectMany(group => group.Warnings));
         EpochOption.WarnAfterRestore(options.Epoch);
         await Console.Error.WriteLineAsync(
             (isShare
@@ -325,6 +330,21 @@ internal static class BackupCommands
         }
     }
 
+    /// <summary>Gets a function that prints the warnings which it has not printed yet.</summary>
+    public static Action<IEnumerable<string>> WarnOnce()
+    {
+        HashSet<string> printed = [];
+        return warnings =>
+        {
+            string[] fresh = [.. warnings.Except(printed)];
+            printed.UnionWith(fresh);
+            Warn(fresh);
+        };
+    }
+
+    /// <summary>Adds the options that reach a location in S3.</summary>
+    public static Command WithS3(this Command command) => command.With(S3Endpoint, S3Region);
+
     private static JsonObject RowOf(BackupInfo backup, GroupBackupInfo group)
     {
         JsonObject row = RowOf(group.Name, group.Kind, group.Position);
@@ -346,12 +366,19 @@ internal static class BackupCommands
     }
 
     // The operator reads the time as the start of the loss, so it is that of the partition which was copied first.
-    private static JsonObject RowOf(RestoredGroup group)
+    private static JsonObject RowOf(RestoredGroup group, bool isJson)
     {
         StorePosition position = group.Partitions.Count == 0
             ? group.Position
             : new(0, 0, 0, new(group.Partitions.Min(part => part.Position.Timestamp.Value)));
-        return WithLayout(RowOf(group.Name, group.Kind, position), group.Replicas, group.Partitions.Count);
+        JsonObject row = WithLayout(RowOf(group.Name, group.Kind, position), group.Replicas, group.Partitions.Count);
+        if (isJson && group.Partitions.Count > 0)
+        {
+            row["parts"] = new JsonArray(
+                [.. group.Partitions.Select(JsonNode? (part) => RowOf(part.Name, part.Kind, part.Position))]);
+        }
+
+        return row;
     }
 
     private static JsonObject WithLayout(JsonObject row, int? replicas, int partitions)

@@ -1,10 +1,12 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using Replication.Backup;
 using Replication.Backup.Copying;
 using Replication.Cli.Settings;
 using Replication.Cluster.Record.Shell;
 using Replication.Errors;
 using Replication.Hosting;
+using Replication.Kv.Shell;
 using Replication.Primitives;
 
 namespace Replication.Cli.Commands;
@@ -42,25 +44,45 @@ internal static class RestoreStoreCommand
         (string original, string name) = (parsed.GetRequiredValue(Name), parsed.GetValue(As)!);
         CatalogCalls.Check(name, GroupKind.KeyValueStore);
         await context.GetGroupsAsync();
+        Action<IEnumerable<string>> warn = BackupCommands.WarnOnce();
         CopyResult result = await BackupCommands.RunAsync(
             parsed, parsed.GetValue(BackupCommands.Location)!, "Restoring",
-            (storage, stop) => RestoreAsync(context, storage, name, stop));
-        BackupCommands.Warn(result.Warnings);
+            (storage, stop) => RestoreAsync(context, storage, name, warn, stop));
+        warn(result.Warnings);
         context.Print(
             result.WasComplete
                 ? $"'{name}' was already restored from backup {result.Backup} of '{original}'. Nothing was changed."
-                : $"Restored '{original}' from backup {result.Backup} as '{name}'.",
+                : $"Restored '{original}' from backup {result.Backup} as '{name}'."
+                    + string.Concat(result.Parts.Select(part => Environment.NewLine + Describe(part))),
             new()
             {
                 ["name"] = name,
                 ["restoredFrom"] = original,
                 ["backup"] = result.Backup,
                 ["changed"] = !result.WasComplete,
+                ["parts"] = new JsonArray(
+                [
+                    .. result.Parts.Select(JsonNode? (part) => new JsonObject
+                    {
+                        ["group"] = part.Name,
+                        [UnitOf(part)] = part.Position.Revision,
+                        ["time"] = TimeOf(part),
+                    }),
+                ]),
             });
     }
 
+    private static string Describe(RestoredGroup part) => $"'{part.Name}' was restored to {UnitOf(part)} "
+        + $"{part.Position.Revision}{(TimeOf(part) is { } time ? $" of {time}" : "")}.";
+
+    private static string UnitOf(RestoredGroup part) => part.Kind == GroupKind.ReplicatedLog ? "position" : "revision";
+
+    private static string? TimeOf(RestoredGroup part) =>
+        part.Position.Timestamp == default ? null : part.Position.Timestamp.ToUtcText();
+
     private static async Task<CopyResult> RestoreAsync(
-        ClientContext context, IBackupStorage storage, string name, CancellationToken stop)
+        ClientContext context, IBackupStorage storage, string name, Action<IEnumerable<string>> warn,
+        CancellationToken stop)
     {
         ParseResult parsed = context.Arguments;
         RestoreOptions options = new()
@@ -70,6 +92,7 @@ internal static class RestoreStoreCommand
             Timestamp = parsed.GetValue(BackupCommands.Timestamp),
             Revision = parsed.GetValue(BackupCommands.Revision),
             KeyWrapper = context.Settings.Host.Keys,
+            Warn = warn,
         };
         CopyRestore restore =
             new(context.Client.Restores(parsed.GetValue(Replicas), parsed.GetValue(AllowOtherAccess)), name, stop);

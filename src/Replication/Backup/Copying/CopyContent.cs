@@ -2,13 +2,11 @@ using Replication.Geo.State;
 using Replication.Indexing;
 using Replication.Kv;
 using Replication.Kv.History;
-using Replication.Kv.Leases;
 using Replication.Kv.Shell;
 using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Log.Shell;
 using Replication.Primitives;
-using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Backup.Copying;
@@ -39,41 +37,26 @@ internal sealed class CopyContent(
             Segments = HistorySegments.Between(head?.Segments, 0, revision),
             BackupTime = head?.Anchor?.BackupTime,
         };
-        return new(position, store.Position, from => rows.Rows(KeySpace.User, from, default).Select(Ship));
-
-        ShippedChange Ship(Row row)
-        {
-            var item = KeyValueItem.Of(rows.RecordOf(row));
-            long term = item.LeaseId == 0 ? 0 : LeaseRow.Of(rows.Row(SystemTable.Leases, item.LeaseId)!.Value).Term;
-            return StoreLinkData.Ship(item with { LeaseTerm = term });
-        }
+        return new(position, store.Position, from => store.ReadItems(from).Select(item => StoreLinkData.Ship(item)));
     }
 
-    /// <summary>Joins the records of a log and of a later copy of it, up to a time.</summary>
-    public static CopyContent OfLog(ScratchGroup log, ScratchGroup tail, HybridTimestamp? time)
+    /// <summary>Gets the records of a log up to a time.</summary>
+    public static CopyContent OfLog(ScratchGroup log, HybridTimestamp? time)
     {
         LogBounds bounds = LogKeys.ReadBounds(log.Rows);
-        long end = LogKeys.Search(bounds.First, LogKeys.ReadBounds(tail.Rows).Next, at => TimeOf(at) > time);
+        long end = LogKeys.Search(bounds.First, bounds.Next, at => TimeOf(at) > time);
         HybridTimestamp last = end > bounds.First ? TimeOf(end - 1) : default;
         LogHead? head = log.Head.IsEmpty ? null : LogHead.Decode(log.Head);
-        LogHead? newest = head is null ? null : LogHead.Decode(tail.Head);
-        head?.Epochs = newest!.Epochs;
         LinkPosition position = new(EpochsOf(head), end - 1, Math.Max(last.Value, log.Rows.Timestamp.Value))
         {
             Settings = head?.SettingsAt(end - 1),
-            Segments = HistorySegments.Between(newest?.Segments, 0, end - 1),
+            Segments = HistorySegments.Between(head?.Segments, 0, end - 1),
         };
         return new(
             position, new(0, 0, end - 1, last),
-            from => Records(from.IsEmpty ? bounds.First : LogKeys.PositionOf(from.Span), end));
+            from => LogLinkData.Records(log.Rows, from.IsEmpty ? bounds.First : LogKeys.PositionOf(from.Span), end));
 
-        HybridTimestamp TimeOf(long at) => Records(at, at + 1).First().Timestamp;
-
-        IEnumerable<ShippedChange> Records(long from, long before)
-        {
-            long seam = Math.Clamp(bounds.Next, from, before);
-            return LogLinkData.Records(log.Rows, from, seam).Concat(LogLinkData.Records(tail.Rows, seam, before));
-        }
+        HybridTimestamp TimeOf(long at) => LogLinkData.Records(log.Rows, at, at + 1).First().Timestamp;
     }
 
     public RestoreStep ReadPage(long contentId, ReadOnlyMemory<byte> from)

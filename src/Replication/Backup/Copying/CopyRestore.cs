@@ -10,7 +10,10 @@ namespace Replication.Backup.Copying;
 /// <param name="Backup">The newest backup that it chose.</param>
 /// <param name="WasComplete">Whether an earlier run had left nothing to do.</param>
 /// <param name="Warnings">What the operator may not expect.</param>
-internal sealed record CopyResult(int Backup, bool WasComplete, IReadOnlyList<string> Warnings);
+/// <param name="Parts">Where the original's groups ended, for those that this run has loaded. The revision of a log is
+/// its last position.</param>
+internal sealed record CopyResult(
+    int Backup, bool WasComplete, IReadOnlyList<string> Warnings, IReadOnlyList<RestoredGroup> Parts);
 
 /// <summary>Restores one store or log into a running cluster under another name, or continues an earlier run.
 /// </summary>
@@ -38,10 +41,12 @@ internal sealed class CopyRestore(IRestoreCluster cluster, string name, Cancella
         CopyPlan plan = new(location, options);
         RestoreOrigin origin = await ChooseAsync(plan, earlier).ConfigureAwait(false);
         EpochFloors floors = await RestoreEpochs.FindAsync(location, options, int.MaxValue).ConfigureAwait(false);
-        await cluster.CreateAsync(name, plan.Parts[0].Base.Last, origin, token).ConfigureAwait(false);
+        options.Warn?.Invoke(plan.Warnings);
+        List<RestoredGroup> loaded = [];
+        await cluster.CreateAsync(name, plan.Parts[0].Last, origin, token).ConfigureAwait(false);
         IsUnfinished = true;
         bool wasComplete = true;
-        foreach (CopyPart part in plan.Parts)
+        foreach (RestorePlan part in plan.Parts)
         {
             RestoreStatus status = await SendAsync(part, new(origin.ContentId)).ConfigureAwait(false);
             wasComplete &= status.Phase == RestorePhase.Open;
@@ -52,7 +57,7 @@ internal sealed class CopyRestore(IRestoreCluster cluster, string name, Cancella
         }
 
         // No partition serves before all have their data.
-        foreach (CopyPart part in plan.Parts)
+        foreach (RestorePlan part in plan.Parts)
         {
             RestoreStatus status = await SendAsync(part, new(origin.ContentId) { Opens = true }).ConfigureAwait(false);
             if (status.Phase != RestorePhase.Open)
@@ -63,15 +68,16 @@ internal sealed class CopyRestore(IRestoreCluster cluster, string name, Cancella
         }
 
         IsUnfinished = false;
-        return new(
-            origin.Backup, wasComplete, [.. plan.Warnings.Union(location.ReadWarning is { } unread ? [unread] : [])]);
+        string[] warnings = [.. plan.Warnings.Union(location.ReadWarning is { } unread ? [unread] : [])];
+        return new(origin.Backup, wasComplete, warnings, loaded);
 
-        async Task LoadAsync(CopyPart part, RestoreStatus status)
+        async Task LoadAsync(RestorePlan part, RestoreStatus status)
         {
             using ScratchFolder scratch = new(location, options, floors);
             CopyContent content =
                 await BlockingStream.RunAsync(() => Read(scratch, part, options.Timestamp)).ConfigureAwait(false);
-            RestoredGroup copy = new(part.Base.Last.Name, part.Base.Last.Kind, content.Restored);
+            RestoredGroup copy = new(part.Last.Name, part.Last.Kind, content.Restored);
+            loaded.Add(copy);
             plan.Warnings.AddRange(from other in plan.OtherHistories where other.AppliesTo(copy) select other.Warning);
             while (status.Phase == RestorePhase.Loading)
             {
@@ -80,12 +86,10 @@ internal sealed class CopyRestore(IRestoreCluster cluster, string name, Cancella
         }
     }
 
-    private static CopyContent Read(ScratchFolder scratch, CopyPart part, HybridTimestamp? time)
+    private static CopyContent Read(ScratchFolder scratch, RestorePlan part, HybridTimestamp? time)
     {
-        ScratchGroup group = scratch.Restore(part.Base);
-        return part.Base.Last.Kind == GroupKind.KeyValueStore
-            ? CopyContent.OfStore(group)
-            : CopyContent.OfLog(group, part.Tail is null ? group : scratch.Restore(part.Tail), time);
+        ScratchGroup group = scratch.Restore(part);
+        return part.Last.Kind == GroupKind.KeyValueStore ? CopyContent.OfStore(group) : CopyContent.OfLog(group, time);
     }
 
     private async Task<RestoreOrigin> ChooseAsync(CopyPlan plan, RestoreOrigin? earlier)
@@ -104,10 +108,10 @@ internal sealed class CopyRestore(IRestoreCluster cluster, string name, Cancella
         }
     }
 
-    private string GroupOf(CopyPart part) =>
-        part.Base.Last.Partition is { } partition ? (partition with { Store = name }).ToString() : name;
+    private string GroupOf(RestorePlan part) =>
+        part.Last.Partition is { } partition ? (partition with { Store = name }).ToString() : name;
 
-    private async Task<RestoreStatus> SendAsync(CopyPart part, RestoreStep step)
+    private async Task<RestoreStatus> SendAsync(RestorePlan part, RestoreStep step)
     {
         RestoreStatus status = await cluster.RunAsync(GroupOf(part), step, token).ConfigureAwait(false);
         if (status.Phase != RestorePhase.Replaced)

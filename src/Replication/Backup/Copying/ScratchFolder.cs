@@ -2,6 +2,8 @@ using Replication.Backup.Format;
 using Replication.Backup.Restoring;
 using Replication.Encryption;
 using Replication.Kv;
+using Replication.Kv.History;
+using Replication.Kv.Leases;
 using Replication.Raft.Members;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Engine;
@@ -16,7 +18,15 @@ namespace Replication.Backup.Copying;
 /// <param name="Rows">Its state.</param>
 /// <param name="Head">Its encoded head; empty if the backup predates heads.</param>
 /// <param name="Position">The point that was restored.</param>
-internal sealed record ScratchGroup(EngineSnapshot Rows, ReadOnlyMemory<byte> Head, StorePosition Position);
+internal sealed record ScratchGroup(EngineSnapshot Rows, ReadOnlyMemory<byte> Head, StorePosition Position)
+{
+    /// <summary>Reads the keys of a store from one on, with the terms of their leases.</summary>
+    public IEnumerable<KeyValueItem> ReadItems(ReadOnlyMemory<byte> from) => Rows.Rows(KeySpace.User, from, default)
+        .Select(row => KeyValueItem.Of(Rows.RecordOf(row)))
+        .Select(item => item.LeaseId == 0
+            ? item
+            : item with { LeaseTerm = LeaseRow.Of(Rows.Row(SystemTable.Leases, item.LeaseId)!.Value).Term });
+}
 
 /// <summary>Restores groups into a temporary folder, which is encrypted with a key that is never stored.</summary>
 internal sealed class ScratchFolder(BackupLocation location, RestoreOptions options, EpochFloors floors) : IDisposable

@@ -351,13 +351,14 @@ internal sealed class BackupWriter(
     {
         List<GroupCopy> groups = [];
         IReadOnlyList<string> retried = options.Attempt?.First ?? [];
+        Func<string, int> rankOf = await CopyOrder.FindAsync(source, selection, token).ConfigureAwait(false);
 
-        // A retry fails early. Stores precede logs, because an outbox moves its events from a store to a log.
+        // A retry fails early.
         foreach (IGrouping<string, string> store in selection.Names
             .GroupBy(name => selection.MayBeAbsent(name) ? PartitionName.StoreOf(name) : name)
             .OrderByDescending(store =>
                 retried.Contains(store.Key) && options.Attempt!.Unavailable.ContainsKey(store.Key))
-            .ThenByDescending(store => selection.Listed?.GetValueOrDefault(store.First()) is { IsStore: true })
+            .ThenBy(store => rankOf(store.First()))
             .ThenByDescending(store => retried.Contains(store.Key)))
         {
             (int files, int copies) = (_files.Count, groups.Count);

@@ -51,6 +51,6 @@ internal sealed record ExportRequest(string Group, long HoldId, TimeSpan Hold, l
     /// <summary>Gets whether the caller records <see cref="GroupState.Layout"/>. Release 0.2 does not.</summary>
     public bool RecordsLayout { get; init; } = true;
 
-    /// <summary>Gets whether it asks only for the history and role of a placed group, without data.</summary>
+    /// <summary>Gets whether it asks only for the kind, history and role of a group, without data.</summary>
     public bool IsStateOnly { get; init; }
 }

@@ -63,7 +63,12 @@ internal sealed class GroupRestore(
             .Open(files, new SegmentRecordLogFactory(), folder, new() { ValueCacheBytesMax = 16 << 20 });
         if (Install(engine, plan, copy, data, last, out bool isEdge) is not { } head)
         {
-            return state.Position;
+            return state.Position with { Timestamp = plan.Cut?.Timestamp ?? state.Position.Timestamp };
+        }
+
+        if (options.KeepsHistory)
+        {
+            head.Limits = head.Limits with { HistoryBytes = long.MaxValue };
         }
 
         StoreReplay replay = new((IRevisionEngine)engine, head with { }, options, AttachmentAt);
@@ -81,6 +86,12 @@ internal sealed class GroupRestore(
             {
                 throw location.Damaged(increment.Files[0].Name, "starts a sequence of changes that is malformed");
             }
+        }
+
+        if (options.KeepsHistory)
+        {
+            replay.Publish(withCheckpoint: true);
+            return plan.Last.Position;
         }
 
         // A standby sees no keep-alives. They take no revision, so the next backup may have some before the target.
@@ -135,13 +146,14 @@ internal sealed class GroupRestore(
         StoreHead? head = saved is null ? null : HeadOf(saved, copy.State.Store, reached, id, floors);
         IKeyValueInstallation installation = engine.CaptureInstall();
         bool keepsNumbers = isStore;
-        LogChain? chain = copy.IsIncremental ? new(location, plan, reader, id) : null;
+        LogChain? chain = copy.IsIncremental || plan.Cut is not null ? new(location, plan, reader) : null;
         if (!isStore && engine is IRevisionEngine && installation is StateInstallation log)
         {
             log.IsLog = true;
-            log.Metadata = RestoreEpochs.BranchLog(
+            LogHead? branched = RestoreEpochs.BranchLog(
                 chain?.EncodeHead() ?? reader.Metadata, copy.State.Store, reached, floors, entropy, IsNewCluster);
-            keepsNumbers = log.Metadata is not null;
+            chain?.Extend(branched!);
+            (log.Metadata, keepsNumbers) = (branched, branched is not null);
         }
         else if (!isStore && reader.Metadata is { } metadata && LogHead.Decode(metadata).Settings.Encode() is not [])
         {

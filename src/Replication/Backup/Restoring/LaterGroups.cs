@@ -19,7 +19,8 @@ internal static class LaterGroups
             bool isNew = before is not null && before.Find(group.Name) is null && !before.Lacks(group.Store);
             if (group.HistoryId == 0)
             {
-                return isNew && RestorePlan.FindAt(chain, group, time.Value) is null;
+                // A log may have been created between that backup and the time. If not, it is restored empty.
+                return isNew && group.Log is null && RestorePlan.FindAt(chain, group, time.Value) is null;
             }
 
             GroupCopy? full = chain.Select(link => link.Find(group.Name)).LastOrDefault(c => c?.IsIncremental == false);

@@ -32,6 +32,9 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
             .ForRestoreAsync(location, choice.Backup, choice.Plans.Select(plan => plan.Last))
             .ToListAsync().ConfigureAwait(false));
         warnings.AddRange(await choice.AuthenticateAsync(location, options).ConfigureAwait(false));
+        (RestorePlan[] plans, List<string> aboutLogs) =
+            await LogAlignment.RunAsync(location, choice, options).ConfigureAwait(false);
+        warnings.AddRange(aboutLogs);
         if (options is { Timestamp: { } time, Groups.Count: 0 }
             && await FindDeletedAsync(location, choice.Backup, time).ConfigureAwait(false) is { } deleted)
         {
@@ -49,7 +52,7 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
             warnings.Add(others);
         }
 
-        return choice with { Warnings = better is null ? warnings : [better, .. warnings] };
+        return choice with { Plans = plans, Warnings = better is null ? warnings : [better, .. warnings] };
     }
 
     // Going back in time does not bring back a group that was deleted as a whole.

@@ -1,6 +1,7 @@
 using Replication.Backup.Format;
 using Replication.Kv.Shell;
 using Replication.Primitives;
+using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.Backup.Restoring;
@@ -8,13 +9,28 @@ namespace Replication.Backup.Restoring;
 /// <summary>The copies that one group is restored from: a full one, and the increments after it in order.</summary>
 internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
 {
+    /// <summary>Gets an entry after those of every copy, for reading one without restoring it.</summary>
+    public static LogId AnyEntry { get; } = new(new Term(1), new LogIndex(long.MaxValue));
+
     public GroupState Last => Increments.LastOrDefault(Full).State;
 
     /// <summary>Gets whether it fills a gap in a partial backup, and may therefore end before the wanted time.
     /// </summary>
     public bool IsLastCopy { get; init; }
 
-    public IEnumerable<GroupCopy> Copies => Increments.Prepend(Full);
+    /// <summary>Gets a log's last copies before the wanted time, if its own are later. They give the first record, the
+    /// consumers and the retention.</summary>
+    public RestorePlan? Earlier { get; init; }
+
+    /// <summary>Gets which records of a log are restored; null for all of its last copy.</summary>
+    public LogCut? Cut { get; init; }
+
+    /// <summary>Gets the first position of a log that has a <see cref="LogExtent"/>.</summary>
+    public long FirstRecord => (Earlier ?? this).Last.Log!.First;
+
+    public IEnumerable<GroupCopy> Copies => Earlier is null
+        ? Increments.Prepend(Full)
+        : Earlier.Copies.UnionBy(Increments.Prepend(Full), copy => copy.Files[0].Name);
 
     /// <summary>Selects the copies of the wanted groups from a chain of backups.</summary>
     public static RestorePlan[] Create(List<Manifest> chain, RestoreOptions options)
@@ -34,8 +50,7 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
         [
             .. from copy in chain[^1].Groups
                where options.Groups.Count == 0 || options.Groups.Contains(copy.State.Store)
-               let name = copy.State.Name
-               select Of(name, chain.FindAll(manifest => manifest.Find(name) is not null), options.Timestamp),
+               select Of(copy.State.Name, chain, options.Timestamp),
         ];
         if (GroupLayout.FindGap(plans.Select(plan => plan.Last)) is { } gap)
         {
@@ -74,19 +89,24 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
         backup.Find(group.Name) is { } copy && copy.State.Timestamp <= time && copy.State.Kind == group.Kind
         && (!copy.IsIncremental || copy.State.Log is not null));
 
-    private static RestorePlan Of(string name, List<Manifest> backups, HybridTimestamp? time)
+    /// <summary>Selects the copies of one group from a chain of backups.</summary>
+    public static RestorePlan Of(
+        string name, List<Manifest> chain, HybridTimestamp? time = null, bool? isInCatalog = null)
     {
+        List<Manifest> backups = chain.FindAll(manifest => manifest.Find(name) is not null);
         Manifest backup = backups[^1];
         GroupState newest = backup.Find(name)!.State;
         if (newest.HistoryId == 0 && time is { Value: long limit })
         {
-            backup = FindAt(backups, newest, limit) ?? throw OutOfRange(
+            // A log's records have their times, so a later copy will do.
+            backup = FindAt(backups, newest, limit) ?? (newest.Log is null ? null : backup) ?? throw OutOfRange(
                 $"The oldest copy of '{name}' is from {Format(backups[0].Find(name)!.State.Timestamp)}, after "
                 + $"{Format(limit)}. Leave the group out.");
         }
 
         GroupCopy last = backup.Find(name)!;
-        List<GroupCopy> copies = [last with { State = last.State with { IsInCatalog = newest.IsInCatalog } }];
+        List<GroupCopy> copies =
+            [last with { State = last.State with { IsInCatalog = isInCatalog ?? newest.IsInCatalog } }];
         while (copies[0].IsIncremental)
         {
             backup = backups.Find(older => older.Number == backup.Parent?.Number) ?? throw new BackupException(

@@ -183,6 +183,18 @@ internal sealed class StoreReplay
         return new StorePosition(0, _head.HistoryId, restored, _engine.AppliedTimestamp);
     }
 
+    public void Publish(bool withCheckpoint)
+    {
+        _engine.Metadata = _head with { };
+        _engine.Publish();
+        if (withCheckpoint)
+        {
+            IBackgroundWork work = _engine.CaptureCheckpoint(_id, _attachmentAt(_engine.AppliedTimestamp));
+            work.Run();
+            work.Completed();
+        }
+    }
+
     private void UndoAfter(HistoryMark mark)
     {
         HistoryMark position = mark;
@@ -243,17 +255,5 @@ internal sealed class StoreReplay
         _engine.Apply(context, []);
         _history.BeginEntry();
         return context;
-    }
-
-    private void Publish(bool withCheckpoint)
-    {
-        _engine.Metadata = _head with { };
-        _engine.Publish();
-        if (withCheckpoint)
-        {
-            IBackgroundWork work = _engine.CaptureCheckpoint(_id, _attachmentAt(_engine.AppliedTimestamp));
-            work.Run();
-            work.Completed();
-        }
     }
 }
