@@ -65,7 +65,7 @@ internal static class Tool
             TokenCommand.Create(), BootstrapCommand.Create(), .. NodeCommands.Create(),
             BackupCommands.Create(), PolicyCommands.Create(), AuditCommand.Create(), DoctorCommand.Create(),
             ConfirmClockCommand.Create(), KeyFileCommands.Create(), EtcdPasswordCommand.Create(),
-            RecoverCommand.Create(), OverrideStopCommand.Create(), IndexCommands.Create(),
+            RecoverCommand.Create(), OverrideStopCommand.Create(), IndexCommands.Create(), UndoCommand.Create(),
         ];
         int code = await RunAsync(commands, args.Length == 0 ? ["--help"] : args);
         return args.Length == 0 ? (int)ExitCode.BadSetting : code;

@@ -14,7 +14,7 @@ internal sealed record HelpTopic(string Title, string[] Common, string[] Rare)
         new("Coordinate", ["lock"], ["elect", "lease"]),
         new("Check and change a cluster", ["status", "doctor", "node", "store"],
             ["members", "rebalance", "transfer-leader", "confirm-clock"]),
-        new("Back up and move data", ["backup", "import", "export"], []),
+        new("Back up and move data", ["backup", "undo", "import", "export"], []),
         new("Connect clusters", ["standby", "link"], ["gateway", "explain"]),
         new("Secure", ["certs", "keys", "policy"], ["token", "audit", "etcd-password"]),
         new("Recover from damage", [], ["inspect", "repair", "recover", "override-stop", "recover-quorum", "salvage"]),

@@ -132,6 +132,7 @@ internal static class ReadConversions
         ChangeCount = item.ChangeCount,
         LeaseId = item.LeaseId,
         ExpiresAtUnixMs = item.ExpiresAt?.ToUnixTimeMilliseconds() ?? 0,
+        OwnTtlMs = item.OwnTtlMilliseconds,
     };
 
     public static KeyValueItem ToStore(this ScanItem item) => new()
@@ -143,7 +144,7 @@ internal static class ReadConversions
         ModRevision = item.ModRevision,
         ChangeCount = item.ChangeCount,
         LeaseId = item.LeaseId,
-        LeaseTerm = -item.ExpiresAtUnixMs,
+        LeaseTerm = -Math.Max(item.ExpiresAtUnixMs, item.OwnTtlMs),
     };
 
     public static KeyValueReadResult ToStore(this GetResponse response) => new()

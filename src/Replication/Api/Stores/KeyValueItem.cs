@@ -35,6 +35,10 @@ public readonly record struct KeyValueItem
     internal DateTimeOffset? ExpiresAt =>
         LeaseTerm < -LeaseRow.MaxTtl ? DateTimeOffset.FromUnixTimeMilliseconds(-LeaseTerm) : null;
 
+    /// <summary>Gets the length of the key's own time to live; 0 if it has none or <see cref="LeaseTerm"/> is unknown.
+    /// </summary>
+    internal long OwnTtlMilliseconds => LeaseTerm is < 0 and >= -LeaseRow.MaxTtl ? -LeaseTerm : 0;
+
     internal static KeyValueItem Of(in KeyValueRecord record) =>
         Of(record.Key, record.Value, record.Version, record.Revisions);
 

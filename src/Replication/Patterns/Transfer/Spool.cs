@@ -76,7 +76,7 @@ internal sealed class Spool : IDisposable
     }
 
     // Only the owner can read the file, and it disappears even if the process is killed.
-    private static FileStream CreateFile()
+    public static FileStream CreateFile()
     {
         string path = Path.GetTempFileName();
         FileOptions options = OperatingSystem.IsWindows() ? FileOptions.DeleteOnClose : FileOptions.None;

@@ -52,9 +52,28 @@ public sealed class TransferCommandTests : ToolTestBase
         long damage = (await client.KeyValueStore("kv").PutAsync("a", "bad")).EnsureCommitted().Revision;
         await client.BackupAsync(new Backup.DirectoryBackupStorage(PathOf("backups")));
 
-        await SucceedAsync("backup", "restore-store", PathOf("backups"), "kv", "--as=old", $"--revision={damage - 1}");
+        string output = await SucceedAsync(
+            "backup", "restore-store", PathOf("backups"), "kv", "--as=old", $"--revision={damage - 1}");
 
+        Assert.Contains($"'kv' was restored to revision {damage - 1} of 20", output, StringComparison.Ordinal);
         Assert.Equal("good", await client.KeyValueStore("old").GetStringAsync("a"));
+    });
+
+    [Fact]
+    public Task A_delete_is_undone_with_its_expiry() => WithDevAsync(["--nodes=1"], async () =>
+    {
+        Connection = [.. Connection, "--timeout=50s"];
+        await SucceedAsync("put", "a", "good", "--ttl=1h");
+        long mistake = (long)(await JsonAsync("delete", "a"))["revision"]!;
+        await FailAsync(2, "17..20", "undo", "--revisions=3..2");
+
+        string[] plan = Lines(await SucceedAsync("undo", $"--revisions={mistake}", "--dry-run"));
+        Assert.StartsWith("Would undo 1 changes", plan[0], StringComparison.Ordinal);
+        Assert.Equal($"put\t{mistake}\ta\tdeleted", plan[1]);
+        Assert.Equal(1, (int)(await JsonAsync("undo", $"--revisions=1..{mistake}"))["undone"]!);
+
+        using ReplicationClient client = Connect();
+        Assert.InRange((await client.KeyValueStore("kv").GetExpiryAsync("a")).Lease!.Value.Ttl.TotalMinutes, 50, 60);
     });
 
     private async Task PipeAsync(string input, params string[] arguments)
