@@ -73,6 +73,10 @@ internal enum Feature
     /// <summary>Downtime counts toward a key's own time to live.</summary>
     Downtime,
 
+    /// <summary>A term of an active-active link writes under an origin of its own, unless no write can be lost.
+    /// </summary>
+    TermOrigins,
+
     /// <summary>Index definitions of version 2, which read items as the application does.</summary>
     IndexRules,
 

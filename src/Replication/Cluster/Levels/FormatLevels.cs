@@ -39,6 +39,7 @@ internal static class FormatLevels
         [
             Feature.WaitingRetention,
             Feature.Downtime,
+            Feature.TermOrigins,
             Feature.IndexRules,
             Feature.RevisionSkips,
             Feature.KeptCopies,

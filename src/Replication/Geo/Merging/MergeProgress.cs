@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization;
 using Replication.Geo.State;
+using Replication.Kv.History;
 
 namespace Replication.Geo.Merging;
 
@@ -39,6 +40,13 @@ internal sealed record MergeProgress(
     [JsonPropertyName("Segments")]
     public HistorySegment[]? Segments { get; init; }
 
+    /// <summary>Gets what stands for <see cref="Origin"/> in the states of the keys that the current term writes; null
+    /// if its leader has proved that the cluster lost no writes.</summary>
+    /// <remarks>A write replaces its origin's earlier ones, so after a rollback it would replace lost writes that it
+    /// never saw. Each such stand-in stays in the states, which is why it is used only without that proof.</remarks>
+    [JsonPropertyName("TermOrigin")]
+    public long? TermOrigin { get; init; }
+
     /// <summary>Gets the progress of a store that has a mesh.</summary>
     public static MergeProgress Of(GroupHead head)
     {
@@ -55,6 +63,21 @@ internal sealed record MergeProgress(
     /// <summary>Gets the id with which a store would join now. Repeated attempts agree on it.</summary>
     public static long NextMemberId(GroupHead head) => Mix(head.Geo.Version, head.HistoryId);
 
+    /// <summary>Gets the epoch of this cluster that a peer's cursor is in; 0 if the peer has merged nothing.</summary>
+    public static int EpochOf(GroupHead head, MergeCursor cursor) =>
+        cursor.Origin == 0 ? 0 : HistoryIds.EpochOf(unchecked(cursor.Origin - Mix(head.Geo.Mesh!.Self.Id, 0)));
+
+    /// <summary>Tells whether a peer has merged changes that this cluster no longer has, and would not send back.
+    /// </summary>
+    public static bool HasLost(GroupHead head, MergeCursor cursor, MergeProof? proof)
+    {
+        MergeProgress own = Of(head);
+        return cursor.Origin != own.Origin
+            ? EpochOf(head, cursor) > head.Epoch
+            : Math.Max(cursor.Sequence, proof?.Sequence ?? 0) > own.Sequence
+                || (proof is { } seen && HistorySegments.IdAt(own.Segments, seen.Sequence) != seen.Segment);
+    }
+
     public PeerProgress? Find(long member) => Array.Find(Peers, peer => peer.Member == member);
 
     public MergeProgress With(PeerProgress peer) =>
@@ -64,11 +87,6 @@ internal sealed record MergeProgress(
     /// bring deleted keys back.</summary>
     public bool HasLeftBehind(PeerProgress peer, MergeCursor cursor) =>
         peer.IsExpired || cursor.In(Origin) < peer.Collected;
-
-    /// <summary>Tells whether a peer has merged changes of this origin that this cluster no longer has.</summary>
-    public bool HasLost(MergeCursor cursor, MergeProof? proof) => cursor.Origin == Origin
-        && (Math.Max(cursor.Sequence, proof?.Sequence ?? 0) > Sequence
-            || (proof is { } seen && HistorySegments.IdAt(Segments, seen.Sequence) != seen.Segment));
 
     private static long Mix(long first, long second) => unchecked((first * (long)0x9E3779B97F4A7C15) + second);
 }

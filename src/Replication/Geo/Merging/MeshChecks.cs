@@ -1,3 +1,4 @@
+using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Primitives;
@@ -104,14 +105,16 @@ internal static class MeshChecks
     /// new changes that reuse their numbers, and never send the lost ones back.</summary>
     public static void RequireIntact(GroupHead head, MergeCursor cursor, MergeProof? proof)
     {
-        if (MergeProgress.Of(head).HasLost(cursor, proof))
+        if (MergeProgress.HasLost(head, cursor, proof))
         {
+            int epoch = Math.Max(head.HighestEpoch, MergeProgress.EpochOf(head, cursor)) + 1;
+            string caveat = head.Has(Feature.TermOrigins) ? "" : " Its upgrade is not finished, so a counter that it "
+                + "has changed since then loses its lost increments. Export the peer's counters first.";
             throw new LinkException(
                 LinkError.Diverged,
                 $"{head.Geo.Mesh!.Self.Address} has lost writes that a peer has merged, as after a return to older "
-                + $"disks, so merging has stopped. Run 'store raise-epoch --epoch {head.HighestEpoch + 1}' there to "
-                + "merge both sides again. A counter that it has changed since then loses its lost increments, so "
-                + "export the peer's counters first.");
+                + $"disks, so merging has stopped. Run 'store raise-epoch --epoch {epoch}' there to merge both sides "
+                + $"again.{caveat}");
         }
     }
 

@@ -186,8 +186,21 @@ internal abstract record GroupHead : IEngineMetadata
         {
             Progress = Progress with
             {
-                Merge = merge with { Segments = HistorySegments.Begin(merge.Segments, id, merge.Sequence) },
+                Merge = merge with
+                {
+                    Segments = HistorySegments.Begin(merge.Segments, id, merge.Sequence),
+                    TermOrigin = this.Has(Feature.TermOrigins) ? id : null,
+                },
             };
+        }
+    }
+
+    /// <summary>Lets the current term write as the cluster's own origin in an active-active link.</summary>
+    public void ResumeOrigin()
+    {
+        if (Progress.Merge is { } merge)
+        {
+            Progress = Progress with { Merge = merge with { TermOrigin = null } };
         }
     }
 

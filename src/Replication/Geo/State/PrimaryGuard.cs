@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Geo.Merging;
 using Replication.Groups;
 using Replication.Kv;
 using Replication.Primitives;
@@ -15,6 +16,7 @@ namespace Replication.Geo.State;
 internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<byte>, bool> needsPrimary) : IWriteGuard
 {
     private volatile Grant? _grant;
+    private PeerChecks? _peers;
 
     /// <summary>Gets or sets whether the group was created as a restored copy. It is set before the group runs, and
     /// equal on all replicas.</summary>
@@ -25,6 +27,8 @@ internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<b
 
     /// <summary>Gets or sets whether the group has a <see cref="KeptName"/>, and so serves nothing.</summary>
     public bool IsKept { get; set; }
+
+    public PeerChecks Peers => LazyInitializer.EnsureInitialized(ref _peers, static () => new());
 
     public bool IsRestoring => IsRestoredCopy && State.IsRestoring;
 

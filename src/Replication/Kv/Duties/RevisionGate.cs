@@ -1,5 +1,6 @@
 using Replication.Cluster.Levels;
 using Replication.Cluster.Levels.Gates;
+using Replication.Geo.Merging;
 using Replication.Groups;
 using Replication.Groups.Scheduling;
 using Replication.Kv.Machine;
@@ -12,6 +13,8 @@ internal sealed class RevisionGate(
     KvStateMachine machine, KeyValueStoreOptions options, StoreEnvironment environment, HistoryRetention retention)
     : FormatGate(environment.Node)
 {
+    private (Term Term, Instant Until) _wait;
+
     public override int Format => machine.PublishedHead?.Format ?? GroupFormat.First;
 
     protected override int AllowedFormat =>
@@ -32,6 +35,12 @@ internal sealed class RevisionGate(
     protected override bool NeedsSegment(Term term, bool hasWrites) =>
         machine.PublishedHead?.NeedsSegment(term, hasWrites) == true;
 
+    protected override bool PostponesSegment(Term term, Instant now)
+    {
+        _wait = _wait.Term == term ? _wait : (term, now + PeerChecks.MaxWait);
+        return now < _wait.Until && IsIntact(Format, now) is null;
+    }
+
     protected override byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format)
     {
         long chunkBytes = Math.Min(options.ChunkBytes, machine.RevisionEngine!.MaxRecordBytes / 4);
@@ -46,6 +55,13 @@ internal sealed class RevisionGate(
             _ => throw new ArgumentOutOfRangeException(nameof(format), format, "No entry migrates to this format."),
         };
         long incarnation = environment.IncarnationIn(group.Raft.CurrentTerm);
-        return StoreCommand.Of(kind, [environment.Entropy, incarnation, chunkBytes, .. limits]).ToPayload();
+        long[] proof = IsIntact(format, turn.Now) == true ? [1] : [];
+        return StoreCommand.Of(kind, [environment.Entropy, incarnation, chunkBytes, .. limits, .. proof]).ToPayload();
     }
+
+    // Only a store with an active-active link has a use for the proof.
+    private bool? IsIntact(int format, Instant now) =>
+        machine.PublishedHead?.Geo.Mesh is { } mesh && FormatLevels.HasFeature(format, Feature.TermOrigins)
+            ? machine.Guard!.Peers.IsIntact(mesh, now)
+            : false;
 }

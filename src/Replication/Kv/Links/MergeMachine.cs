@@ -68,14 +68,14 @@ internal sealed class MergeMachine(IRevisionEngine engine, StoreHead head, Revis
     {
         if (change.HasEffect && mesh.TypeOf(change.Key.Span) is { } type)
         {
-            (Guid cluster, long origin) = (mesh.Self.Address.ClusterId, Progress.Origin);
+            (Guid cluster, long origin) = (mesh.Self.Address.ClusterId, Progress.TermOrigin ?? Progress.Origin);
             KeyState state = _rows.Find(change.Key.Span).State;
             state = type == MergeType.Counter && !change.IsDelete
                 ? state.Add(
                     cluster, origin, timestamp,
                     unchecked(long.Parse(change.Value.Span, CultureInfo.InvariantCulture) - state.Sum))
                 : state.Write(cluster, origin, timestamp, change.IsDelete);
-            Progress = _rows.Put(Progress, change.Key.Span, type, state, origin, origin);
+            Progress = _rows.Put(Progress, change.Key.Span, type, state, Progress.Origin, Progress.Origin);
         }
     }
 

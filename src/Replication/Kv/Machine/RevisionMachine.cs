@@ -173,10 +173,17 @@ internal sealed class RevisionMachine
             ImportMachine import = new(_engine, Head, _history, _leases);
             StoreResult.Write(result, StoreError.None, import.Execute(context, command.Body));
         }
-        else if (command.GateFormat > 0 && command.ReadNumbers() is [long random, long incarnation, ..])
+        else if (command.GateFormat > 0 && command.ReadNumbers() is [long random, long incarnation, .. var rest])
         {
             Head.MoveTo(command.GateFormat, context, random);
             BeginEpoch(context, random, incarnation);
+
+            // The flag follows the chunk size and the limits.
+            if (rest is [_, _, _, _, _, 1])
+            {
+                Head.ResumeOrigin();
+            }
+
             StoreResult.Write(result, StoreError.None);
         }
         else if ((command.Kind >= StoreCommandKind.CreateIndex

@@ -14,6 +14,7 @@ namespace Replication.Cluster.Levels.Gates;
 internal abstract class FormatGate(NodeId self)
 {
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan SegmentPoll = TimeSpan.FromMilliseconds(10);
 
     // A leader that does not upgrade a new group must not block its reads for ever.
     private static readonly TimeSpan MaxFirstWait = TimeSpan.FromSeconds(4);
@@ -105,9 +106,16 @@ internal abstract class FormatGate(NodeId self)
         }
         else if (_segmentTerm != term && group.Raft.Role == RaftRole.Leader && NeedsSegment(term, _isHolding))
         {
-            // It needs no applied state, and so commits together with the leader's first entry.
-            _segmentTerm = term;
-            Propose(group, turn, current);
+            if (PostponesSegment(term, turn.Now))
+            {
+                deadline = turn.Now + SegmentPoll;
+            }
+            else
+            {
+                // It needs no applied state, and so commits together with the leader's first entry.
+                _segmentTerm = term;
+                Propose(group, turn, current);
+            }
         }
         else if (leads && IsNewGroupWaiting(group, turn))
         {
@@ -137,6 +145,10 @@ internal abstract class FormatGate(NodeId self)
 
     /// <summary>Tells whether the history still needs this leader's random bits, which the entry carries.</summary>
     protected abstract bool NeedsSegment(Term term, bool hasWrites);
+
+    /// <summary>Tells whether that entry, and the writes behind it, wait a little longer for what it should carry.
+    /// </summary>
+    protected virtual bool PostponesSegment(Term term, Instant now) => false;
 
     /// <summary>Encodes the entry that moves the group to a format, and starts an epoch if one is due.</summary>
     protected abstract byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format);

@@ -68,14 +68,26 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
 
         (_reached, _loggedSkew) = (Reached(peer), peer.AlarmSkew);
         bool merges = replica.IsLeader && !mesh.IsPaused && peer is { AlarmSkew: 0, IsExpired: false };
-        MergePull pull = new(mesh.Self.Id, MergeProgress.Of(head).Origin, peer.Cursor, merges ? maxBytes : 0)
+
+        // Writes may wait for the first answer, so that pull is not a long poll.
+        bool isFirst = _last is null;
+        int wanted = merges && !isFirst ? maxBytes : 0;
+        MergePull pull = new(mesh.Self.Id, MergeProgress.Of(head).Origin, peer.Cursor, wanted)
         {
             Proof = peer.Proof,
         };
         LinkMessage request = new(LinkCall.Pull, mesh.Name) { Pull = pull, PullBytes = pullBytes };
-        var replies = contacts.StreamAsync(AddressIn(mesh), request, Admits, cancellationToken);
-        bool isMerging = await ReceiveAsync(replies, head, peer, _size, cancellationToken).ConfigureAwait(false);
-        return isMerging || _refusedBytes > 0 ? BatchDelay : ProbeInterval;
+        try
+        {
+            var replies = contacts.StreamAsync(AddressIn(mesh), request, Admits, cancellationToken);
+            bool isMerging = await ReceiveAsync(replies, head, peer, _size, cancellationToken).ConfigureAwait(false);
+            return isMerging || _refusedBytes > 0 || (isFirst && _last is not null) ? BatchDelay : ProbeInterval;
+        }
+        catch
+        {
+            replica.Guard.Peers.Failed(member);
+            throw;
+        }
 
         // A reply has at least one key, however little was asked for.
         bool Admits(long size)
@@ -121,6 +133,7 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
 
             await RequireIntactAsync(batch, cancellationToken).ConfigureAwait(false);
             MeshChecks.RequireCurrent(head, member, batch.Merged);
+            replica.Guard.Peers.Passed(member, sentAt);
             batch = head.Has(Feature.HistorySegments) ? batch : batch with { EndProof = null };
             if (!hasMerged)
             {
@@ -150,8 +163,7 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
     // The peer may have merged what this node has not applied yet.
     private async ValueTask RequireIntactAsync(MergeBatch batch, CancellationToken cancellationToken)
     {
-        if (replica.Head is { Geo.Mesh: not null } head
-            && MergeProgress.Of(head).HasLost(batch.Merged, batch.MergedProof)
+        if (replica.Head is { Geo.Mesh: not null } head && MergeProgress.HasLost(head, batch.Merged, batch.MergedProof)
             && (await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false)).Mesh is not null)
         {
             MeshChecks.RequireIntact(replica.Head, batch.Merged, batch.MergedProof);
