@@ -105,6 +105,41 @@ public sealed class WalRepairTests
         AssertWhole(_disk.DurableImage());
     }
 
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    [Trait("Files", "Posix")]
+    public void A_segment_that_is_deleted_before_or_after_it_is_recycled_does_no_harm(bool usesFaster, bool isSpare)
+    {
+        using WriteAheadLog log = Open(_disk, usesFaster);
+        LogId last = new(new Term(3), new LogIndex(5));
+        AppendUntil(segment: 1);
+        _disk.Delete(isSpare ? "wal/none" : First);
+        WalBatch install = new();
+        install.Install(Group, last = new(last.Term, new LogIndex(100)), default);
+        Write(log, install);
+        Assert.Equal(isSpare, _disk.List("wal").Contains("log.2"));
+        _disk.Delete("wal/log.2");
+
+        AppendUntil(segment: 3);
+
+        using WriteAheadLog after = Open(_disk.DurableImage());
+        Assert.Equal(last.Index.Value - 100, after.Recovered[Group].Entries.Count);
+
+        void AppendUntil(int segment)
+        {
+            while (log.TailAddress <= segment << Options.SegmentSizeBits)
+            {
+                WalBatch batch = new();
+                last = new(last.Term, new LogIndex(last.Index.Value + 1));
+                batch.Append(Group, new(last, EntryKind.Command, default, new byte[400]));
+                Write(log, batch);
+            }
+        }
+    }
+
     [Fact]
     public void A_damaged_entry_of_a_dormant_group_stays_reported()
     {

@@ -1,4 +1,5 @@
 using System.IO.Hashing;
+using Replication.Errors;
 using Replication.Storage.Caching;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
@@ -10,7 +11,11 @@ namespace Replication.Storage.Payloads;
 /// <summary>A file beside the write-ahead log with the large values of one group's entries. It has the format of a
 /// value file, so that the engine can adopt it under a second name. Thread-safe.</summary>
 /// <remarks>It grows only in the process that created it, and only until the engine adopts it.</remarks>
-internal sealed class PayloadFile(IFileSystem files, RecordLogOptions log, PayloadName name)
+/// <param name="files">The data directory.</param>
+/// <param name="log">Where the write-ahead log is.</param>
+/// <param name="name">Its name.</param>
+/// <param name="lost">Is told that the file was deleted or cut short.</param>
+internal sealed class PayloadFile(IFileSystem files, RecordLogOptions log, PayloadName name, Action<PayloadFile> lost)
 {
     private const int BufferBytes = 1 << 20;
 
@@ -49,7 +54,7 @@ internal sealed class PayloadFile(IFileSystem files, RecordLogOptions log, Paylo
     }
 
     /// <summary>Appends the values of some entries, and makes them and the file's name durable.</summary>
-    /// <returns>False if the file is sealed.</returns>
+    /// <returns>False if the file is sealed or lost.</returns>
     public bool TryAppend(List<LargeEntry> entries, BlockEncoder encoder)
     {
         lock (_lock)
@@ -62,7 +67,12 @@ internal sealed class PayloadFile(IFileSystem files, RecordLogOptions log, Paylo
             // After a failure, its content is unknown.
             (XxHash3 hash, _hash, _isSealed) = (_hash ?? new(), null, true);
             bool isNew = _length == 0;
-            using IFile file = files.Open(Path, isNew ? FileOpenMode.New : FileOpenMode.Existing);
+            using IFile? file = isNew ? files.Open(Path, FileOpenMode.New) : TryReopen();
+            if (file is null)
+            {
+                return false;
+            }
+
             int length = Write(file, hash, entries, encoder);
             file.Sync();
             if (isNew)
@@ -90,6 +100,14 @@ internal sealed class PayloadFile(IFileSystem files, RecordLogOptions log, Paylo
                 return null;
             }
 
+            using (IFile? file = TryReopen())
+            {
+                if (file is null)
+                {
+                    return null;
+                }
+            }
+
             IsLinkRefused = !folder.Files.TryLink(Path, folder.PathOf(name.Generation, name.Number));
             TableInfo info = new() { Number = name.Number, Length = _length, Hash = hash.GetCurrentHashAsUInt64() };
             return Adopted = IsLinkRefused ? null : new Table(folder, name.Generation, info, folder.Register());
@@ -108,7 +126,7 @@ internal sealed class PayloadFile(IFileSystem files, RecordLogOptions log, Paylo
     }
 
     /// <summary>Verifies its values as the disk has them.</summary>
-    /// <exception cref="Errors.ReplicationException">One is damaged or cannot be read.</exception>
+    /// <exception cref="ReplicationException">One is damaged or cannot be read.</exception>
     public void Verify()
     {
         IFile file;
@@ -128,6 +146,31 @@ internal sealed class PayloadFile(IFileSystem files, RecordLogOptions log, Paylo
             file.DropCache();
             Array.ForEach(values, value => SplitPayload.ReadValue(file, Path, name.Number, value).Dispose());
         }
+    }
+
+    private IFile? TryReopen()
+    {
+        IFile? file = null;
+        try
+        {
+            file = SplitPayload.OpenFile(files, Path);
+            if (file.Length >= _length)
+            {
+                (IFile whole, file) = (file, null);
+                return whole;
+            }
+        }
+        catch (StorageCorruptedException)
+        {
+            // It is missing, or its encryption header is.
+        }
+        finally
+        {
+            file?.Dispose();
+        }
+
+        lost(this);
+        return null;
     }
 
     private int Write(IFile file, XxHash3 hash, List<LargeEntry> entries, BlockEncoder encoder)

@@ -17,6 +17,9 @@ internal sealed class PayloadFolder(IFileSystem files, RecordLogOptions options)
     private volatile PayloadFile[] _files = [];
     private long _bytes;
 
+    /// <summary>Gets or sets what is told, on any thread, that a file was deleted or cut short.</summary>
+    public Action<PayloadFile> Lost { get; set; } = _ => { };
+
     /// <summary>Gets the files. Thread-safe.</summary>
     public IReadOnlyList<PayloadFile> Files => _files;
 
@@ -29,7 +32,7 @@ internal sealed class PayloadFolder(IFileSystem files, RecordLogOptions options)
         List<PayloadFile> found = [];
         foreach (var same in records.GroupBy(record => record.Payload.File))
         {
-            found.Add(new(files, options, same.Key) { LastAddress = same.Last().Address });
+            found.Add(new(files, options, same.Key, Lost) { LastAddress = same.Last().Address });
             found[^1].Recover([.. same.SelectMany(record => record.Payload.Values)]);
         }
 
@@ -94,7 +97,7 @@ internal sealed class PayloadFolder(IFileSystem files, RecordLogOptions options)
             return null;
         }
 
-        _files = [.. _files, new(files, options, name)];
+        _files = [.. _files, new(files, options, name, Lost)];
         return _files[^1];
     }
 

@@ -25,6 +25,7 @@ internal sealed class SegmentFiles : IDisposable
     private readonly byte[] _zeros;
     private readonly bool _writesDirect;
     private bool _directoryUnsynced;
+    private long _lastWritten = -1;
     private (long Segment, long Length) _tail = (-1, 0);
 
     // Replaced as a whole, so that readers on other threads need no lock.
@@ -84,6 +85,13 @@ internal sealed class SegmentFiles : IDisposable
             long segment = Geometry.SegmentOf(address);
             long offset = Geometry.OffsetInSegment(address);
             int count = (int)Math.Min(source.Length, Geometry.SegmentBytes - offset);
+            if (offset == 0 && segment > _lastWritten && _open.ContainsKey(segment) && IsDeleted(segment))
+            {
+                // The handle of a deleted spare still accepts writes, which the next start would not find.
+                Delete(segment);
+            }
+
+            _lastWritten = segment;
             IFile file = _open.GetValueOrDefault(segment) ?? Create(segment);
             if (_syncHandles.Lacks(segment))
             {
@@ -172,7 +180,8 @@ internal sealed class SegmentFiles : IDisposable
         foreach (long doomed in Segments.Where(segment => segment < firstKept).ToArray())
         {
             long target = Math.Max(Segments[^1], tail) + 1;
-            if (doomed < FirstReusable || target > tail + spares || LengthOf(doomed) != Geometry.SegmentBytes)
+            if (doomed < FirstReusable || target > tail + spares || LengthOf(doomed) != Geometry.SegmentBytes
+                || IsDeleted(doomed))
             {
                 Delete(doomed);
                 continue;
@@ -221,6 +230,8 @@ internal sealed class SegmentFiles : IDisposable
         return name.StartsWith(Prefix, StringComparison.Ordinal)
             && long.TryParse(name.AsSpan(Prefix.Length), NumberStyles.None, CultureInfo.InvariantCulture, out segment);
     }
+
+    private bool IsDeleted(long segment) => !_files.List(_directory).Contains(FilePath.Name(FileName(segment)));
 
     private IFile Create(long segment)
     {

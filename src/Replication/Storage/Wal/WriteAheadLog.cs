@@ -47,9 +47,10 @@ internal sealed class WriteAheadLog : IDisposable
         IRecordLog log, IFileSystem files, RecordLogOptions options, RecordLogReport report, WalReplay replay)
     {
         _payloads = new PayloadFolder(files, options);
+        Repair = new WalRepair(log, files, options, _payloads);
+        _payloads.Lost = file => Repair.Report(file.LastAddress, file.Name);
         _payloads.Recover(replay.Split);
         _payloads.DeleteOrphans();
-        Repair = new WalRepair(log, files, options, _payloads);
         _log = log;
         _geometry = new RecordGeometry(options);
         _groups = replay.Groups;

@@ -107,6 +107,42 @@ public sealed class PayloadFolderTests
         Assert.Equal(kept, Marker.TryRead(disk, Files(disk)[0]));
     }
 
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(true, true)]
+    [Trait("Files", "Posix")]
+    public void A_file_that_is_deleted_or_cut_while_it_grows_is_reported_and_replaced(bool isCut, bool isAdopted)
+    {
+        InMemoryFileSystem disk = new();
+        using WriteAheadLog log = Open(disk);
+        WalBatch first = Append(log, group: 1, Large);
+        log.Flush();
+        PayloadFile lost = first.Large[0].Entry.File!;
+        if (isCut)
+        {
+            using IFile file = disk.Open(lost.Path, FileOpenMode.Existing);
+            file.SetLength(100);
+        }
+        else
+        {
+            disk.Delete(lost.Path);
+        }
+
+        if (isAdopted)
+        {
+            Assert.Null(lost.TryAdopt(new TableFolder(disk, "group", new BlockCache(1 << 10), new())));
+            Assert.False(lost.IsLinkRefused);
+        }
+
+        WalBatch next = Append(log, group: 1, Large);
+        log.Flush();
+
+        Assert.Equal((null, lost.Path), (log.Fault, log.Repair.DamagedFile));
+        Assert.Equal(next.Operations[0].Entry.Payload.ToArray(), log.Read(next.Locations[0]).Payload.ToArray());
+    }
+
     [Fact]
     public void Files_that_only_a_few_entries_need_make_the_log_clean_them()
     {
