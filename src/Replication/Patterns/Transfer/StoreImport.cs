@@ -21,7 +21,9 @@ internal sealed class StoreImport : Import
     private readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
     private readonly Lock _gate = new();
     private readonly HashSet<string> _expiredKeys = [];
+    private MergedKeys? _merged;
     private int _lastKeyBytes;
+    private int _commonBytes;
     private StagedRecord _longestKey;
     private bool _mayRepeatKeys;
     private long _historyId;
@@ -69,6 +71,7 @@ internal sealed class StoreImport : Import
 
         // Keys in ascending order, as in an export, need no search for duplicates.
         _mayRepeatKeys |= key.SequenceCompareTo(_lastKey.AsSpan(0, _lastKeyBytes)) <= 0;
+        _commonBytes = Records == 1 ? key.Length : key.CommonPrefixLength(_lastKey.AsSpan(0, _commonBytes));
         key.CopyTo(_lastKey);
         _lastKeyBytes = key.Length;
         _leases.Add(expiry);
@@ -110,6 +113,14 @@ internal sealed class StoreImport : Import
                 throw new ImportFormatException(record.Line, $"{problem} Correct or remove the record.");
             }
         }
+
+        MergedKeys merged = new(_store);
+        _merged = await merged.MayExistAsync(_lastKey.AsMemory(0, _commonBytes), cancellationToken)
+            .ConfigureAwait(false) ? merged : null;
+        foreach (List<StagedRecord> batch in _merged is null ? [] : ReadBatches(0, 1, cancellationToken))
+        {
+            await DivideAsync(batch, cancellationToken).ConfigureAwait(false);
+        }
     }
 
     protected override Task WriteAsync(CancellationToken cancellationToken)
@@ -124,15 +135,49 @@ internal sealed class StoreImport : Import
                 .ConfigureAwait(false);
             foreach (List<StagedRecord> batch in ReadBatches(writer, writers, stop))
             {
-                batch.RemoveAll(IsExpired);
-                if (batch.Count > 0)
+                foreach ((var part, bool areCounters) in await DivideAsync(batch, stop).ConfigureAwait(false))
                 {
-                    await WriteAsync(batch, session, stop).ConfigureAwait(false);
+                    await (areCounters ? SetCountersAsync(part, session, stop) : WriteAsync([.. part], session, stop))
+                        .ConfigureAwait(false);
                 }
             }
 
             await _store.CloseSessionAsync(session, stop).ConfigureAwait(false);
         });
+    }
+
+    private async Task<List<(StagedRecord[] Records, bool AreCounters)>> DivideAsync(
+        List<StagedRecord> batch, CancellationToken stop)
+    {
+        batch.RemoveAll(IsExpired);
+        return batch is [] ? []
+            : _merged is null ? [([.. batch], false)]
+            : await _merged.DivideAsync(batch, stop).ConfigureAwait(false);
+    }
+
+    // A merged counter takes only increments. Adding the difference to its value makes a repeated import harmless.
+    private async Task SetCountersAsync(StagedRecord[] sorted, ClientSession session, CancellationToken stop)
+    {
+        StagedRecord[] last = [.. sorted.Where(
+            (record, at) => at == sorted.Length - 1 || !record.Label.Span.SequenceEqual(sorted[at + 1].Label.Span))];
+        TransactionResult found = await AddAsync((_, _) => 0, default).ConfigureAwait(false);
+        Confirm(0, found.Position.HistoryId);
+        RequestId request = session.Next();
+        TransactionResult done = await AddAsync(
+            (record, at) => unchecked(MergedKeys.NumberOf(record)!.Value - found.Results[at].Number), request)
+            .ConfigureAwait(false);
+        session.Complete(request);
+        Confirm(sorted.Length, done.Position.HistoryId);
+
+        Task<TransactionResult> AddAsync(Func<StagedRecord, int, long> amountOf, RequestId id)
+        {
+            KeyValueTransaction transaction = new KeyValueTransaction()
+                .Then([.. last.Select((record, at) => TxnOperation.Increment(record.Label, amountOf(record, at)))]);
+            return RetryAsync(
+                async () => (await _store.TryCommitAsync(transaction, new() { Request = id }, stop)
+                    .ConfigureAwait(false)).EnsureCommitted(),
+                stop);
+        }
     }
 
     private bool IsExpired(StagedRecord record) => record.Expiry.Deadline <= _now
