@@ -9,6 +9,7 @@ using Amazon.S3.Model;
 using Amazon.SecurityToken;
 using Amazon.SSO;
 using Amazon.SSOOIDC;
+using Replication.Primitives;
 
 namespace Replication.Backup.S3;
 
@@ -82,7 +83,7 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
             {
                 using GetObjectResponse response =
                     await _client.GetObjectAsync(_bucket, _prefix + name, token).ConfigureAwait(false);
-                byte[] content = new byte[response.ContentLength];
+                byte[] content = BoundedInput.BufferFor(response.ContentLength);
                 await response.ResponseStream.ReadExactlyAsync(content, token).ConfigureAwait(false);
                 return content;
             }

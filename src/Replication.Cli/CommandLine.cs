@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
 using Replication.Parsing;
+using Replication.Primitives;
 
 namespace Replication.Cli;
 
@@ -74,8 +75,7 @@ internal static class CommandLine
         }
         catch (FormatException e)
         {
-            string text = result.Tokens[^1].Value;
-            result.AddError($"{name} is \"{(text.Length > 100 ? text[..100] + "..." : text)}\": {e.Message}");
+            result.AddError($"{name} is \"{Excerpt.Of(result.Tokens[^1].Value)}\": {e.Message}");
             return default;
         }
     }

@@ -7,6 +7,7 @@ using Replication.Cli.Runtime;
 using Replication.Cli.Settings;
 using Replication.Cli.Transfer;
 using Replication.Errors;
+using Replication.Primitives;
 
 namespace Replication.Cli;
 
@@ -89,6 +90,7 @@ internal static class Tool
         catch (Exception e)
         {
             (ExitCode code, string message) = Explain(e);
+            message = code is ExitCode.BadSetting or ExitCode.BadCertificate ? Excerpt.OfMessage(message) : message;
             string line = string.Join(' ', message.Split(
                 ['\r', '\n'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries));
             await Console.Error.WriteLineAsync($"{Name}: {DataText.Printable(line)}");

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Replication.Primitives;
 
 namespace Replication.Grpc;
 
@@ -59,17 +60,7 @@ public sealed class CertificateFiles
         }
 
         using FileStream file = new(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
-        using MemoryStream content = new();
-        byte[] block = new byte[4096];
-        while (file.Read(block) is > 0 and int count)
-        {
-            content.Write(block, 0, count);
-            if (content.Length > 4 << 20)
-            {
-                throw new IOException("It is larger than 4 MiB. Check the path.");
-            }
-        }
-
-        return file.CanSeek ? content.ToArray() : _pipes[path] = content.ToArray();
+        byte[] content = BoundedInput.Read(file);
+        return file.CanSeek ? content : _pipes[path] = content;
     }
 }

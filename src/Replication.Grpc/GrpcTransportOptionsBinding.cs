@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using Microsoft.Extensions.Configuration;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Grpc;
@@ -57,5 +58,5 @@ internal static class GrpcTransportOptionsBinding
     }
 
     private static InvalidOperationException Invalid(IConfigurationSection section, string expected) =>
-        new($"Configuration value '{section.Value}' at '{section.Path}' is invalid. Expected {expected}.");
+        new($"Configuration value '{Excerpt.Of(section.Value)}' at '{section.Path}' is invalid. Expected {expected}.");
 }

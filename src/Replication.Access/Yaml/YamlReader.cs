@@ -1,4 +1,4 @@
-using System.Text;
+using Replication.Primitives;
 using YamlDotNet.Core;
 using YamlDotNet.Core.Events;
 
@@ -7,7 +7,6 @@ namespace Replication.Access.Yaml;
 /// <summary>Builds nodes from the parser's events, with bounds on depth and on what aliases expand to.</summary>
 internal sealed class YamlReader(string text, string source)
 {
-    private const int MaxFileChars = 4 << 20;
     private const int MaxDepth = 32;
     private const int MaxNodes = 1_000_000;
 
@@ -20,25 +19,14 @@ internal sealed class YamlReader(string text, string source)
     /// <summary>Reads UTF-8, or the encoding that a byte order mark names.</summary>
     public static string ReadFile(string path)
     {
-        StringBuilder content = new();
         try
         {
-            using StreamReader reader = new(
-                new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete));
-            Span<char> buffer = stackalloc char[1024];
-            while (content.Length <= MaxFileChars && reader.Read(buffer) is > 0 and int count)
-            {
-                content.Append(buffer[..count]);
-            }
+            return BoundedInput.ReadText(path);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
             throw new YamlFileException(path, 0, $"Cannot read the file. {e.Message}");
         }
-
-        return content.Length <= MaxFileChars
-            ? content.ToString()
-            : throw new YamlFileException(path, 0, "The file is larger than the limit of 4 MiB.");
     }
 
     public YamlValue ReadDocument()

@@ -1,3 +1,5 @@
+using Replication.Primitives;
+
 namespace Replication.Cli.Gateway;
 
 /// <summary>The files that one load of a gateway's description read, with their contents. Not thread-safe.</summary>
@@ -13,7 +15,7 @@ internal sealed class WatchedFiles
     public string Read(string path)
     {
         Add(path);
-        return _loaded[path] ?? File.ReadAllText(path);
+        return _loaded[path] ?? BoundedInput.ReadText(path);
     }
 
     /// <summary>Tells whether a file differs from what was loaded, and all are as at the previous call. A file that is
@@ -30,7 +32,7 @@ internal sealed class WatchedFiles
         try
         {
             FileInfo file = File.ResolveLinkTarget(path, returnFinalTarget: true) as FileInfo ?? new(path);
-            return file.Length is > 0 and < 16 << 20 ? File.ReadAllText(path) : null;
+            return file.Length is > 0 and <= BoundedInput.MaxBytes ? BoundedInput.ReadText(path) : null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -1,6 +1,7 @@
 using System.Text;
 using Replication.Log;
 using Replication.Parsing;
+using Replication.Primitives;
 
 namespace Replication.Cli.Settings;
 
@@ -53,12 +54,13 @@ internal static class LogText
         {
             if (pair.Split('=', 2) is not [{ Length: > 0 } name, string value])
             {
-                throw new FormatException($"--header is \"{pair}\": NAME=VALUE is expected.");
+                throw new FormatException($"--header is \"{Excerpt.Of(pair)}\": NAME=VALUE is expected.");
             }
 
             if (!headers.TryAdd(name, value))
             {
-                throw new FormatException($"--header \"{name}\" is given twice. A record has one value per name.");
+                throw new FormatException(
+                    $"--header \"{Excerpt.Of(name)}\" is given twice. A record has one value per name.");
             }
         }
 
@@ -80,7 +82,8 @@ internal static class LogText
         {
             if (text[range].TrimEnd((byte)'\r') is { IsEmpty: false } line)
             {
-                lines.Add(line.ToArray());
+                lines.Add(lines.Count < LogLimits.MaxBatchRecords ? line.ToArray() : throw new ArgumentException(
+                    $"The batch has more than {LogLimits.MaxBatchRecords} records. Split it, or use 'import'."));
             }
         }
 

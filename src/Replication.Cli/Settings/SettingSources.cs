@@ -1,8 +1,10 @@
 using System.Collections;
 using System.CommandLine;
+using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.Configuration;
 using Replication.Parsing;
+using Replication.Primitives;
 
 namespace Replication.Cli.Settings;
 
@@ -54,7 +56,9 @@ internal static class SettingSources
         try
         {
             // Not AddJsonFile: its file provider treats a hidden file, such as .kvnode.json, as missing.
-            using FileStream file = File.OpenRead(path);
+            byte[] json = Encoding.UTF8.GetBytes(BoundedInput.ReadText(path));
+            CheckSize(json);
+            using MemoryStream file = new(json);
             IConfigurationRoot root = new ConfigurationBuilder().AddJsonStream(file).Build();
             CheckSection(root, path, optional);
             return FromEntries(
@@ -67,6 +71,26 @@ internal static class SettingSources
             or UnauthorizedAccessException)
         {
             throw new NodeException(ExitCode.BadSetting, $"{path} can't be read: {e.GetBaseException().Message}", e);
+        }
+    }
+
+    // Each value gets a key with the names of all its parents, and listing them takes quadratic time.
+    private static void CheckSize(ReadOnlySpan<byte> json)
+    {
+        const int MaxTokens = 10_000, MaxNameBytes = 256;
+        Utf8JsonReader reader = new(
+            json, new() { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip, MaxDepth = 16 });
+        for (int tokens = 0; reader.Read(); tokens++)
+        {
+            if (tokens == MaxTokens)
+            {
+                throw new FormatException($"It has more than {MaxTokens} names and values.");
+            }
+
+            if (reader.TokenType == JsonTokenType.PropertyName && reader.ValueSpan.Length > MaxNameBytes)
+            {
+                throw new FormatException($"The name '{Excerpt.Of(reader.ValueSpan)}' exceeds {MaxNameBytes} bytes.");
+            }
         }
     }
 

@@ -22,7 +22,11 @@ internal sealed class TxnParser(string text)
         Example: 'if value(a) = 1 then put a 2; put b "x y" else get a'
         """;
 
+    // Far above the default of BatchOperationsMax. Each takes memory, however short its text is.
+    private const int MaxParts = 100_000;
+
     private readonly TxnScanner _input = new(text);
+    private int _parts;
 
     /// <exception cref="FormatException">The text is not a transaction.</exception>
     public KeyValueTransaction Parse()
@@ -54,8 +58,17 @@ internal sealed class TxnParser(string text)
         return transaction;
     }
 
+    private void CountPart()
+    {
+        if (++_parts > MaxParts)
+        {
+            throw _input.Error($"the tool reads at most {MaxParts} conditions and operations; split the transaction");
+        }
+    }
+
     private TxnCondition ReadCondition()
     {
+        CountPart();
         if (_input.TakeKeyword("exists"))
         {
             return TxnCondition.Exists(ReadSubject());
@@ -107,6 +120,7 @@ internal sealed class TxnParser(string text)
 
     private TxnOperation ReadOperation()
     {
+        CountPart();
         TxnOperation operation = _input.TakeKeyword("get") ? TxnOperation.Get(ReadKey())
             : _input.TakeKeyword("put") ? ReadPut()
             : _input.TakeKeyword("expire") ? ReadExpire()

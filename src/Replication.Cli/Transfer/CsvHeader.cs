@@ -14,6 +14,8 @@ internal readonly record struct CsvSettings(
 /// <remarks>A file without one gets numbered names, and the line before its first row.</remarks>
 internal sealed record CsvHeader(char Separator, long Line, string[] Names)
 {
+    // As in a spreadsheet.
+    private const int MaxColumns = 16_384;
     private const int SampleRows = 100;
     private const string Separators = ",;\t|";
 
@@ -57,6 +59,12 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
         if (found is not [CsvHeader best, ..])
         {
             throw NotFound(Candidates(sample, [], settings).FirstOrDefault(), columns, settings);
+        }
+
+        if (best.Names.Length > MaxColumns)
+        {
+            throw new ImportFormatException(Math.Max(1, best.Line), $"The row has more than {MaxColumns} columns. "
+                + "Remove some, or check --separator.");
         }
 
         if (found is [_, { Names.Length: > 1, FitsRows: true, Rival: null } second, ..])
@@ -203,7 +211,8 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
         List<Row> rows = [];
         while (rows.Count < SampleRows && reader.Read())
         {
-            string[] cells = [.. Enumerable.Range(0, reader.FieldCount).Select(i => reader.Current[i].ToString())];
+            int count = Math.Min(reader.FieldCount, MaxColumns + 1);
+            string[] cells = [.. Enumerable.Range(0, count).Select(i => reader.Current[i].ToString())];
             int filled = cells.Count(cell => !string.IsNullOrWhiteSpace(cell));
             if (filled > 0 && reader.LineNumber >= firstLine)
             {

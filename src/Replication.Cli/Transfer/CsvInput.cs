@@ -3,6 +3,8 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Unicode;
 using CsvHelper;
+using Replication.Kv.Machine;
+using Replication.Primitives;
 using Replication.Transfer;
 
 namespace Replication.Cli.Transfer;
@@ -58,7 +60,8 @@ internal sealed class CsvInput
         _fields = Array.ConvertAll(distinct, name => JsonEncodedText.Encode(name, ExportWriter.JsonOptions.Encoder));
         if (distinct.Where((name, i) => fields[i].Length > 0 && name != fields[i]).Take(30).ToArray() is [_, ..] later)
         {
-            import.Warn($"Column names repeat. The later columns are called {string.Join(", ", later)}.");
+            import.Warn(Excerpt.OfMessage(
+                $"Column names repeat. The later columns are called {string.Join(", ", later)}."));
         }
 
         if (_header.HasTitle)
@@ -93,7 +96,9 @@ internal sealed class CsvInput
         HasHeader = false,
         TrimWhitespace = _header.IsPadded,
         TrackLineNumbers = true,
-        MaxRecordSize = JsonInput.MaxRecordBytes,
+
+        // A full buffer must exceed it, or the reader doubles the buffer once more.
+        MaxRecordSize = JsonInput.MaxRecordBytes - 1,
         OnMalformedRecord = CheckQuotes,
     };
 
@@ -294,7 +299,7 @@ internal sealed class CsvInput
         if (_value < 0)
         {
             buffer.ResetWrittenCount();
-            WriteObject(row, json);
+            WriteObject(row, line, json);
         }
 
         ReadOnlySpan<byte> key = _key < 0 || IsBlank(row[_key].Span) ? [] : CellOf(row, _key);
@@ -306,7 +311,7 @@ internal sealed class CsvInput
         _import.Add(line, key, _value < 0 ? buffer.WrittenSpan : CellOf(row, _value));
     }
 
-    private void WriteObject(CsvRow row, Utf8JsonWriter json)
+    private void WriteObject(CsvRow row, long line, Utf8JsonWriter json)
     {
         json.Reset();
         json.WriteStartObject();
@@ -315,6 +320,13 @@ internal sealed class CsvInput
             if (_names[i].Length > 0 || !IsBlank(row[i].Span))
             {
                 _unnamedColumn ??= _names[i].Length == 0 ? i : null;
+
+                // Escaping can take six times the memory.
+                if (json.BytesCommitted + json.BytesPending + row[i].Span.Length > 2 * KeyValueFormat.ValueBytesMax)
+                {
+                    throw ImportFormatException.ValueTooLarge(line);
+                }
+
                 json.WriteString(_fields[i], CellOf(row, i));
             }
         }

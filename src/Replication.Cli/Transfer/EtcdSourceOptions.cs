@@ -7,6 +7,7 @@ using Replication.Etcd.Importing;
 using Replication.Grpc;
 using Replication.Grpc.Security;
 using Replication.Parsing;
+using Replication.Primitives;
 
 namespace Replication.Cli.Transfer;
 
@@ -50,7 +51,7 @@ internal static class EtcdSourceOptions
             $"{address.Authority} would be read without TLS. Use https://, or --allow-plaintext-beyond-loopback true.");
         return new(address, context.Timeout, TlsOf(parsed))
         {
-            Login = user is null ? null : (user, Read(parsed, Password, CertificateFormats.Text)!.TrimEnd('\r', '\n')),
+            Login = user is null ? null : (user, Read(parsed, Password, BoundedInput.Text)!.TrimEnd('\r', '\n')),
         };
     }
 
@@ -93,7 +94,7 @@ internal static class EtcdSourceOptions
         string? path = parsed.GetValue(option);
         try
         {
-            return path is null ? null : parse(File.ReadAllBytes(path));
+            return path is null ? null : parse(BoundedInput.Read(path));
         }
         catch (Exception e)
             when (e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)

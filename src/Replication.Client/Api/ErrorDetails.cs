@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Google.Protobuf.WellKnownTypes;
 using Grpc.Core;
 using Replication.Grpc.Api.V1;
+using Excerpt = Replication.Primitives.Excerpt;
 
 namespace Replication.Grpc.Api;
 
@@ -14,6 +15,7 @@ internal static class ErrorDetails
     public static RpcException ToException(ReplicationError error, string message, Exception? inner = null)
     {
         StatusCode code = CodeOf(error);
+        message = Excerpt.OfMessage(message);
         return new RpcException(new Status(code, message, inner), Pack(error, code, message));
     }
 
@@ -54,7 +56,9 @@ internal static class ErrorDetails
     /// <summary>Says how a call ended where there are no trailers: as a message.</summary>
     public static CallFailure ToFailure(RpcException exception) => new()
     {
-        Code = (int)exception.StatusCode, Message = exception.Status.Detail, Error = Find(exception),
+        Code = (int)exception.StatusCode,
+        Message = Excerpt.OfMessage(exception.Status.Detail),
+        Error = Find(exception),
     };
 
     /// <summary>Makes the exception of a call that ended with such a message.</summary>

@@ -1,3 +1,5 @@
+using Replication.Primitives;
+
 namespace Replication.Grpc.Authentication;
 
 /// <summary>Supplies the bearer token of a client. Thread-safe.</summary>
@@ -21,7 +23,7 @@ internal sealed class ClientTokens
 
         try
         {
-            string? token = options.TokenFile is { } path ? File.ReadAllText(path) : options.Token;
+            string? token = options.TokenFile is { } path ? BoundedInput.ReadText(path) : options.Token;
             _header = token is null ? null : HeaderOf(token);
         }
         catch (Exception e) when (IsUnusable(e))
@@ -46,7 +48,7 @@ internal sealed class ClientTokens
             // A pipe has no length, and can be read only once.
             if (_options.TokenFile is { } path && !_read.IsWithin(FileInterval) && new FileInfo(path).Length > 0)
             {
-                _header = HeaderOf(await File.ReadAllTextAsync(path, cancellationToken).ConfigureAwait(false));
+                _header = HeaderOf(BoundedInput.ReadText(path));
                 _read.Record();
             }
         }

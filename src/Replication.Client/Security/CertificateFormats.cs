@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Replication.Primitives;
 using System.Security.Cryptography.X509Certificates;
 
 namespace Replication.Grpc.Security;
@@ -10,18 +11,11 @@ internal static class CertificateFormats
     private const string NoPassword =
         "no password is set. Set CertificateFiles.Password or PasswordPath (--certificate-password-file).";
 
-    /// <summary>Decodes a text file by its byte order mark, or as UTF-8.</summary>
-    public static string Text(byte[] content)
-    {
-        using StreamReader reader = new(new MemoryStream(content));
-        return reader.ReadToEnd();
-    }
-
     /// <summary>Parses all certificates of a PEM, DER or PFX file. There is at least one.</summary>
     public static X509Certificate2Collection Certificates(byte[] content, string? password)
     {
         X509Certificate2Collection certificates = [];
-        string text = Text(content);
+        string text = BoundedInput.Text(content);
         if (text.AsSpan().Count("-----BEGIN CERTIFICATE-----") is > 0 and int blocks)
         {
             // The import skips malformed blocks, so a half-written file would silently lose certificates.
@@ -51,7 +45,7 @@ internal static class CertificateFormats
             ?? all.FirstOrDefault(each => !all.Any(other => !other.Equals(each) && other.Issuer == each.Subject))
             ?? all[0];
         all.Remove(leaf);
-        return (leaf.HasPrivateKey ? leaf : WithKey(leaf, Text(key ?? content), password), all);
+        return (leaf.HasPrivateKey ? leaf : WithKey(leaf, BoundedInput.Text(key ?? content), password), all);
     }
 
     private static X509Certificate2Collection LoadPfx(byte[] content, string? password)

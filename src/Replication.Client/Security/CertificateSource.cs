@@ -2,6 +2,7 @@ using System.Collections;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
+using Replication.Primitives;
 
 namespace Replication.Grpc.Security;
 
@@ -99,7 +100,7 @@ internal sealed class CertificateSource
             return false;
         }
 
-        string? password = secret is null ? files.Password : CertificateFormats.Text(secret).TrimEnd('\r', '\n');
+        string? password = secret is null ? files.Password : BoundedInput.Text(secret).TrimEnd('\r', '\n');
         X509Certificate2Collection authorities = roots is null
             ? []
             : Explained($"'{files.AuthorityPath}'", () => CertificateFormats.Certificates(roots, null));

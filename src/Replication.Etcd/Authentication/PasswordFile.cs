@@ -2,13 +2,13 @@ using System.Security.Cryptography;
 using System.Text;
 using Microsoft.Extensions.Logging;
 using Replication.Etcd.Calls;
+using Replication.Primitives;
 
 namespace Replication.Etcd.Authentication;
 
 /// <summary>The users who may log in, and their tokens. Thread-safe.</summary>
 internal sealed class PasswordFile(string path, ILogger logger)
 {
-    private const int MaxChars = 4 << 20;
     private const int MaxWaitingLogins = 256;
     private const int MaxRememberedLogins = 4096;
 
@@ -121,18 +121,7 @@ internal sealed class PasswordFile(string path, ILogger logger)
 
     private static string[] ReadLines(FileStream stream)
     {
-        using StreamReader reader = new(stream, leaveOpen: true);
-        StringBuilder content = new();
-        while (reader.Read() is >= 0 and int next)
-        {
-            content.Append((char)next);
-            if (content.Length > MaxChars)
-            {
-                throw new IOException("It is larger than the limit of 4 MiB.");
-            }
-        }
-
-        string text = content.ToString().TrimEnd();
+        string text = BoundedInput.Text(BoundedInput.Read(stream)).TrimEnd();
         return text is "" ? [] : text.ReplaceLineEndings("\n").Split('\n');
     }
 

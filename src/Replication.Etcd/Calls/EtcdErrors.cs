@@ -65,7 +65,8 @@ internal static class EtcdErrors
 
     public static RpcException Unsupported(string text) => Of(StatusCode.Unimplemented, text);
 
-    public static RpcException Of(StatusCode code, string text) => new(new Status(code, "etcdserver: " + text));
+    public static RpcException Of(StatusCode code, string text) =>
+        new(new Status(code, "etcdserver: " + Excerpt.OfMessage(text)));
 
     /// <summary>Translates an exception of the store; null if it is unexpected.</summary>
     public static RpcException? From(Exception error) => error switch

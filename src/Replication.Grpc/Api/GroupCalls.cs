@@ -5,6 +5,7 @@ using Replication.Grpc.Authorization;
 using Replication.Kv;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
+using Excerpt = Replication.Primitives.Excerpt;
 using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
 using RequestId = Replication.Grpc.Api.V1.RequestId;
 
@@ -66,7 +67,7 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
                 Caller?.RequireVisible(group, "Write");
 
                 // The error quotes the name, and a status must fit in the response headers.
-                string name = link.Length <= 64 ? link : link[..64] + "...";
+                string name = Excerpt.Of(link);
                 await links.FindAsync(name, level.Fallback is not null, cancellationToken).ConfigureAwait(false);
             }
         }

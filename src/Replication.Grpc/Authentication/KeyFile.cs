@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using Microsoft.IdentityModel.Tokens;
+using Replication.Primitives;
 
 namespace Replication.Grpc.Authentication;
 
@@ -15,7 +16,7 @@ internal static class KeyFile
     {
         try
         {
-            string text = File.ReadAllText(path).Trim();
+            string text = BoundedInput.ReadText(path).Trim();
             SecurityKey[] keys = [.. text.StartsWith('{') ? FromJson(text) : FromPem(text)];
             return keys.Length > 0 ? keys : throw new FormatException("It has no signing key.");
         }
@@ -23,8 +24,8 @@ internal static class KeyFile
             or ArgumentException or CryptographicException or NotSupportedException)
         {
             throw new ArgumentException(
-                $"The token keys in '{path}' cannot be used. {e.Message} Supply a JSON Web Key Set, or RSA or EC "
-                    + "public keys or certificates as PEM.",
+                $"The token keys in '{path}' cannot be used. {Excerpt.OfMessage(e.Message)} Supply a JSON Web Key "
+                    + "Set, or RSA or EC public keys or certificates as PEM.",
                 e);
         }
     }

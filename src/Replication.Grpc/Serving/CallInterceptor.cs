@@ -9,6 +9,7 @@ using Replication.Grpc.Authorization;
 using Replication.Grpc.Budgeting;
 using Replication.Grpc.Wire;
 using Activity = System.Diagnostics.Activity;
+using Excerpt = Replication.Primitives.Excerpt;
 
 namespace Replication.Grpc.Serving;
 
@@ -53,7 +54,7 @@ internal sealed class CallInterceptor(
             await (IsCompressed(context) ? AcceptAsync(context) : Task.CompletedTask).ConfigureAwait(false);
             return response;
         }
-        catch (Exception e) when (e is not RpcException)
+        catch (Exception e) when (NeedsMapping(e))
         {
             throw FailureOf(e, context);
         }
@@ -88,7 +89,7 @@ internal sealed class CallInterceptor(
 
             return response;
         }
-        catch (Exception e) when (e is not RpcException || guard?.Denial is not null || span is not null)
+        catch (Exception e) when (NeedsMapping(e) || guard?.Denial is not null || span is not null)
         {
             RpcException failure = FailureOf(guard?.Denial ?? e, context);
             span?.Fail(failure.StatusCode.ToString());
@@ -120,6 +121,11 @@ internal sealed class CallInterceptor(
     // Most clients accept gzip by default, so only a compressed request shows that it is worth the CPU time.
     private static bool IsCompressed(ServerCallContext context) =>
         context.GetHttpContext().Request.Headers.GrpcEncoding == BoundedGzip.Name;
+
+    // A refusal of the request's arguments may quote them, and must fit in the response's headers.
+    private static bool NeedsMapping(Exception error) => error is not RpcException { Status: var status }
+        || (status.StatusCode is StatusCode.InvalidArgument or StatusCode.NotFound
+            && Excerpt.OfMessage(status.Detail) != status.Detail);
 
     // A call that moves between replicas may have sent its headers already.
     private static Task AcceptAsync(ServerCallContext context) => context.GetHttpContext().Response.HasStarted
@@ -176,7 +182,7 @@ internal sealed class CallInterceptor(
                 origin, request!, responses, context, writer => StreamAsync(context, request, writer, handler),
                 () => AcceptAsync(context)).ConfigureAwait(false);
         }
-        catch (Exception e) when (e is not RpcException)
+        catch (Exception e) when (NeedsMapping(e))
         {
             throw FailureOf(e, context);
         }
@@ -198,7 +204,7 @@ internal sealed class CallInterceptor(
             await AcceptAsync(context).ConfigureAwait(false);
             await handler(guard?.Wrap(responses) ?? responses).ConfigureAwait(false);
         }
-        catch (Exception e) when (e is not RpcException || guard?.Denial is not null)
+        catch (Exception e) when (NeedsMapping(e) || guard?.Denial is not null)
         {
             throw FailureOf(guard?.Denial ?? e, context);
         }
@@ -206,6 +212,8 @@ internal sealed class CallInterceptor(
 
     private RpcException FailureOf(Exception error, ServerCallContext context) => error switch
     {
+        RpcException { Status: var status } known when NeedsMapping(known) =>
+            new RpcException(new Status(status.StatusCode, Excerpt.OfMessage(status.Detail)), known.Trailers),
         RpcException known => known,
         AccessDeniedException denial => Denials.ToStatus(denial),
         _ => new RpcException(StatusOf(error, context)),

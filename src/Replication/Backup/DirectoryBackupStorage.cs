@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Files.Shell;
 
@@ -65,9 +66,7 @@ public sealed class DirectoryBackupStorage(string path) : IBackupStorage
     {
         using FileStream file = SharingRetry.Get(() => new FileStream(
             full, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0));
-        byte[] content = new byte[file.Length <= Array.MaxLength
-            ? file.Length
-            : throw new IOException("It is larger than any file of a backup.")];
+        byte[] content = BoundedInput.BufferFor(file.Length);
         file.ReadExactly(content);
         return content;
     }

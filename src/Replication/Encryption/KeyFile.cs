@@ -1,5 +1,6 @@
 using System.Text;
 using Replication.Errors;
+using Replication.Primitives;
 using Replication.Storage.Files;
 
 namespace Replication.Encryption;
@@ -9,7 +10,6 @@ namespace Replication.Encryption;
 /// is unreadable or invalid.</remarks>
 public sealed class KeyFile : IKeyWrapper
 {
-    private const int MaxChars = 1 << 20;
     private const int OpenAttempts = 40;
     private const string Heading = "# Master keys; the last one is current. Keep a copy in a safe place.\n"
         + "# Data and backups cannot be read without the key that they were encrypted with.\n";
@@ -65,8 +65,10 @@ public sealed class KeyFile : IKeyWrapper
     {
         // Appending keeps the file's owner and permissions. The lock hides the key from nodes until it is durable.
         using FileStream stream = Open(FileAccess.ReadWrite, FileShare.None);
-        using StreamReader reader = new(stream.CanSeek ? stream : throw new IOException("It is not a regular file."));
-        _ = Parse(reader);
+        byte[] content =
+            stream.CanSeek ? BoundedInput.Read(stream) : throw new IOException("It is not a regular file.");
+        using StreamReader reader = new(new MemoryStream(content));
+        _ = MasterKey.Parse(reader.ReadToEnd(), Path);
         return Append(stream, "", reader.CurrentEncoding);
     });
 
@@ -89,22 +91,10 @@ public sealed class KeyFile : IKeyWrapper
     private List<MasterKey> Read() => _piped ?? Guard("read", () =>
     {
         using FileStream stream = Open(FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
-        using StreamReader reader = new(stream);
-        List<MasterKey> keys = Parse(reader);
+        List<MasterKey> keys = MasterKey.Parse(BoundedInput.Text(BoundedInput.Read(stream)), Path);
         _piped = stream.CanSeek ? null : keys;
         return keys;
     });
-
-    private List<MasterKey> Parse(StreamReader reader)
-    {
-        StringBuilder text = new();
-        while (reader.Read() is >= 0 and int next)
-        {
-            text.Append(text.Length < MaxChars ? (char)next : throw new IOException("It is larger than 1 MiB."));
-        }
-
-        return MasterKey.Parse(text.ToString(), Path);
-    }
 
     private string Append(FileStream stream, string heading, Encoding encoding)
     {

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Configuration;
+using Replication.Primitives;
 
 namespace Replication.Parsing;
 
@@ -20,7 +21,9 @@ internal sealed class SectionRewriter(IConfiguration section)
         catch (FormatException e)
         {
             throw new InvalidOperationException(
-                $"Configuration value '{key.Value}' at '{key.Path}' is invalid: {e.Message.TrimEnd('.')}.", e);
+                $"Configuration value '{Excerpt.Of(key.Value)}' at '{key.Path}' is invalid: "
+                + $"{e.Message.TrimEnd('.')}.",
+                e);
         }
     }
 

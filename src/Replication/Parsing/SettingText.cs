@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Text.RegularExpressions;
 using Microsoft.Extensions.Logging;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Storage.Identity;
@@ -65,7 +66,7 @@ internal static partial class SettingText
         {
             text = HostAndPort().IsMatch(text)
                 ? $"{defaultScheme}://{text}"
-                : throw new FormatException($"'{text}' is not HOST:PORT or [IPV6]:PORT; {Expected}");
+                : throw new FormatException($"'{Excerpt.Of(text)}' is not HOST:PORT or [IPV6]:PORT; {Expected}");
         }
 
         return Uri.TryCreate(text, UriKind.Absolute, out Uri? value)

@@ -3,13 +3,17 @@ namespace Replication.Parsing;
 /// <summary>Suggests the name that a user probably meant.</summary>
 internal static class Spelling
 {
+    // A comparison takes time and memory by the product of the lengths.
+    private const int MaxChars = 100;
+
     /// <summary>Returns " (did you mean NAME?)", or an empty string if no name is close.</summary>
     public static string Hint(string typed, IEnumerable<string> names)
     {
-        string word = Letters(typed);
+        string word = typed.Length <= MaxChars ? Letters(typed) : "";
         int limit = word.Length < 6 ? 1 : 2;
         string? closest = (
             from name in names
+            where name.Length <= MaxChars
             let candidate = Letters(name)
             where word.Length > 1 && word.Length <= candidate.Length + limit
             let distance = Distance(word, candidate)

@@ -181,15 +181,14 @@ internal static class KeyCommands
         try
         {
             using Stream input = path == "-" ? Console.OpenStandardInput() : File.OpenRead(path);
-            byte[] buffer = new byte[MaxFileBytes + 1];
-            int length = input.ReadAtLeast(buffer, buffer.Length, throwOnEndOfStream: false);
-            if (length <= MaxFileBytes)
+            if (BoundedInput.TryRead(input, MaxFileBytes) is { } content)
             {
-                return buffer[..length];
+                return content;
             }
 
             // A pipe or a device has no length, and may never end.
-            string size = input.CanSeek && input.Length >= length ? $"{input.Length}" : $"more than {MaxFileBytes}";
+            string size =
+                input.CanSeek && input.Length > MaxFileBytes ? $"{input.Length}" : $"more than {MaxFileBytes}";
             string source = path == "-" ? "standard input" : $"'{path}'";
             throw new ArgumentException($"The {noun} in {source} has {size} bytes; {limit}");
         }

@@ -6,6 +6,7 @@ using Replication.Cli.Transactions;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Parsing;
+using Replication.Primitives;
 
 namespace Replication.Cli.Commands;
 
@@ -26,8 +27,7 @@ internal static class TxnCommand
     /// <summary>Decodes UTF-8, or the encoding of a byte order mark, as Windows PowerShell writes it.</summary>
     internal static string Decode(byte[] bytes)
     {
-        using StreamReader reader = new(new MemoryStream(bytes));
-        string text = reader.ReadToEnd();
+        string text = BoundedInput.Text(bytes);
         return text.AsSpan().IndexOfAny('\0', '\uFFFD') is >= 0 and int at
             ? throw new FormatException($"Line {text.AsSpan(0, at).Count('\n') + 1} of the transaction is not UTF-8 "
                 + @"text. Save it as UTF-8, and write other bytes as \xNN in double quotes.")

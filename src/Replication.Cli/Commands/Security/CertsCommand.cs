@@ -4,6 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Parsing;
+using Replication.Primitives;
 using Replication.Storage.Files;
 
 namespace Replication.Cli.Commands;
@@ -91,7 +92,9 @@ internal static class CertsCommand
     {
         try
         {
-            var ca = X509Certificate2.CreateFromPemFile(Path.Combine(folder, "ca.pem"), Path.Combine(folder, "ca.key"));
+            var ca = X509Certificate2.CreateFromPem(
+                BoundedInput.ReadText(Path.Combine(folder, "ca.pem")),
+                BoundedInput.ReadText(Path.Combine(folder, "ca.key")));
             return ca.NotAfter > TimeProvider.System.GetUtcNow()
                 ? ca
                 : throw new CryptographicException("The CA has expired.");

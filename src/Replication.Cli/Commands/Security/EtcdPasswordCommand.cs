@@ -1,6 +1,8 @@
 using System.CommandLine;
+using System.Text;
 using Replication.Etcd.Authentication;
 using Replication.Parsing;
+using Replication.Primitives;
 using Spectre.Console;
 
 namespace Replication.Cli.Commands;
@@ -54,6 +56,16 @@ internal static class EtcdPasswordCommand
     private static string ReadLine()
     {
         using StreamReader input = new(Console.OpenStandardInput());
-        return input.ReadLine() ?? "";
+        StringBuilder line = new();
+        while (input.Read() is >= 0 and not ('\r' or '\n') and int next)
+        {
+            line.Append((char)next);
+            if (line.Length > BoundedInput.MaxBytes)
+            {
+                throw new ArgumentException("The first line of standard input is too long for a password.");
+            }
+        }
+
+        return line.ToString();
     }
 }

@@ -5,6 +5,7 @@ using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
 using Replication.Cli.Settings;
 using Replication.Parsing;
+using Replication.Primitives;
 
 namespace Replication.Cli.Commands;
 
@@ -39,7 +40,7 @@ internal static class TokenCommand
         try
         {
             using ECDsa key = ECDsa.Create();
-            key.ImportFromPem(File.ReadAllText(path));
+            key.ImportFromPem(BoundedInput.ReadText(path));
             token = new JsonWebTokenHandler().CreateToken(new SecurityTokenDescriptor
             {
                 Subject = new([new Claim("sub", parsed.GetRequiredValue(Subject)), .. parsed.GetValue(Claims) ?? []]),

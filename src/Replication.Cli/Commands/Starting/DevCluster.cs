@@ -6,6 +6,7 @@ using Replication.Errors;
 using Replication.Etcd;
 using Replication.Grpc;
 using Replication.Hosting;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
@@ -94,7 +95,7 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
                     DataDirectory.Initialize(FilesOf(node), ClusterId, node, _members, Guid.NewGuid());
                 }
             }
-            else if (root.GetFiles(IdFile) is [var saved] && File.ReadAllText(saved.FullName) is var text
+            else if (root.GetFiles(IdFile) is [var saved] && BoundedInput.ReadText(saved.FullName) is var text
                 && text.StartsWith(IdPrefix, StringComparison.Ordinal) && Guid.TryParse(text, out Guid id))
             {
                 ClusterId = id;

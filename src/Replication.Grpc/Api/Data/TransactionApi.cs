@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Replication.Grpc.Api.V1;
 using Replication.Kv;
+using Excerpt = Replication.Primitives.Excerpt;
 
 namespace Replication.Grpc.Api;
 
@@ -39,7 +40,7 @@ internal sealed class TransactionApi(GroupCalls calls)
     public async ValueTask<GetOutcomeResponse> GetOutcomeAsync(GetOutcomeRequest request, CancellationToken token)
     {
         // The parser quotes a malformed id, and a status must fit in the response headers.
-        string id = request.WriteId.Length <= 64 ? request.WriteId : request.WriteId[..64] + "...";
+        string id = Excerpt.Of(request.WriteId);
         TentativeOutcome outcome = await calls
             .ReadStoreAsync(request.Group, store => store.GetOutcomeAsync(TentativeWrite.Parse(id), token))
             .ConfigureAwait(false);

@@ -21,7 +21,8 @@ public readonly record struct LogCursor(long HistoryId, long Position, HybridTim
             && new LogCursor(history, position, new(time)) is { IsValid: true } cursor
             ? cursor
             : throw new FormatException(
-                $"'{text}' is not a log cursor. Give the cursor of a record, as POSITION:HISTORY:TIMESTAMP.");
+                $"'{Excerpt.Of(text)}' is not a log cursor. Give the cursor of a record, as "
+                + "POSITION:HISTORY:TIMESTAMP.");
 
         static long NumberOf(string part) =>
             long.TryParse(part, NumberStyles.None, CultureInfo.InvariantCulture, out long number) ? number : -1;

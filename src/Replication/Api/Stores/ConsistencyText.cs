@@ -1,4 +1,5 @@
 using System.Globalization;
+using Replication.Primitives;
 
 namespace Replication.Kv;
 
@@ -11,7 +12,7 @@ internal static class ConsistencyText
         ReadConsistency[] levels = Array.ConvertAll(text.Split(',', StringSplitOptions.TrimEntries), ParseLevel);
         return levels.Length <= maxFallbacks + 1
             ? levels[0].WithFallback(levels.AsSpan(1))
-            : throw new FormatException($"'{text}' has more than {maxFallbacks} fallback levels.");
+            : throw new FormatException($"'{Excerpt.Of(text)}' has more than {maxFallbacks} fallback levels.");
     }
 
     private static ReadConsistency ParseLevel(string text)
@@ -28,7 +29,8 @@ internal static class ConsistencyText
             ["PREFIX" or "CONSISTENTPREFIX"] => ReadConsistency.ConsistentPrefix,
             ["EVENTUAL"] => ReadConsistency.Eventual,
             _ => throw new FormatException(
-                $"'{text}' is not a consistency level. Use linearizable, lease, bounded:2s, snapshot:2s, session, "
+                $"'{Excerpt.Of(text)}' is not a consistency level. Use linearizable, lease, bounded:2s, "
+                + "snapshot:2s, session, "
                 + "prefix or eventual."),
         };
     }
@@ -47,6 +49,6 @@ internal static class ConsistencyText
         return milliseconds is >= 1 and <= 365 * 864e5
             ? TimeSpan.FromMilliseconds(milliseconds)
             : throw new FormatException(
-                $"'{text}' needs a staleness bound with a unit, from 1ms to 365d, as in bounded:2s.");
+                $"'{Excerpt.Of(text)}' needs a staleness bound with a unit, from 1ms to 365d, as in bounded:2s.");
     }
 }

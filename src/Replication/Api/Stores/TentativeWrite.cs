@@ -1,4 +1,5 @@
 using System.Globalization;
+using Replication.Primitives;
 
 namespace Replication.Kv;
 
@@ -16,7 +17,8 @@ public readonly record struct TentativeWrite(long HistoryId, long Term, long Ind
         long[] numbers = Array.ConvertAll(
             text.Split('-', 4), part => long.TryParse(part, CultureInfo.InvariantCulture, out long value) ? value : 0);
         return numbers is [> 0, > 0, > 0] ? new(numbers[0], numbers[1], numbers[2]) : throw new FormatException(
-            $"'{text}' is not the id of a tentative write. Pass the id that the write returned, unchanged.");
+            $"'{Excerpt.Of(text)}' is not the id of a tentative write. Pass the id that the write "
+            + "returned, unchanged.");
     }
 
     /// <inheritdoc/>

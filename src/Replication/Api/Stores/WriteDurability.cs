@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
 using Replication.Groups.Proposals;
+using Replication.Primitives;
 using Replication.Raft.Quorums;
 
 namespace Replication.Kv;
@@ -86,7 +87,8 @@ public readonly record struct WriteDurability
             level.StartsWith("geo", StringComparison.OrdinalIgnoreCase) ? throw new FormatException() : Parse(level);
 
         FormatException Invalid(Exception? cause) => new(
-            $"'{text}' is not a durability level. Use quorum, all, regions:N (1 to 64), regions:NAME,NAME or "
+            $"'{Excerpt.Of(text)}' is not a durability level. Use quorum, all, regions:N (1 to 64), "
+            + "regions:NAME,NAME or "
             + "geo:LINK. Only geo:LINK can have a fallback, as in geo:standby,quorum.", cause);
     }
 

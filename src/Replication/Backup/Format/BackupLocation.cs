@@ -303,6 +303,13 @@ internal sealed partial class BackupLocation(
             ?? throw Damaged(name, $"is missing, so backup {number} is incomplete");
         try
         {
+            // Each value takes memory, however short it is. Most of a large manifest is names and hashes.
+            ReadOnlySpan<byte> text = content;
+            if (text.Count((byte)',') + text.Count((byte)'[') + text.Count((byte)'{') > (1 << 20) + (text.Length / 12))
+            {
+                throw new FormatException("It has too many values for its size.");
+            }
+
             using JsonDocument document = JsonDocument.Parse(content);
             int format = document.RootElement.GetProperty("format").GetInt32();
             if (format is < 1 or > Manifest.NewestFormat)

@@ -149,8 +149,7 @@ internal abstract class Import(ImportOptions options, int maxBatchRecords, Parti
     {
         if (value.Length > KeyValueFormat.ValueBytesMax)
         {
-            throw new ImportFormatException(line, $"The value has {value.Length} bytes. The limit is 1 MiB by default, "
-                + "and at most 2 MiB. Split the value.");
+            throw ImportFormatException.ValueTooLarge(line, value.Length);
         }
 
         if (value.Length > Largest.Value.Length || Largest.Line == 0)

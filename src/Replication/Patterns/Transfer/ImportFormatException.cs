@@ -1,14 +1,12 @@
-using System.Text;
+using Replication.Primitives;
 
 namespace Replication.Transfer;
 
 /// <summary>The input of an import is invalid or ambiguous. Nothing was written.</summary>
 public sealed class ImportFormatException : FormatException
 {
-    private const int MaxQuotedBytes = 80;
-
     internal ImportFormatException(long line, string problem, Exception? cause = null)
-        : base($"Line {line}: {problem}", cause) => Line = line;
+        : base($"Line {line}: {Excerpt.OfMessage(problem)}", cause) => Line = line;
 
     /// <summary>Gets the line of the input, from 1.</summary>
     public long Line { get; }
@@ -17,7 +15,9 @@ public sealed class ImportFormatException : FormatException
         line, "The text is not valid in its encoding. Save the file as UTF-8, or give the tool its code page, as in "
         + "--encoding windows-1252.", cause);
 
-    internal static string Quote(ReadOnlySpan<byte> text) => text.Length <= MaxQuotedBytes
-        ? $"'{Encoding.UTF8.GetString(text)}'"
-        : $"'{Encoding.UTF8.GetString(text[..MaxQuotedBytes])}...'";
+    internal static ImportFormatException ValueTooLarge(long line, long? bytes = null) => new(
+        line, $"The value has {(bytes is null ? "more than 2 MiB" : $"{bytes} bytes")}. The limit "
+        + "is 1 MiB by default, and at most 2 MiB. Split the value.");
+
+    internal static string Quote(ReadOnlySpan<byte> text) => $"'{Excerpt.Of(text)}'";
 }

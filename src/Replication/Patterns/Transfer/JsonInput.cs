@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text.Json;
 using System.Text.Unicode;
+using Replication.Primitives;
 
 namespace Replication.Transfer;
 
@@ -158,8 +159,10 @@ internal sealed class JsonInput
         {
             long at = error.LineNumber + _plainLines + 1 ?? line;
             string record = isInRecord && at != line ? $" in the record that starts on line {line}" : "";
-            throw new ImportFormatException(
-                at, $"The JSON is invalid or cut off{record}. {error.Message.Split(" LineNumber:")[0]}", error);
+
+            // The reader quotes all that follows a misspelled literal, so its error is not kept as the cause.
+            string problem = Excerpt.OfMessage(error.Message).Split(" LineNumber:")[0];
+            throw new ImportFormatException(at, $"The JSON is invalid or cut off{record}. {problem}");
         }
 
         _line += data[..consumed].Count((byte)'\n');
@@ -168,7 +171,7 @@ internal sealed class JsonInput
 
     private static bool TryReadChange(ref Utf8JsonReader reader, ReportImport reports, long line)
     {
-        if (!JsonDocument.TryParseValue(ref reader, out JsonDocument? parsed))
+        if (BoundedJson.TryParse(ref reader, line, MaxRecordBytes) is not { } parsed)
         {
             return false;
         }

@@ -4,7 +4,9 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using Replication.Kv.Leases;
+using Replication.Kv.Machine;
 using Replication.Parsing;
+using Replication.Primitives;
 
 namespace Replication.Transfer;
 
@@ -173,7 +175,8 @@ internal sealed class JsonRecord : IDisposable
     private Field FieldOf(string name, FrozenDictionary<string, Field> fields) =>
         fields.TryGetValue(name, out Field field)
             ? field
-            : throw Error($"The field '{name}' is unknown{Spelling.Hint(name, fields.Keys)}. {OtherObjects}");
+            : throw Error($"The field '{Excerpt.Of(name)}' is unknown{Spelling.Hint(name, fields.Keys)}. "
+                + OtherObjects);
 
     /// <summary>Advances the reader only if the object is the whole first or last line of an export.</summary>
     private bool TryReadFrame(ref Utf8JsonReader reader)
@@ -274,7 +277,7 @@ internal sealed class JsonRecord : IDisposable
 
     private bool TryReadNested(ref Utf8JsonReader reader, Part part)
     {
-        if (!JsonDocument.TryParseValue(ref reader, out JsonDocument? parsed))
+        if (BoundedJson.TryParse(ref reader, _line, KeyValueFormat.ValueBytesMax) is not { } parsed)
         {
             return false;
         }
@@ -357,7 +360,7 @@ internal sealed class JsonRecord : IDisposable
         Error($"The record gives its {part.ToString().ToLowerInvariant()} twice. Remove one of the fields.");
 
     private ImportFormatException Missing(string field) =>
-        Error($"The field '{field}' is missing or null. Fill it in, or remove the record.");
+        Error($"The field '{Excerpt.Of(field)}' is missing or null. Fill it in, or remove the record.");
 
     private ImportFormatException Error(string problem) => new(_line, problem);
 }

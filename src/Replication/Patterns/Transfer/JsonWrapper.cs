@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Replication.Primitives;
 
 namespace Replication.Transfer;
 
@@ -46,7 +47,8 @@ internal sealed class JsonWrapper(string? array, bool isDetected)
         {
             if (array is not null)
             {
-                import.Warn($"The whole input is one record. For one per item of '{array}', add --records {array}.");
+                string name = Excerpt.Of(array);
+                import.Warn($"The whole input is one record. For one per item of '{name}', add --records {name}.");
             }
 
             return null;
@@ -79,7 +81,8 @@ internal sealed class JsonWrapper(string? array, bool isDetected)
                 (_isInOtherArray, _hasArray) = (isArray && !_isInArray, _hasArray || _isInArray);
                 return IsMap;
             case (2, JsonTokenType.StartObject) when _isInOtherArray && isDetected:
-                throw new ImportFormatException(line, $"The records could be in '{array}' or in '{Field}'. {Choose}");
+                throw new ImportFormatException(
+                    line, $"The records could be in '{Excerpt.Of(array)}' or in '{Excerpt.Of(Field)}'. {Choose}");
             default:
                 return _isInArray;
         }

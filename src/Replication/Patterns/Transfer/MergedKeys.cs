@@ -26,7 +26,8 @@ internal sealed class MergedKeys(IKeyValueStore store)
         try
         {
             await Import.RetryAsync(
-                () => store.ReadRangeAsync(query, ReadConsistency.Linearizable, stop).AsTask(), stop).ConfigureAwait(false);
+                () => store.ReadRangeAsync(query, ReadConsistency.Linearizable, stop).AsTask(), stop)
+                .ConfigureAwait(false);
             return false;
         }
         catch (Exception error) when (error is ReplicationException or NotSupportedException or ArgumentException)

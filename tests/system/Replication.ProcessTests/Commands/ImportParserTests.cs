@@ -48,6 +48,21 @@ public sealed class ImportParserTests
         }
     }
 
+    [Theory]
+    [InlineData("id", ",", 1_000_000, "\n1\n", 1)]
+    [InlineData("id,a\n1", ",x", 1_000_000, "\n", 2)]
+    [InlineData("id,a\n1,", "\u0001", 5_000_000, "\n", 2)]
+    public async Task A_row_beyond_a_limit_gets_a_short_refusal(
+        string start, string part, int count, string end, int line)
+    {
+        byte[] file = Encoding.UTF8.GetBytes(start + string.Concat(Enumerable.Repeat(part, count)) + end);
+
+        var error = await Assert.ThrowsAsync<ImportFormatException>(() => ReadAsync(file, isCsv: true));
+
+        Assert.Equal(line, error.Line);
+        Assert.InRange(error.Message.Length, 1, 500);
+    }
+
     [Fact]
     public async Task The_fast_path_for_plain_lines_agrees_with_the_parser()
     {

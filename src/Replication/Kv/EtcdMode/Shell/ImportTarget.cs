@@ -1,10 +1,10 @@
-using System.Text;
 using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Kv.Importing;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
+using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 
@@ -21,8 +21,7 @@ internal sealed class ImportTarget(KeyValueStore store)
     private readonly LocalReplica _replica = store.Replica;
 
     /// <summary>Shortens a key for a message.</summary>
-    public static string Quote(ReadOnlySpan<byte> key) =>
-        key.Length <= 200 ? $"'{Encoding.UTF8.GetString(key)}'" : $"'{Encoding.UTF8.GetString(key[..200])}...'";
+    public static string Quote(ReadOnlySpan<byte> key) => $"'{Excerpt.Of(key)}'";
 
     public async ValueTask<ImportReply> RunAsync(ImportRequest request, CancellationToken cancellationToken)
     {
