@@ -92,8 +92,12 @@ public sealed class WalRepairTests
     public void A_deleted_file_is_replaced_once_there_is_space(string path)
     {
         using WriteAheadLog log = Open(_disk);
+        log.Repair.FindDeleted();
+        Assert.Null(log.Repair.DamagedFile);
         _disk.Delete(path);
         _disk.CapacityBytes -= _disk.GetFreeBytes();
+        log.Repair.FindDeleted();
+        Assert.Equal(path, log.Repair.DamagedFile);
         Assert.Equal(path, Scrub(log));
         Write(log, new());
         Assert.Equal(path, log.Repair.DamagedFile);

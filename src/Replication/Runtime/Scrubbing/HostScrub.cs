@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
+using Replication.Errors;
 using Replication.Groups;
 using Replication.Groups.Persistence;
 using Replication.Groups.Repair;
@@ -24,6 +25,7 @@ internal sealed class HostScrub(
     private const int StepBytes = 1 << 20;
 
     private static readonly TimeSpan Tick = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ListInterval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMinutes(1);
 
     // The start has just read these files, though perhaps from the page cache.
@@ -34,6 +36,7 @@ internal sealed class HostScrub(
     private StepLoop? _loop;
     private IEnumerator<long>? _steps;
     private Instant _passAt;
+    private Instant _listAt;
     private Instant _stepAt;
     private Instant _retryAt;
     private TimeSpan _retryDelay = Tick;
@@ -55,6 +58,7 @@ internal sealed class HostScrub(
     public void Start(MonotonicClock clock, IInbox writer)
     {
         _passAt = Interval == TimeSpan.Zero ? Instant.Never : clock.Now + Min(Interval, FirstDelay);
+        _listAt = Interval == TimeSpan.Zero ? Instant.Never : clock.Now + ListInterval;
         _loop = new("replication scrub", new LoopInbox(clock), _ => Step(clock.Now, writer), runtime.Failed);
         _loop.Start();
     }
@@ -71,6 +75,12 @@ internal sealed class HostScrub(
         }
 
         files.Probe();
+        if (now >= _listAt)
+        {
+            _listAt = now + ListInterval;
+            FindDeleted();
+        }
+
         if (_steps is null && now >= _passAt)
         {
             (_steps, _passAt) = (CheckAll().GetEnumerator(), now + Interval);
@@ -93,6 +103,25 @@ internal sealed class HostScrub(
         }
 
         return Instant.Min(now + Tick, _steps is null ? _passAt : _stepAt);
+    }
+
+    // A start refuses these, so they cannot wait for the next pass.
+    private void FindDeleted()
+    {
+        try
+        {
+            wal.FindDeleted();
+            string[] deleted =
+            [
+                .. (files.Copies?.Paths ?? []).GroupBy(FilePath.Parent).SelectMany(folder =>
+                    folder.Except(files.List(folder.Key).Select(name => FilePath.Combine(folder.Key, name)))),
+            ];
+            _ = deleted.SelectMany(CheckSmallFile).Count();
+        }
+        catch (StorageFailedException error) when (FileErrors.IsTemporary(error))
+        {
+            // The node is stopping, so the listing did not wait.
+        }
     }
 
     private void Advance(IEnumerator<long> steps, Instant now)

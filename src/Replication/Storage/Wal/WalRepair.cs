@@ -56,16 +56,39 @@ internal sealed class WalRepair(IRecordLog log, IFileSystem files, RecordLogOpti
             yield break;
         }
 
-        if (!_isStateDamaged && _records.IsStateDamaged(files, options.Directory))
-        {
-            _isStateDamaged = true;
-            Interlocked.Increment(ref _count);
-        }
-
+        VerifyState();
         SegmentCheck check = new(log, files, options);
         while (check.Step(address => Report(address)) is > 0 and int bytes)
         {
             yield return bytes;
+        }
+    }
+
+    /// <summary>Finds deleted files by one listing. Their open handles would hide that until the next scrub.</summary>
+    public void FindDeleted()
+    {
+        (IReadOnlyList<PayloadFile> known, long last) = (payloads.Files, log.DurableAddress - 1);
+        HashSet<string> names = [.. files.List(options.Directory)];
+        foreach (PayloadFile file in known.Where(file => !names.Contains(FilePath.Name(file.Path))))
+        {
+            Verify(file);
+        }
+
+        if (!names.Contains(LogStateFile.Name))
+        {
+            VerifyState();
+        }
+
+        // The owner moves the begin before it deletes or recycles a file, so it is read after the listing.
+        for (long at = log.BeginAddress; _records is not null && at <= last;)
+        {
+            long segment = _geometry.SegmentOf(at);
+            if (!names.Contains(FilePath.Name(SegmentFiles.FileName(options.Directory, segment))))
+            {
+                Report(at);
+            }
+
+            at = _geometry.SegmentStart(segment + 1);
         }
     }
 
@@ -123,6 +146,15 @@ internal sealed class WalRepair(IRecordLog log, IFileSystem files, RecordLogOpti
         {
             Interlocked.CompareExchange(ref _lastDamage, None, address);
             Volatile.Write(ref _cleanBelow, 0);
+        }
+    }
+
+    private void VerifyState()
+    {
+        if (!_isStateDamaged && _records?.IsStateDamaged(files, options.Directory) == true)
+        {
+            _isStateDamaged = true;
+            Interlocked.Increment(ref _count);
         }
     }
 
