@@ -140,8 +140,8 @@ internal sealed class PrivateState
                 return new(null, Doubt.State);
             }
 
-            bool mayWrap = isSequence && _type.GetFields(Instance)
-                .Any(other => Sequences.IsSequence(other.FieldType) && !_assigned.Contains(NameOf(other)));
+            bool mayWrap = isSequence && _type.GetFields(Instance).Any(other => (!other.IsPublic || IsIgnored(other))
+                && Sequences.IsSequence(other.FieldType) && !_assigned.Contains(NameOf(other)));
             bool isCertain = GetterCode.IsPlain(property) && field.FieldType == property.PropertyType && !mayWrap;
             Predicate<object>? followsArguments = IsAutomatic(property) ? ArgumentTestOf(field) : null;
             return new(
@@ -229,7 +229,7 @@ internal sealed class PrivateState
     {
         Lazy<bool?> isShared = SharingOf(field.GetValue);
         bool isPlain = GetterCode.IsPlain(property);
-        bool isSequence = Sequences.IsSequence(field.FieldType);
+        bool isSequence = Sequences.IsSequence(field.FieldType) && field.FieldType != typeof(byte[]);
         return (owner, value) =>
         {
             object? initial = field.GetValue(owner);

@@ -54,7 +54,7 @@ internal sealed class ValueComparison(PublicMembers members)
         {
             null when value is string or byte[] or JsonNode && AreEqual(value, copy) => null,
             { Info: { } info } when WritesLeaves && (shape.IsLeaf || value is ValueType and IEnumerable) =>
-                JsonOf(value, info, null).ValueKind == JsonValueKind.Undefined ? Changed : null,
+                IsWritable(value, info) ? null : Changed,
             { IsLeaf: true } => AreEqual(value, copy) ? null : CompareConverted(value, copy, shape.Info),
             _ when Sequences.IsUnset(value) || Sequences.IsUnset(copy) => value.Equals(copy) ? null : Changed,
             { Kind: JsonTypeInfoKind.Union } => CompareCases(value, copy, shape),
@@ -88,6 +88,11 @@ internal sealed class ValueComparison(PublicMembers members)
     private static JsonElement JsonOf(object value, JsonTypeInfo? info, string? member) => info is null ? default
         : Attempt.OrDefault(() => JsonSerializer.SerializeToElement(value, info)) is var all && member is null ? all
         : all.Member(member);
+
+    // A member's own number handling may forbid the names that the options allow.
+    private static bool IsWritable(object value, JsonTypeInfo info) =>
+        JsonOf(value, info, null) is { ValueKind: not JsonValueKind.Undefined } json
+        && (value is string || $"{json}" is not ("NaN" or "Infinity" or "-Infinity"));
 
     // If the value itself is never written the same way twice, as with encryption, its JSON proves nothing.
     private static bool HaveSameJson(object value, object copy, JsonTypeInfo? info, string? member) =>
@@ -198,7 +203,8 @@ internal sealed class ValueComparison(PublicMembers members)
         object? copy = value;
         Loss? loss = HasCopy && Attempt.Run(ownerCopy, get, out copy) is not null ? Changed
             : Compare(value, copy, known?.Shape) ?? (known?.Shape is { Info: null } && !AreEqual(value, copy)
-                && !HaveSameJson(owner, ownerCopy, ownerShape!.Info, known.Name) ? Changed : null);
+                && (JsonOf(owner, ownerShape!.Info, known.Name).ValueKind == JsonValueKind.Undefined
+                    || !HaveSameJson(owner, ownerCopy, ownerShape.Info, known.Name)) ? Changed : null);
 
         // A member whose value changes by itself reads the clock.
         bool isKept = loss is null || (!WritesLeaves && member.MayDiffer?.Invoke(ownerCopy) == true)
