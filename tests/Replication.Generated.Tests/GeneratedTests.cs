@@ -26,11 +26,13 @@ public sealed class GeneratedTests(ITestOutputHelper output)
         Assert.All(seeds < DefaultSeeds ? [] : situations, each => Assert.True(report[each] > 0, $"No {each}."));
     }
 
-    // These seeds depend on the generator. They make the serializer throw without naming a member.
+    // These seeds depend on the generator. They have shapes that only a long run draws.
     [Fact]
-    public async Task Rare_refusals_name_their_member()
+    public async Task Rare_shapes_are_accepted_or_refused_with_their_member()
     {
-        Report report = await Report.RunAsync([342, 483, 879], TypeEmitter.Emit);
+        int[] seeds = [342, 483, 879, 2005, 2339, 2498, 2919, 3153, 3340, 3360, 4044, 4716, 4733, 4779, 4891, 5635];
+
+        Report report = await Report.RunAsync(seeds, TypeEmitter.Emit);
 
         Assert.False(report.HasFaults, report.ToString());
     }

@@ -20,7 +20,8 @@ internal sealed class IndexCheck(Trial trial, IndexPlan plan)
 
     private bool IsPromised => !_owner.Promises.InType(_owner.Type).Any() && plan.Paths.All(path =>
         path[^1].Shape is Leaf { Scalar.Promise: >= Promise.Indexed }
-        && path.All(member => member is { Formula: null, IsIgnored: false } && member.JsonName?.Contains('.') != true));
+        && path.All(member => member is { Formula: null, IsIgnored: false } && member.JsonName?.Contains('.') != true)
+        && !path.Select(member => member.Shape).Prepend(_owner.Type).Any(NamesMembersTwice));
 
     public async Task RunAsync()
     {
@@ -53,6 +54,9 @@ internal sealed class IndexCheck(Trial trial, IndexPlan plan)
             await trial.Store.DropIndexAsync(index);
         }
     }
+
+    // A derived class does not inherit a naming policy, so it writes the inherited members under other names.
+    private static bool NamesMembersTwice(Shape shape) => shape is Composite { Naming: not null, Subtypes: not [] };
 
     private static string Show(IEnumerable<object?> values) => $"[{string.Join(", ", values.Select(Values.Show))}]";
 

@@ -23,7 +23,13 @@ internal sealed class Promises(Bindings bindings, Values values, Settings settin
                 || (scalar.Code.StartsWith("KeyValuePair", StringComparison.Ordinal)
                     && settings.Has(Settings.IgnoreReadOnly)),
             scalar.Type.Name),
-        Generic generic => [.. If(IsDoubtful(generic), generic.Kind.Builder), .. generic.Arguments.SelectMany(InType)],
+
+        // Elements that come back in another order differ in any of their members.
+        Generic generic =>
+        [
+            .. If(IsDoubtful(generic), [generic.Kind.Builder, .. NamesWithin(generic)]),
+            .. generic.Arguments.SelectMany(InType),
+        ],
         _ => InComposite((Composite)shape),
     };
 
@@ -31,10 +37,10 @@ internal sealed class Promises(Bindings bindings, Values values, Settings settin
 
     private static string[] NamesOf(Member member) => [member.Name, member.JsonName ?? member.Name];
 
-    private static IEnumerable<string> NamesWithin(Member member) => member.Shape.Closure().SelectMany(shape =>
+    private static IEnumerable<string> NamesWithin(Shape outer) => outer.Closure().SelectMany(shape =>
         shape is Composite type ? type.Members.Concat(type.Subtypes.SelectMany(s => s.Members)).SelectMany(NamesOf)
         : shape is Leaf { Scalar.Group: "other" } leaf ? [leaf.Scalar.Type.Name]
-        : []).Append(member.Name);
+        : []);
 
     private static string[] Through(Member member, IEnumerable<string> inner) =>
         inner.ToArray() is [_, ..] suspects ? [.. suspects, .. NamesOf(member)] : [];
@@ -62,8 +68,8 @@ internal sealed class Promises(Bindings bindings, Values values, Settings settin
                 .SelectMany(NamesOf), .. type.Subtypes.Select(subtype => subtype.Code)]),
             .. type.Subtypes.SelectMany(InComposite),
             .. type.Members.Where(member => member.Ignore != JsonIgnoreCondition.Always)
-                .SelectMany(member =>
-                    Through(member, [.. IsDoubtful(member) ? NamesWithin(member) : [], .. InType(member.Shape)])),
+                .SelectMany(member => Through(member, InType(member.Shape)
+                    .Concat(IsDoubtful(member) ? NamesWithin(member.Shape).Append(member.Name) : []))),
         ];
         return [.. suspects, .. ComputedFrom(type, suspects)];
     }

@@ -94,7 +94,7 @@ public static class Scalars
         Number<uint>("uint"), Number<ulong>("ulong"), Number<Int128>("Int128"), Number<UInt128>("UInt128"),
         Float<float>("float"), Float<double>("double"), Float<Half>("Half"), Float<BFloat16>("BFloat16"),
         Float<Decimal32>("Decimal32"), Float<Decimal64>("Decimal64"), Float<Decimal128>("Decimal128"),
-        Ticks with { Promise = Promise.Indexed, Converter = typeof(HexConverter), ConverterCode = "HexConverter" },
+        Ticks with { Promise = Promise.Stored, Converter = typeof(HexConverter), ConverterCode = "HexConverter" },
         Amount with { Promise = Promise.Stored, Converter = typeof(CentsConverter), ConverterCode = "CentsConverter" },
         Text with { Promise = Promise.None, Converter = typeof(LowerConverter), ConverterCode = "LowerConverter" },
         Colors with

@@ -79,6 +79,12 @@ internal sealed class IndexedValue
 
     public string TypeName => _type.Name;
 
+    /// <summary>Tells whether a converter trims a text or changes its case.</summary>
+    public bool NormalizesText(bool ignoresCase) => !_isBuiltIn && !_type.IsEnum && Type == IndexMemberType.String
+        && ((string[])["Ab", " Ab ", "Ab@example.com", " Ab@example.com "]).Any(text => Rewrite(text) is { } written
+            && written.Trim().Equals(text.Trim(), StringComparison.OrdinalIgnoreCase)
+            && !written.Equals(text, ignoresCase ? StringComparison.OrdinalIgnoreCase : StringComparison.Ordinal));
+
     public object? FromJson(string json) => JsonSerializer.Deserialize(json, _info);
 
     /// <summary>Gets the JSON that an item with this value would have; null if the value has another type.</summary>
@@ -126,6 +132,9 @@ internal sealed class IndexedValue
 
     private string? NameOf(object value) => Try(() => JsonSerializer.SerializeToElement(value, _info).GetString());
 
+    // Gets what the converter writes for the value that it reads from a text; null if it refuses the text.
+    private string? Rewrite(string text) => Try(() => FromJson(Quote(text)) is { } value ? NameOf(value) : null);
+
     private IndexMemberType TypeOf(JsonElement sample)
     {
         bool isText = sample.ValueKind == JsonValueKind.String;
@@ -135,7 +144,8 @@ internal sealed class IndexedValue
             JsonValueKind.True or JsonValueKind.False => IndexMemberType.Boolean,
             _ when isText && IsTime(_type) && sample.TryGetDateTimeOffset(out _) => IndexMemberType.Time,
             _ when isText && (IsNumber(_type) || _type.IsEnum)
-                && decimal.TryParse(sample.GetString(), NumberStyles.Float, CultureInfo.InvariantCulture, out _) =>
+                && decimal.TryParse(sample.GetString(), NumberStyles.Float, CultureInfo.InvariantCulture, out _)
+                && Rewrite("ab") is not ("ab" or "AB") =>
                 IndexMemberType.Number,
             _ when isText && (IsTime(_type) || IsNumber(_type) || _type == typeof(TimeSpan)
                 || _type == typeof(Version)) => throw new NotSupportedException(

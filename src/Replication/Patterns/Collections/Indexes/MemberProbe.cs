@@ -50,7 +50,7 @@ internal sealed class MemberProbe
     public static MemberRule RuleOf(ItemReader item, PathStep[] path, IndexedValue value, bool ignoresCase)
     {
         MemberProbe probe = new(item, path, value, ignoresCase);
-        if (probe.IsComputed())
+        if (value.NormalizesText(ignoresCase) || probe.IsComputed())
         {
             throw new NotSupportedException(
                 $"{path[^1]} is computed, or changed when it is read. A writer without that code would store another "
