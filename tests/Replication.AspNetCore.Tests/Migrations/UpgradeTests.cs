@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 using Recipes;
@@ -80,6 +81,40 @@ public sealed class UpgradeTests : StoredJson
         await priced.UpdateAsync("1", item => item with { Currency = "USD" });
         await Old.UpsertAsync("1", new("tea", 2));
         Assert.Equal(new("tea", 2, "USD"), (await priced.GetAsync("1"))!.Value);
+    }
+
+    [Fact]
+    public async Task A_function_that_copies_an_old_member_only_once_is_refused()
+    {
+        await Old.AddAsync("1", new("Ada", 1));
+
+        await RefusedAsync(json => json["firstName"] ??= json["name"]?.DeepClone());
+        await RefusedAsync(json => json.TryAdd("firstName", json["name"]!.ToString()));
+        await RefusedAsync(json =>
+        {
+            json["lastName"] = json["name"]?.DeepClone();
+            json["firstName"] ??= json["name"]?.DeepClone();
+        });
+
+        Task RefusedAsync(Action<JsonObject> upgrade) => AssertRefusedAsync<NotSupportedException>(
+            "computes 'firstName'", () => Items<Saver>().WithUpgrade("a", upgrade).GetAsync("1"));
+    }
+
+    [Fact]
+    public async Task A_first_value_may_come_from_a_member_that_stays_or_stand_beside_an_assigned_one()
+    {
+        await Old.AddAsync("1", new("Ada", 7));
+
+        Assert.Equal("7", await LastNameAsync(json => json["lastName"] ??= json["balance"]!.ToString()));
+        Assert.Equal(36, (await LastNameAsync(json => json["lastName"] ??= Guid.NewGuid().ToString())).Length);
+        Assert.Equal("unknown", await LastNameAsync(json =>
+        {
+            json["firstName"] = json["name"]!.ToString();
+            json["lastName"] ??= "unknown";
+        }));
+
+        async Task<string> LastNameAsync(Action<JsonObject> upgrade) =>
+            (await Items<Saver>().WithUpgrade("a", upgrade).GetAsync("1"))!.Value.LastName;
     }
 
     [Fact]

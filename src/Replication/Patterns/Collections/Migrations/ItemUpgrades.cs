@@ -5,6 +5,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization.Metadata;
 using Replication.Indexing;
+using Replication.Values;
 
 namespace Replication.Patterns.Collections;
 
@@ -63,6 +64,16 @@ internal sealed class ItemUpgrades(
         foreach (ItemUpgrade upgrade in all.SkipWhile(each => notes.Names.Contains(each.Name)))
         {
             (byte[] after, List<JsonDifference> changes) = Run(upgrade, json, key);
+
+            // An earlier upgrade may rightly take a first value from a member that a later one has replaced.
+            if (upgrade == all[^1] && upgrade.Removes is [] && FindUnfollowed(upgrade, after, changes, key) is { } kept)
+            {
+                throw new NotSupportedException(
+                    $"Upgrade '{upgrade.Name}' computes '{kept.Path}' of key '{key}' from an old member, but only "
+                    + "once, so it would ignore an older instance's later edit. Assign it with '=', not with '??=' or "
+                    + "TryAdd.");
+            }
+
             json = notes.Effects.GetValueOrDefault(upgrade.Name) == EffectOf(changes) ? json : after;
         }
 
@@ -209,6 +220,42 @@ internal sealed class ItemUpgrades(
                 + $"'{upgrade.Name}' would overwrite that after their next write. Pass a downgrade that sets the old "
                 + "members from the new ones. If the function only gives a first value, use JsonObject.TryAdd in it.");
         }
+    }
+
+    // Finds an added member that the function would not assign again, although it comes from one that the type lacks.
+    private JsonDifference? FindUnfollowed(ItemUpgrade upgrade, byte[] after, List<JsonDifference> changes, string key)
+    {
+        List<JsonDifference> added = changes.FindAll(change => change.IsAddition);
+        if (added is [] || RunWith(after, added, "?") is not { } assigned)
+        {
+            return null;
+        }
+
+        List<JsonDifference> left = Differences(after, assigned, key);
+        List<JsonDifference> once = added.FindAll(each => left.Exists(other => other.Place == each.Place));
+        if (once is [])
+        {
+            return null;
+        }
+
+        // A function that fails without the old members may need them only for the members that it does assign.
+        byte[] known = normalize(after, key);
+        if (RunWith(known, once, null) is not { } computed)
+        {
+            return once.Count == added.Count ? once[0] : null;
+        }
+
+        // A value that differs in each run comes from the clock or the like.
+        return RunWith(after, once, null) is { } again && Differences(after, again, key) is []
+            ? FindSeen(known, computed, once, key)
+            : null;
+
+        byte[]? RunWith(byte[] json, List<JsonDifference> members, string? value) => Attempt.OrDefault(() =>
+            Edit(json, "", key, item =>
+            {
+                members.ForEach(member => member.SetIn(item, value));
+                upgrade.Upgrade(item);
+            }));
     }
 
     private (byte[] After, List<JsonDifference> Changes) Run(ItemUpgrade upgrade, ReadOnlyMemory<byte> json, string key)

@@ -1,5 +1,7 @@
+using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Replication.Values;
 
 namespace Replication.Patterns.Collections;
@@ -16,6 +18,9 @@ internal sealed record JsonDifference(
     /// <summary>Gets whether a value is gone, or has another type.</summary>
     public bool BreaksReaders => !IsNothing(Before) && After != Before && After != JsonValueKind.Null;
 
+    /// <summary>Gets whether there was no value before.</summary>
+    public bool IsAddition => IsNothing(Before);
+
     public static List<JsonDifference> Between(
         ReadOnlyMemory<byte> before, ReadOnlyMemory<byte> after, JsonDocumentOptions options)
     {
@@ -29,6 +34,18 @@ internal sealed record JsonDifference(
     public static bool Overlap(string path, string other) =>
         $"{path}.".StartsWith($"{other}.", StringComparison.OrdinalIgnoreCase)
         || $"{other}.".StartsWith($"{path}.", StringComparison.OrdinalIgnoreCase);
+
+    /// <summary>Puts a text at this place, or removes the member for null. Does nothing if it has no owner.</summary>
+    public void SetIn(JsonObject item, string? text)
+    {
+        string[] steps = Place.Split('/')[1..];
+        JsonNode? owner = steps[..^1].Aggregate((JsonNode?)item, (node, step) =>
+            node is JsonArray array ? array[int.Parse(step, CultureInfo.InvariantCulture)] : node?[step]);
+        if (owner is JsonObject members && members.Remove(steps[^1]) && text is not null)
+        {
+            members[steps[^1]] = text;
+        }
+    }
 
     private static bool IsNothing(JsonValueKind kind) => kind is JsonValueKind.Undefined or JsonValueKind.Null;
 
