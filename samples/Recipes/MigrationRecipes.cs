@@ -44,12 +44,9 @@ public static class Names
 {
     public static void Split(JsonObject json)
     {
-        if ((string?)json["name"] is { } name)
-        {
-            string[] parts = name.Split(' ', 2);
-            json["firstName"] = parts[0];
-            json["lastName"] = parts.ElementAtOrDefault(1) ?? "";
-        }
+        string[] parts = ((string?)json["name"] ?? "").Split(' ', 2);
+        json["firstName"] = parts[0];
+        json["lastName"] = parts.ElementAtOrDefault(1) ?? "";
     }
 
     public static void Join(JsonObject json) =>

@@ -118,6 +118,30 @@ public sealed class UpgradeTests : StoredJson
     }
 
     [Fact]
+    public async Task A_corrected_function_repairs_what_the_faulty_one_stored()
+    {
+        await Old.AddAsync("1", new("Ada Byron", 1));
+        await Items<Saver>().WithUpgrade("split", json => json["firstName"] = json["nam"]?.DeepClone(), Names.Join)
+            .UpgradeItemsAsync();
+
+        Assert.Equal(new("Ada", "Byron", 1), (await New.GetAsync("1"))!.Value);
+        Assert.Equal(1, (await New.UpgradeItemsAsync()).Upgraded);
+        Assert.Contains("'lastName':'Byron'", await StoredAsync());
+    }
+
+    [Fact]
+    public async Task An_old_member_that_is_cleared_or_missing_from_removes_is_still_read()
+    {
+        await New.AddAsync("1", new("Ada", "King", 1));
+        await Old.UpsertAsync("1", new(null!, 1));
+        Assert.Equal(new("", "", 1), (await New.GetAsync("1"))!.Value);
+
+        await PutAsync("{'name':'Ada Byron'}");
+        JsonCollection<Saver> mistyped = Items<Saver>().WithUpgrade("split", Names.Split, removes: ["nam"]);
+        Assert.Equal(new("Ada", "Byron", 0), (await mistyped.GetAsync("1"))!.Value);
+    }
+
+    [Fact]
     public async Task A_write_that_would_leave_old_members_stale_or_lose_new_ones_is_refused()
     {
         JsonCollection<Saver> oneWay = Items<Saver>().WithUpgrade("split", Names.Split);
@@ -125,6 +149,10 @@ public sealed class UpgradeTests : StoredJson
         Assert.True((await oneWay.UpsertAsync("1", new("Ada", "Byron", 2))).Succeeded);
 
         await RefusedAsync("'lastName'", () => oneWay.UpdateAsync("1", saver => saver with { LastName = "King" }));
+        await RefusedAsync("'firstName'", () => oneWay.AddAsync("2", new("A", "B", 0)));
+        await RefusedAsync("does not set", () => Items<Saver>()
+            .WithUpgrade("split", Names.Split, json => json["nam"] = json["lastName"]?.DeepClone())
+            .UpdateAsync("1", saver => saver with { LastName = "King" }));
         await RefusedAsync("pass a downgrade", () => Items<Saver>()
             .WithUpgrade("split", json => json["firstName"] = json["name"]!.ToString())
             .AddAsync("2", new("A", "B", 0)));

@@ -61,9 +61,19 @@ internal sealed class ItemUpgrades(
     public UpgradedItem Open(ReadOnlyMemory<byte> stored, string key)
     {
         (ReadOnlyMemory<byte> json, UpgradeNotes notes) = Unmark(stored, key);
-        foreach (ItemUpgrade upgrade in all.SkipWhile(each => notes.Names.Contains(each.Name)))
+
+        // Before its remove step, a function also runs on an item that has had it, because it may have been corrected.
+        foreach (ItemUpgrade upgrade in all.Where(each => !notes.Names.Contains(each.Name)
+            || (each.Removes is [] && notes.Effects.GetValueOrDefault(each.Name) != UpgradeNotes.Removed)))
         {
-            (byte[] after, List<JsonDifference> changes) = Run(upgrade, json, key);
+            (byte[] after, List<JsonDifference> changes) =
+                IsSpent(upgrade, json, key) && !ComputesFromUnknown(upgrade, json, key)
+                    ? ([], [])
+                    : Apply(upgrade, json, key);
+            if (changes is [] || notes.Effects.GetValueOrDefault(upgrade.Name) == EffectOf(changes))
+            {
+                continue;
+            }
 
             // An earlier upgrade may rightly take a first value from a member that a later one has replaced.
             if (upgrade == all[^1] && upgrade.Removes is [] && FindUnfollowed(upgrade, after, changes, key) is { } kept)
@@ -74,7 +84,7 @@ internal sealed class ItemUpgrades(
                     + "TryAdd.");
             }
 
-            json = notes.Effects.GetValueOrDefault(upgrade.Name) == EffectOf(changes) ? json : after;
+            json = after;
         }
 
         return new(json, notes);
@@ -90,6 +100,7 @@ internal sealed class ItemUpgrades(
         try
         {
             json = Finish(Unmark(json, key).Json, key, withDowngrades: true);
+            Array.ForEach(all, upgrade => RequireCurrent(upgrade, json, key));
             return Mark(json, notes with { FormerETag = "" }, [], key);
         }
         catch (JsonException error)
@@ -100,7 +111,7 @@ internal sealed class ItemUpgrades(
         }
     }
 
-    /// <summary>Tells whether an item lacks an upgrade, or has members that one removes.</summary>
+    /// <summary>Tells whether an item lacks an upgrade or its correction, or has members that one removes.</summary>
     public bool IsOutdated(ReadOnlyMemory<byte> stored)
     {
         if (!Array.TrueForAll(all, each => UpgradeMark.Has(stored.Span, each.Name)))
@@ -110,9 +121,10 @@ internal sealed class ItemUpgrades(
 
         try
         {
-            return Array.Exists(all, each => each.Removes is not [] && FindOld(each, stored, "") is not []);
+            return Array.Exists(all, each => each.Removes is not [] && FindOld(each, stored, "") is not [])
+                || !Open(stored, "").Json.Span.SequenceEqual(Unmark(stored, "").Json.Span);
         }
-        catch (JsonException)
+        catch (Exception error) when (error is JsonException or NotSupportedException)
         {
             // Rewriting it reports why.
             return true;
@@ -185,7 +197,11 @@ internal sealed class ItemUpgrades(
         foreach ((int at, ItemUpgrade upgrade) in all.Index())
         {
             effects.Remove(upgrade.Name);
-            if (Run(upgrade, json, key) is (var after, [_, ..] changes))
+            if (upgrade.Removes is not [])
+            {
+                effects[upgrade.Name] = UpgradeNotes.Removed;
+            }
+            else if (Run(upgrade, json, key) is (var after, [_, ..] changes))
             {
                 RequireRepeatable(at, json, after, key);
                 effects[upgrade.Name] = EffectOf(changes);
@@ -258,14 +274,38 @@ internal sealed class ItemUpgrades(
             }));
     }
 
-    private (byte[] After, List<JsonDifference> Changes) Run(ItemUpgrade upgrade, ReadOnlyMemory<byte> json, string key)
+    // The function may change what was written only because the old members cannot express it, not because the
+    // downgrade has left one stale.
+    private void RequireCurrent(ItemUpgrade upgrade, byte[] json, string key)
     {
-        // Once its old members are gone, the function has nothing to compute from.
-        if (upgrade.Removes is not [] && FindOld(upgrade, json, key).All(old => old.Parent[old.Name] is null))
+        if (upgrade.Downgrade is not null && Run(upgrade, json, key) is (var after, [_, ..] changes)
+            && Run(upgrade, Finish(normalize(json, key), key, withDowngrades: true), key).After is var expected
+            && FindSeen(expected, after, changes, key) is { } stale)
         {
-            return (json.ToArray(), []);
+            throw new NotSupportedException(
+                $"Key '{key}' was not written, because older instances would not see its '{stale.Path}'. Upgrade "
+                + $"'{upgrade.Name}' computes that from an old member which its downgrade does not set.");
         }
+    }
 
+    // Once its old members are gone, the function has nothing to compute from.
+    private bool IsSpent(ItemUpgrade upgrade, ReadOnlyMemory<byte> json, string key) =>
+        upgrade.Removes is not [] && FindOld(upgrade, json, key).All(old => old.Parent[old.Name] is null);
+
+    // An item may have old members that 'removes' does not name.
+    private bool ComputesFromUnknown(ItemUpgrade upgrade, ReadOnlyMemory<byte> json, string key) =>
+        Attempt.OrDefault(() => Apply(upgrade, json, key)) is (var after, [_, ..] changes)
+        && changes.TrueForAll(change => change.IsAddition)
+        && (Attempt.OrDefault(() => Apply(upgrade, normalize(json, key), key).After) is not { } without
+            || FindSeen(without, after, changes, key) is not null);
+
+    private (byte[] After, List<JsonDifference> Changes) Run(
+        ItemUpgrade upgrade, ReadOnlyMemory<byte> json, string key) =>
+        IsSpent(upgrade, json, key) ? (json.ToArray(), []) : Apply(upgrade, json, key);
+
+    private (byte[] After, List<JsonDifference> Changes) Apply(
+        ItemUpgrade upgrade, ReadOnlyMemory<byte> json, string key)
+    {
         byte[] after = Edit(json, $"Upgrade '{upgrade.Name}'", key, upgrade.Upgrade);
         List<JsonDifference> changes = Differences(json, after, key);
         if (changes.Find(change => change.BreaksReaders) is { } broken)

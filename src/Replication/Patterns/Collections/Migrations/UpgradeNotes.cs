@@ -14,6 +14,9 @@ namespace Replication.Patterns.Collections;
 internal sealed record UpgradeNotes(
     string[] Names, ImmutableSortedDictionary<string, string> Effects, string FormerETag)
 {
+    /// <summary>The effect of an upgrade in its remove step, after which the item has no old members.</summary>
+    public const string Removed = "removed";
+
     public static UpgradeNotes None { get; } =
         new([], ImmutableSortedDictionary.Create<string, string>(StringComparer.Ordinal), "");
 
