@@ -30,6 +30,7 @@ internal sealed class JsonContract
     private static readonly ConditionalWeakTable<JsonTypeInfo, JsonContract> Contracts = [];
 
     private readonly JsonTypeInfo _writer;
+    private readonly JsonTypeInfo? _polymorphicBase;
     private readonly bool _hasDoubts;
     private readonly bool _lacksDiscriminator;
     private readonly bool _needsRespelling;
@@ -43,6 +44,12 @@ internal sealed class JsonContract
         }
 
         (_writer, Shape) = (info, model.ShapeOf(info.Type));
+        for (Type? at = info.Type.BaseType; at is not null && Shape.Discriminator is null; at = at.BaseType)
+        {
+            _polymorphicBase ??= model.InfoOf(at) is { PolymorphismOptions: { } all } parent
+                && all.DerivedTypes.Any(each => each.DerivedType == info.Type) ? parent : null;
+        }
+
         _hasDoubts = Shape.Reaches(shape => shape.Members.Any(member => member.Doubt != Doubt.None));
         _lacksDiscriminator = Shape.Reaches(shape => shape.LacksDiscriminator);
         _needsRespelling = Shape.Reaches(shape => shape.HasOtherSpellings);
@@ -67,6 +74,14 @@ internal sealed class JsonContract
     /// <exception cref="ArgumentException">JSON has no form for a member's value, such as NaN.</exception>
     public byte[] Write(object? value, ValueUse use, int depth = 0)
     {
+        if (use == ValueUse.Message && depth == 0 && _polymorphicBase is { } named && value?.GetType() == _writer.Type
+            && Attempt.OrDefault(() => Of(named).Write(value, use)) is { } tagged
+            && ReadBack(tagged, value, use) is null)
+        {
+            // Readers may name the base class, which needs the discriminator.
+            return tagged;
+        }
+
         try
         {
             // The options may leave out a null or a default, which the member's initial value would replace.

@@ -271,8 +271,9 @@ internal sealed class JsonShape(JsonModel model, Type type, JsonTypeInfo? info)
             .Any(each => each.IsDefined(typeof(JsonNamingPolicyAttribute))));
 
     // For a private setter with [JsonInclude], the source generator emits one that throws.
-    private bool IsSkipped(JsonPropertyInfo property) => property.AssociatedParameter is null && (property.Set is null
-        || (Info!.OriginatingResolver is JsonSerializerContext
+    private bool IsSkipped(JsonPropertyInfo property) =>
+        (property.AssociatedParameter is null || PrivateState.ConstructorOf(Info!) is not null)
+        && (property.Set is null || (Info!.OriginatingResolver is JsonSerializerContext
             && property.AttributeProvider is PropertyInfo { SetMethod.IsPublic: false }));
 
     private bool CanBeCreated(int depth) => Kind switch

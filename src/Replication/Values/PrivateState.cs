@@ -195,8 +195,9 @@ internal sealed class PrivateState
 
     /// <summary>Gets the non-public constructor of a class that the serializer cannot create; otherwise null.</summary>
     public static Func<object>? ConstructorOf(JsonTypeInfo info) =>
-        info is { Kind: JsonTypeInfoKind.Object, CreateObject: null, ConstructorAttributeProvider: null }
-        && !info.Type.IsAbstract
+        info is { Kind: JsonTypeInfoKind.Object, CreateObject: null, Type.IsAbstract: false }
+        && (info.ConstructorAttributeProvider is not ConstructorInfo chosen
+            || chosen.GetParameters().Length > info.Properties.Count(each => each.AssociatedParameter is not null))
         && info.Type.GetConstructor(BindingFlags.Instance | BindingFlags.NonPublic, Type.EmptyTypes) is { } hidden
             ? () => hidden.Invoke(null)
             : null;

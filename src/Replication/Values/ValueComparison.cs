@@ -55,7 +55,10 @@ internal sealed class ValueComparison(PublicMembers members)
             null when value is string or byte[] or JsonNode && AreEqual(value, copy) => null,
             { Info: { } info } when WritesLeaves && (shape.IsLeaf || value is ValueType and IEnumerable) =>
                 IsWritable(value, info) ? null : Changed,
-            { IsLeaf: true } => AreEqual(value, copy) ? null : CompareConverted(value, copy, shape.Info),
+            { IsLeaf: true } when AreEqual(value, copy) => null,
+            { IsLeaf: true } when value is string text && copy is string read && text.Length == read.Length
+                && read.Contains('\uFFFD') => new("Its text has half of a surrogate pair. Cut it between characters."),
+            { IsLeaf: true } => CompareConverted(value, copy, shape.Info),
             _ when Sequences.IsUnset(value) || Sequences.IsUnset(copy) => value.Equals(copy) ? null : Changed,
             { Kind: JsonTypeInfoKind.Union } => CompareCases(value, copy, shape),
             { IsUntyped: true } when copy is JsonElement or JsonNode => Completed is not null

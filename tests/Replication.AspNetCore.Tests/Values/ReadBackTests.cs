@@ -51,6 +51,18 @@ public sealed partial class ReadBackTests
     }
 
     [Fact]
+    public void A_private_constructor_stands_in_for_one_whose_parameters_are_no_members() =>
+        Assert.True(Copy(new Opened("ada", 5)) is { Owner: "ada", Balance: 5 });
+
+    [Fact]
+    public void An_event_of_a_derived_type_has_the_discriminator_of_its_base_class() =>
+        Assert.Equal("{'$type':'hound','Legs':4}", Write(new Hound(4), new(), ValueUse.Message));
+
+    [Fact]
+    public void Half_a_surrogate_pair_is_named_as_the_cause() => Assert.Contains(
+        "surrogate", Assert.Throws<NotSupportedException>(() => Write(new Box<string>("\U0001F600"[..1]))).Message);
+
+    [Fact]
     public void A_getter_comes_back_exactly_whatever_its_initial_value()
     {
         Stamped copy = Copy(new Stamped(TimeSpan.FromHours(2)), Populating);
@@ -398,6 +410,22 @@ public sealed partial class ReadBackTests
         public int OldSecret = 1;
 
         public string? FirstName { get; set; }
+    }
+
+    [JsonDerivedType(typeof(Hound), "hound")]
+    private record Beast;
+
+    private sealed record Hound(int Legs) : Beast;
+
+    private sealed class Opened
+    {
+        public Opened(string owner, int opening) => (Owner, Balance) = (owner, opening);
+
+        private Opened() => Owner = "";
+
+        public string Owner { get; private set; }
+
+        public int Balance { get; private set; }
     }
 
     private sealed class Converted
