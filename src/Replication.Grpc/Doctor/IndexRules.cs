@@ -26,7 +26,8 @@ internal static class IndexRules
                 + (counts.Replacements == 0 ? ""
                     : $" Invalid replacements of indexes of release 0.5: {counts.Replacements}. The old indexes stay "
                         + "in use, and may miss items or admit duplicates."),
-            $"List the items with 'replication index inspect --store {store}', and change or delete them on the "
+            (counts.OutdatedItems == 0 ? "" : "Leave the items that lack an upgrade to the service's background pass. ")
+                + $"List the items with 'replication index inspect --store {store}', and change or delete them on the "
                 + "primary. The index then becomes ready by itself. If it is no longer needed, remove it with "
                 + $"'replication index drop INDEX --store {store}'.")
         {

@@ -24,6 +24,8 @@ public sealed record IndexInfo(IndexDefinition Definition, IndexState State)
     /// <summary>Gets how many items lack an upgrade that it needs.</summary>
     public long OutdatedItems { get; init; }
 
+    internal bool OnlyAwaitsUpgrade => OutdatedItems > 0 && DuplicateValues + OversizedItems + UnreadableItems == 0;
+
     internal bool HasProblems =>
         State == IndexState.Invalid || DuplicateValues + OversizedItems + UnreadableItems + OutdatedItems > 0;
 }

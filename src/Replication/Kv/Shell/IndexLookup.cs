@@ -127,7 +127,7 @@ internal sealed class IndexLookup(string store, EngineSnapshot state, IndexQuery
 
     private KeyValueStoreException Invalid() => Fail(
         StoreError.IndexInvalid,
-        "is invalid, because items have duplicate values, or values that are too large or that it cannot read. List "
+        "is invalid, because items have values that it cannot read, that are too large, or that are duplicates. List "
         + "them with 'replication index inspect', and write them again, change them or delete them.");
 
     private KeyValueStoreException Fail(StoreError error, string text) =>

@@ -88,7 +88,7 @@ internal sealed partial class IndexDeclarer(CollectionKeys keys, CollectionIndex
     private static Finding FindingOf(IndexInfo info) => new(info.State switch
     {
         IndexState.Ready => Status.Ready,
-        IndexState.Invalid => Status.Invalid,
+        IndexState.Invalid when !info.OnlyAwaitsUpgrade => Status.Invalid,
         _ => Status.Building,
     })
     {

@@ -37,6 +37,7 @@ internal static class SampleJson
     private static readonly string[] Guesses =
     [
         "1", "\"1\"", "\"00000000-0000-0000-0000-000000000001\"", "\"a@example.com\"", "\"2001-02-13\"", "true", "2",
+        "\"AQID\"",
     ];
 
     public static bool IsNumber(Type type) => Array.Exists(Numbers, each => each.GetType() == type);
