@@ -2,6 +2,7 @@ using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
+using KeptName = Replication.Primitives.KeptName;
 using PartitionName = Replication.Primitives.PartitionName;
 
 namespace Replication.Grpc.Surveys;
@@ -75,7 +76,9 @@ internal sealed record Survey(IReadOnlyList<SurveyedNode> Nodes)
             .Where(replica => replica.View.Members.Members.Count > 0)
             .ToLookup(replica => replica.View.Status.Group, replica => replica.Id);
         ILookup<string, int> targets = Placement.Moves.ToLookup(move => move.Group, move => move.To.Value);
-        return Placement.Groups
+
+        // Nodes report no kept copies.
+        return Placement.Groups.Where(placed => !KeptName.IsKept(placed.Group))
             .Where(placed => !placed.Nodes.Select(node => node.Value).Concat(targets[placed.Group])
                 .Intersect(reporters[placed.Group]).Any())
             .Select(placed => new GroupReport

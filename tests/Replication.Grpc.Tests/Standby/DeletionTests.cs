@@ -78,6 +78,9 @@ public sealed class DeletionTests : RegionsTest
         await West.StartAsync();
         StandbyStatus status = await West.IsCoveredAsync(groups: 6);
         Assert.Equal(["empty", "parts", "stream"], status.KeptCopies.Select(kept => kept.Store));
+        Assert.DoesNotContain(
+            (await West.Nodes.Client.CreateSurvey().RunAsync(Patience, default)).Groups,
+            group => KeptName.IsKept(group.Status.Group));
         await West.SwitchOverAsync();
         Assert.Null(await ReadPartsAsync("parts"));
         await PassesAsync(() => West.Standby.RestoreAsync(status.KeptCopies[1].Name, "former"));
@@ -157,7 +160,7 @@ public sealed class DeletionTests : RegionsTest
         await West.StopAsync();
         await East.Store().PutAsync("lost", "1");
         await East.Store("ahead").PutAsync("lost", "1");
-        await East.Host.CreateStoreAsync("kind", GroupKind.ReplicatedLog);
+        await East.Host.CreateStoreAsync("kind", GroupKind.ReplicatedLog, new StoreLayout { Replicas = 1 });
         await East.Host.OpenLog("kind").AppendAsync("lost"u8.ToArray());
         await East.StopAsync();
         await West.StartAsync();

@@ -6,6 +6,7 @@ using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using GroupStatus = Replication.Groups.GroupStatus;
+using KeptName = Replication.Primitives.KeptName;
 
 namespace Replication.Grpc.Api;
 
@@ -102,7 +103,8 @@ internal sealed class MembershipApi(
         {
             // A replica that is arriving or leaving may not know the members.
             listed = groups.Where(group => !group.IsInTransit).Select(MembersOf)
-                .UnionBy(placement.Groups.Select(placement.MembersOf), members => members.Group);
+                .UnionBy(placement.Groups.Select(placement.MembersOf), members => members.Group)
+                .Where(members => !KeptName.IsKept(members.Group));
         }
 
         return new()
