@@ -148,7 +148,10 @@ internal sealed class KeyValueSubject : SimulationSubject
             MaxLeases = config.MaxLeases,
             LeasesInMemory = config.Seed % 2 == 0 ? 4 : Kv.Leases.LeaseTimers.DefaultCapacity,
         };
-        RandomStream entropy = new(config.Seed, RandomPurpose.HistoryId, ((long)node.Boots << 32) + node.Number);
+
+        // Groups that take turns under one name need different history ids.
+        long stream = ((long)node.Boots << 32) + (replica.Of.IsScratch ? replica.Of.Index << 16 : 0) + node.Number;
+        RandomStream entropy = new(config.Seed, RandomPurpose.HistoryId, stream);
         StoreEnvironment environment = new(new NodeId(node.Number), entropy.Below(long.MaxValue))
         {
             HoldsUpgrade = node.Cluster.Upgrade.Holds(node),
