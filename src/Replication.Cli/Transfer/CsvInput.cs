@@ -12,6 +12,8 @@ namespace Replication.Cli.Transfer;
 /// <summary>Streams the rows of a CSV file into an import. Cells stay text.</summary>
 internal sealed class CsvInput
 {
+    // The reader needs several bytes for each cell, and doubles a full buffer that does not exceed this.
+    private const int MaxRowBytes = (8 << 20) - 1;
     private const string QuoteAdvice =
         "Put the cell in quotes, and double each quote inside it. If no cell is quoted, add --no-quotes.";
 
@@ -96,9 +98,7 @@ internal sealed class CsvInput
         HasHeader = false,
         TrimWhitespace = _header.IsPadded,
         TrackLineNumbers = true,
-
-        // A full buffer must exceed it, or the reader doubles the buffer once more.
-        MaxRecordSize = JsonInput.MaxRecordBytes - 1,
+        MaxRecordSize = MaxRowBytes,
         OnMalformedRecord = CheckQuotes,
     };
 
@@ -121,7 +121,7 @@ internal sealed class CsvInput
         catch (CsvFormatException error)
         {
             throw new ImportFormatException(
-                error.LineNumber, "The row is longer than 16 MiB. Look for a quote that is not closed.", error);
+                error.LineNumber, "The row is longer than 8 MiB. Look for a quote that is not closed.", error);
         }
 
         if (_spacedKeyLine > 0)

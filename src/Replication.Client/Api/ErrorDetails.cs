@@ -71,6 +71,8 @@ internal static class ErrorDetails
 
     private static Metadata Pack(ReplicationError error, StatusCode code, string message)
     {
+        // The name comes from the request. A valid one stays whole.
+        error.Group = Excerpt.OfMessage(error.Group);
         Rpc.Status details = new() { Code = (int)code, Message = message };
         details.Details.Add(Any.Pack(error));
         return new Metadata { { Trailer, details.ToByteArray() } };

@@ -170,7 +170,7 @@ public sealed class ImportParserTests
 
         var error = await Assert.ThrowsAsync<ImportFormatException>(() => ReadAsync(file, isCsv));
 
-        Assert.Matches("^Line 3: .* 16 MiB", error.Message);
+        Assert.Matches($"^Line 3: .* {(isCsv ? 8 : 16)} MiB", error.Message);
     }
 
     [Theory]
