@@ -30,7 +30,11 @@ public sealed class GeneratedTests(ITestOutputHelper output)
     [Fact]
     public async Task Rare_shapes_are_accepted_or_refused_with_their_member()
     {
-        int[] seeds = [342, 483, 879, 2005, 2339, 2498, 2919, 3153, 3340, 3360, 4044, 4716, 4733, 4779, 4891, 5635];
+        int[] seeds =
+        [
+            342, 483, 879, 1077, 2005, 2339, 2498, 2919, 3153, 3340, 3360, 4044, 4716, 4733, 4779, 4891, 5635, 6863,
+            7452, 7678, 7910, 8058, 8355, 8436, 8457, 9342, 9452, 9833, 10807, 11745, 12442, 12658, 13548,
+        ];
 
         Report report = await Report.RunAsync(seeds, TypeEmitter.Emit);
 

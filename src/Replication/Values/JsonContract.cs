@@ -167,12 +167,13 @@ internal sealed class JsonContract
     private static bool CanRead(JsonShape shape, string json) =>
         shape.Info is null || Of(shape.Info).TryRead(Encoding.UTF8.GetBytes(json), false, out _) is null;
 
-    // A member with a converter of its own can only be read as a part of its owner.
+    // A member with a converter or number handling of its own can only be read as a part of its owner.
     private static ShapeMember? FindUnreadable(JsonPart part) => part.Shape.PartsOf(part.Json)
         .Where(inner => inner.Member?.IsAssigned != false).OrderBy(inner => inner.Declared.Info is null)
         .Where(inner => inner.Declared.Info is null
             ? !CanRead(part.Shape, Alone(inner))
-            : !CanRead(inner.Declared, inner.Json.GetRawText()))
+            : !CanRead(inner.Declared, inner.Json.GetRawText())
+                && !(inner is { Declared.IsLeaf: true, Member: not null } && CanRead(part.Shape, Alone(inner))))
         .Select(inner => FindUnreadable(inner) ?? inner.Member).FirstOrDefault() ?? FindUnassignable(part);
 
     // A value may be readable by itself, but not into its member, for example if that is populated.

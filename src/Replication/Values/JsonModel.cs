@@ -165,7 +165,15 @@ internal sealed class JsonModel(JsonSerializerOptions options, JsonTypeInfo? own
         for (int at = 0; at < info.Properties.Count; at++)
         {
             string name = info.Properties[at].Name;
-            if (ShapeOf(info.Type).Members.FirstOrDefault(each => each.Name == name) is not { Assign: not null } member)
+            ShapeMember? member = ShapeOf(info.Type).Members.FirstOrDefault(each => each.Name == name);
+            if (info.Properties[at].Set is not null && member?.Shape is { Type.IsValueType: true, Info: { } part }
+                && part.Properties.Any(each => each.AssociatedParameter is not null))
+            {
+                // Populating a struct would skip its constructor.
+                info.Properties[at].ObjectCreationHandling = JsonObjectCreationHandling.Replace;
+            }
+
+            if (member?.Assign is null)
             {
                 continue;
             }

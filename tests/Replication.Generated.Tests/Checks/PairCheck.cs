@@ -76,7 +76,9 @@ internal sealed class PairCheck(Trial trial, Instance author, Instance editor, s
     private void CheckKept(string call, string before, string after)
     {
         JsonNode? stored = JsonNode.Parse(after);
-        foreach (Unknown unknown in _unknown)
+
+        // The manual allows an element that cannot be recognized to lose a null.
+        foreach (Unknown unknown in _unknown.Where(each => each.Value is not null || !each.IsInCollection))
         {
             if (unknown.Path.Aggregate(stored, Child) is not JsonObject owner
                 || !owner.TryGetPropertyValue(unknown.Name, out JsonNode? kept)

@@ -79,8 +79,7 @@ internal sealed class Promises(Bindings bindings, Values values, Settings settin
         bool isSkipped = settings.Has(Settings.IgnoreReadOnly);
         bool isFillable = member is { Initial: not null, Shape: Generic list } && list.Kind.Has(Traits.Mutable);
         return member.Ignore is JsonIgnoreCondition.WhenReading or JsonIgnoreCondition.WhenWriting
-            || (settings.Has(Settings.Populate) && member is { Initial: not null, Shape: not Leaf }
-                or { Shape: Composite { IsValueType: true, Parameters: not [] } })
+            || (settings.Has(Settings.Populate) && member is { Initial: not null, Shape: not Leaf })
             || member.Form switch
             {
                 Form.Hidden or Form.ReadOnlyField => true,
