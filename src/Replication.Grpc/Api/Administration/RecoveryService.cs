@@ -7,6 +7,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
+using Excerpt = Replication.Primitives.Excerpt;
 
 namespace Replication.Grpc.Api;
 
@@ -78,8 +79,9 @@ internal sealed class RecoveryService(MembershipApi membership, ApiErrors errors
 
         return new([.. request.LostNodes.Select(id => ClusterAdmin.Checked(new(id)))], consent)
         {
-            Empty = request.Empty,
-            Fill = request.Fill,
+            // A refusal quotes an unknown name. A valid one stays whole.
+            Empty = [.. request.Empty.Select(Excerpt.OfMessage)],
+            Fill = [.. request.Fill.Select(Excerpt.OfMessage)],
             AllowsOtherCluster = request.AllowOtherCluster,
             Backups = directory.Length > 0 ? new DirectoryBackupStorage(directory) : null,
         };
