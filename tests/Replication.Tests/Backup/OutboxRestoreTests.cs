@@ -158,7 +158,7 @@ public sealed class OutboxRestoreTests : BackupTestBase
         string? warning = null;
 
         await RestoreToAsync(
-            disk, new() { Groups = [group], Warn = all => warning = disk.List("").Any() ? null : all.Single() });
+            disk, new() { Groups = [group], Warn = all => warning = disk.List("").Count > 0 ? null : all.Single() });
 
         Assert.StartsWith(expected, warning, StringComparison.Ordinal);
     }

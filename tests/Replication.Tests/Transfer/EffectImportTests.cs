@@ -82,7 +82,7 @@ public sealed class EffectImportTests : IAsyncLifetime, IAsyncDisposable
 
         await Wait.UntilAsync(async () => await EventsAsync() == "other 1 later");
         await stop.CancelAsync();
-        await relay.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAny(relay);
     }
 
     [Fact]

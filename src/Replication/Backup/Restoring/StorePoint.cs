@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using Replication.Backup.Format;
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.Storage.Engine;

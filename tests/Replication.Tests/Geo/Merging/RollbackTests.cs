@@ -1,5 +1,4 @@
 using Replication.Geo.Merging;
-using Replication.Kv;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Files;

@@ -1,6 +1,5 @@
 using System.Text;
 using Replication.Kv;
-using Replication.Patterns.Collections;
 
 namespace Replication.Transfer;
 
