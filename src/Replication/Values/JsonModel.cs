@@ -166,10 +166,11 @@ internal sealed class JsonModel(JsonSerializerOptions options, JsonTypeInfo? own
         {
             string name = info.Properties[at].Name;
             ShapeMember? member = ShapeOf(info.Type).Members.FirstOrDefault(each => each.Name == name);
-            if (info.Properties[at].Set is not null && member?.Shape is { Type.IsValueType: true, Info: { } part }
-                && part.Properties.Any(each => each.AssociatedParameter is not null))
+            if (info.Properties[at].Set is not null && member?.Shape.Info is { } part
+                && (part.PolymorphismOptions is not null
+                    || (part.Type.IsValueType && part.Properties.Any(each => each.AssociatedParameter is not null))))
             {
-                // Populating a struct would skip its constructor.
+                // Populating would keep the initial value's derived type, or skip a struct's constructor.
                 info.Properties[at].ObjectCreationHandling = JsonObjectCreationHandling.Replace;
             }
 

@@ -138,7 +138,8 @@ internal sealed class ValueComparison(PublicMembers members)
 
     private Loss? CompareTypes(object value, object copy, JsonShape? shape)
     {
-        if (Completed is ValueUse.Message or ValueUse.Untyped && shape is { IsUntyped: false })
+        if (Completed is ValueUse.Message or ValueUse.Untyped && shape is { IsUntyped: false }
+            && copy.GetType().IsInstanceOfType(value))
         {
             return null;
         }

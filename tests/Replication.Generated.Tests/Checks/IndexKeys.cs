@@ -17,7 +17,7 @@ internal sealed class IndexKeys(Bindings bindings, Composite type, IndexPlan pla
     public Scalar ScalarAt(int position) => ((Leaf)plan.Paths[position][^1].Shape).Scalar;
 
     public bool AreEqual(int position, object? left, object? right) => left is null || right is null ? left == right
-        : ScalarAt(position).Promise == Promise.Ordered ? Compare(left, right) == 0
+        : ScalarAt(position).Promise == Promise.Ordered || left is decimal ? Compare(left, right) == 0
         : left is char or string ? Compare($"{left}", $"{right}") == 0
         : Equals(Scalars.Data(ScalarAt(position), left), Scalars.Data(ScalarAt(position), right));
 

@@ -51,7 +51,8 @@ internal sealed class Promises(Bindings bindings, Values values, Settings settin
         || (value is decimal && !value.Equals(Scalars.Data(scalar, value)));
 
     private static IEnumerable<string> ComputedFrom(Composite type, List<string> suspects) =>
-        type.Members.Where(member => member.Source is { } source && suspects.Contains(source)).SelectMany(NamesOf);
+        type.Members.Concat(type.Subtypes.SelectMany(subtype => subtype.Members))
+            .Where(member => member.Source is { } source && suspects.Contains(source)).SelectMany(NamesOf);
 
     private bool IsDoubtful(Generic generic) => generic.Kind.Has(Traits.Doubtful)
         || (generic.Kind == Container.Either && generic.Element is Composite)

@@ -66,7 +66,9 @@ internal sealed class IndexedValue
     /// <summary>Gets the names that the serializer reads as values of an enum.</summary>
     public (string Name, Int128 Number)[] Names { get; }
 
-    public IEnumerable<string> Samples => Of(_info);
+    // A member's own number handling may refuse the quotes that the options write.
+    public IEnumerable<string> Samples =>
+        Of(_info).Select(json => _isBuiltIn && IsNumber(_type) ? json.Trim('"') : json);
 
     /// <summary>Gets whether the serializer reads a text in any case as the same value.</summary>
     public bool HasNoCase => _type == typeof(Guid) && _isBuiltIn;
@@ -96,6 +98,12 @@ internal sealed class IndexedValue
             number.ToString(null, CultureInfo.InvariantCulture) is var text && char.IsAsciiDigit(text[^1])
                 ? text
                 : Quote(text),
+
+        // A converter may round what it writes, and still read all the digits of another version's item.
+        IFormattable number when value is decimal or double or float && _type.IsInstanceOfType(value)
+            && number.ToString(null, CultureInfo.InvariantCulture) is var exact
+            && value.Equals(Try(() => FromJson(exact)))
+            && !value.Equals(Try(() => FromJson(JsonSerializer.Serialize(value, _info)))) => exact,
         _ when _type.IsInstanceOfType(value) => JsonSerializer.Serialize(value, _info),
 
         // As in an assignment, a DateTime without a kind is local time. A date is the same in every time zone.
