@@ -284,7 +284,7 @@ public sealed class ReplicaHost : IAsyncDisposable
         }
     }
 
-    /// <summary>Deletes a store or log of the catalog, with its data, from every node. The name is free again.</summary>
+    /// <summary>Deletes a store or log of the catalog, with its data, from every node, and frees its name.</summary>
     /// <param name="name">Its name.</param>
     /// <param name="id">Deletes only the group with this <see cref="StoreInfo.Id"/>, so that a retry cannot hit a newer
     /// one of the same name. By default, whichever has the name.</param>

@@ -4,6 +4,8 @@ using Replication.Grpc.Dashboard;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Linking;
 using Replication.Grpc.Tests.Telemetry;
+using Replication.Kv;
+using Replication.Storage.Files;
 using static Replication.Grpc.Doctor.FindingKind;
 
 namespace Replication.Grpc.Tests.Doctor;
@@ -77,10 +79,17 @@ public sealed class StandbyFindingTests : TwoSiteTest
         await East.Client.CreateStoreAsync("extra");
         await East.Client.KeyValueStore("extra").PutAsync("k", "old");
         await PairAsync();
+        InMemoryFileSystem image = East.Nodes.DiskOf(1).CrashClone();
+        await East.Client.KeyValueStore("extra").PutAsync("only", "1", durability: WriteDurability.GeoAcked());
 
-        await East.Client.DeleteStoreAsync("extra");
+        // The primary goes back in time, so its deletion does not cover the copy's last write.
+        await Task.WhenAll(West.Nodes.StopNodeAsync(West.Nodes[1]), East.Nodes.StopNodeAsync(East.Nodes[1]));
+        East.Nodes.Disks[1] = image;
+        await East.StartAsync();
+        await Wait.PassesAsync(() => East.Client.DeleteStoreAsync("extra"));
         await East.Client.CreateStoreAsync("extra");
         await East.Client.KeyValueStore("extra").PutAsync("k", "new");
+        await West.StartAsync();
 
         Finding stopped = (await ExpectAsync(West, StoppedStandby)).Only(StoppedStandby);
         Assert.Equal(["extra"], stopped.Groups);

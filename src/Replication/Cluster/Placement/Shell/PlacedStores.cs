@@ -34,7 +34,8 @@ internal sealed class PlacedStores(
                 StoreInfo store = StoreListing.InfoOf(first);
 
                 // An application that creates its store at every start must not fail after an operator's update.
-                StoreListing.Require(store, kind, first.WasUpdated ? layout with { Replicas = store.Replicas } : layout);
+                StoreListing.Require(
+                    store, kind, first.WasUpdated ? layout with { Replicas = store.Replicas } : layout);
                 await WaitUntilServingAsync(store, groups, token).ConfigureAwait(false);
                 return store;
             }

@@ -269,7 +269,8 @@ internal sealed class StandbyAgent
             case { Call: StandbyCall.AwaitFailback }:
                 return await _reporter.AwaitFailbackAsync(request.Stalls, token).ConfigureAwait(false);
             default:
-                return await _reporter.AwaitPromotionAsync(request.Attempt, request.Stalls, token).ConfigureAwait(false);
+                return await _reporter.AwaitPromotionAsync(request.Attempt, request.Stalls, token)
+                    .ConfigureAwait(false);
         }
     }
 }
