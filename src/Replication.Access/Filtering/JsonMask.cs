@@ -46,7 +46,7 @@ internal sealed class JsonMask(string[] paths)
     // Without the names, a reader would run its upgrades again, on an item that lacks members.
     private static ReadOnlyMemory<byte> WithUpgradeNames(ReadOnlyMemory<byte> masked, ReadOnlySpan<byte> value) =>
         UpgradeNotes.Read(value, out _) is { Names: [_, ..] names }
-            ? (UpgradeNotes.None with { Names = names }).Mark(masked.Span)
+            ? UpgradeNotes.FinalFor(names).Mark(masked.Span)
             : masked;
 
     // Copies tokens verbatim, so that numbers and escapes keep their spelling and the output never grows.

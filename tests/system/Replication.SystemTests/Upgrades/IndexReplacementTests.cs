@@ -46,9 +46,11 @@ public sealed class IndexReplacementTests(ITestOutputHelper output) : UpgradeTes
         await west.KillAsync([1]);
         await west.StartAsync(
             1, launch => launch with { Assembly = Current, Options = [.. launch.Options, "--hold-upgrade", "true"] });
-        ProgramResult refused = await RunToolAsync(
-            Current,
-            ["backup", "restore-store", Backups, Store, "--as", "copy", "--endpoints", west.Addresses[1].Authority]);
+
+        // The command first waits for the gate, which may be about to open.
+        ProgramResult refused = await KvNodeProgram.RunAsync(
+            ["backup", "restore-store", Backups, Store, "--as", "copy", "--endpoints", west.Addresses[1].Authority],
+            3 * Wait.Patience, Current);
         Assert.True(refused.ExitCode != 0 && refused.Error.Contains("need release 0.6"), $"{refused}");
 
         async Task<string> FindAsync(string mail) => (await RunAsync(Current, ["index", "find", "mail", mail])).Output;

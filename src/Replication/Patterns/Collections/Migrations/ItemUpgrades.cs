@@ -64,7 +64,7 @@ internal sealed class ItemUpgrades(
 
         // Before its remove step, a function also runs on an item that has had it, because it may have been corrected.
         foreach (ItemUpgrade upgrade in all.Where(each => !notes.Names.Contains(each.Name)
-            || (each.Removes is [] && notes.Effects.GetValueOrDefault(each.Name) != UpgradeNotes.Removed)))
+            || (each.Removes is [] && notes.Effects.GetValueOrDefault(each.Name) != UpgradeNotes.Final)))
         {
             (byte[] after, List<JsonDifference> changes) =
                 IsSpent(upgrade, json, key) && !ComputesFromUnknown(upgrade, json, key)
@@ -199,7 +199,7 @@ internal sealed class ItemUpgrades(
             effects.Remove(upgrade.Name);
             if (upgrade.Removes is not [])
             {
-                effects[upgrade.Name] = UpgradeNotes.Removed;
+                effects[upgrade.Name] = UpgradeNotes.Final;
             }
             else if (Run(upgrade, json, key) is (var after, [_, ..] changes))
             {

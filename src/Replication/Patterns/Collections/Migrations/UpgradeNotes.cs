@@ -14,11 +14,15 @@ namespace Replication.Patterns.Collections;
 internal sealed record UpgradeNotes(
     string[] Names, ImmutableSortedDictionary<string, string> Effects, string FormerETag)
 {
-    /// <summary>The effect of an upgrade in its remove step, after which the item has no old members.</summary>
-    public const string Removed = "removed";
+    /// <summary>The effect of an upgrade that must not run again, because members are removed or masked.</summary>
+    public const string Final = "final";
 
     public static UpgradeNotes None { get; } =
         new([], ImmutableSortedDictionary.Create<string, string>(StringComparer.Ordinal), "");
+
+    /// <summary>Gets notes that keep some upgrades from running again, and say nothing about the item.</summary>
+    public static UpgradeNotes FinalFor(string[] names) =>
+        new(names, None.Effects.SetItems(names.Select(name => KeyValuePair.Create(name, Final))), "");
 
     /// <summary>Reads a mark whose hash is right; null if there is none.</summary>
     public static UpgradeNotes? Read(ReadOnlySpan<byte> json, out ReadOnlySpan<byte> members) =>
