@@ -74,7 +74,7 @@ public sealed partial class OptionsTests
     /// <summary>The ways in which a default may be written.</summary>
     private static string[] Spellings(object? value) => value switch
     {
-        null => ["none"],
+        null => ["none", "unset"],
         TimeSpan t => [Duration(t)],
         bool b => [b ? "true" : "false"],
         int or long or uint or ulong or short or byte => Number(Convert.ToInt64(value, CultureInfo.InvariantCulture)),

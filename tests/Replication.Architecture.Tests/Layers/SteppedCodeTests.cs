@@ -28,9 +28,10 @@ public sealed class SteppedCodeTests
         "Replication.Groups.Resources.RequestMemory", "Replication.Groups.Resources.MemoryLane",
         "Replication.Groups.Resources.MemoryReservation",
         "Replication.Storage.Identity.DataDirectory", "Replication.Storage.Identity.EncryptedDirectory",
+        "Replication.Primitives.BoundedInput",
 
-        // It holds a date that the caller gives, and reads no clock.
-        "Replication.Log.LogStart",
+        // They hold or convert a date that the caller gives, and read no clock.
+        "Replication.Log.LogStart", "Replication.Cluster.Standby.StandbyJson",
     ];
 
     // Readers and background work share these. The simulator calls them on one thread, where a lock never waits.

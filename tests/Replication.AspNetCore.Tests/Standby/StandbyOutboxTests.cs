@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
+using Replication.Cluster.Levels;
 using Replication.Geo;
 using Replication.Grpc;
 using Replication.Hosting;
@@ -27,6 +28,7 @@ public sealed class StandbyOutboxTests : Applications
 
     private readonly IHost[] _sites = new IHost[3];
     private string _settings = "";
+    private ClusterLevel _level = FormatLevels.Newest;
 
     [Fact]
     public async Task The_log_has_no_event_of_a_write_that_the_store_lost_until_the_write_is_imported()
@@ -242,6 +244,8 @@ public sealed class StandbyOutboxTests : Applications
     [Fact]
     public async Task A_log_whose_copy_has_stopped_keeps_no_events_in_the_store()
     {
+        // Before the gate a deletion has no proof, so the standby stops instead of following it.
+        _level = ClusterLevel.Standby;
         await StartPairAsync();
         using ReplicationClient east = Client(East);
         await east.CreateStoreAsync("audit", GroupKind.ReplicatedLog);
@@ -428,7 +432,10 @@ public sealed class StandbyOutboxTests : Applications
         _sites[site] = Build(
             $"ClusterName=site{site} NodeId=1 DataDirectory=site{site} Members:1={Address(site)} "
             + "Transport:ConnectTimeout=00:00:30 Transport:StopGrace=00:00:00.1 "
-            + $"Host:WriteTimeout=00:01:00 Host:ReadTimeout=00:01:00 {_settings}");
+            + $"Host:WriteTimeout=00:01:00 Host:ReadTimeout=00:01:00 {_settings}",
+            (services, section) => services
+                .Configure<ReplicationNodeOptions>(options => options.Host.MaxLevel = _level)
+                .AddReplicationNode(section).AddKeyValueStore(Orders).AddReplicatedLog(Events));
         await _sites[site].StartAsync();
         using ReplicationClient client = Client(site);
         await client.BootstrapAsync();

@@ -8,7 +8,8 @@ namespace Replication.Cluster.Record;
 /// <summary>The last fields of a removal with a history, and of a rename.</summary>
 internal static class DeletionCodec
 {
-    private static readonly long MaxTime = DateTimeOffset.MaxValue.ToUnixTimeMilliseconds();
+    // The end of the year 9999, in Unix milliseconds.
+    private const long MaxTime = 253_402_300_799_999;
 
     /// <summary>Writes one list: the number of history ids, those ids, and each segment's id and start.</summary>
     public static void WriteHistory(ref MessagePackWriter writer, DeletedHistory history) => NumberList.Write(

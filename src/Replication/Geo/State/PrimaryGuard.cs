@@ -28,7 +28,7 @@ internal sealed class PrimaryGuard(IRevisionEngine engine, Func<ReadOnlyMemory<b
     /// <summary>Gets or sets whether the group has a <see cref="KeptName"/>, and so serves nothing.</summary>
     public bool IsKept { get; set; }
 
-    public PeerChecks Peers => LazyInitializer.EnsureInitialized(ref _peers, static () => new());
+    public PeerChecks Peers => _peers ?? Interlocked.CompareExchange(ref _peers, new(), null) ?? _peers;
 
     public bool IsRestoring => IsRestoredCopy && State.IsRestoring;
 
