@@ -50,7 +50,7 @@ public sealed class IndexReplacementTests(ITestOutputHelper output) : UpgradeTes
         // The command first waits for the gate, which may be about to open.
         ProgramResult refused = await KvNodeProgram.RunAsync(
             ["backup", "restore-store", Backups, Store, "--as", "copy", "--endpoints", west.Addresses[1].Authority],
-            3 * Wait.Patience, Current);
+            3 * Wait.Patience, Path.Combine(Path.GetDirectoryName(Current)!, "Replication.Cli.dll"));
         Assert.True(refused.ExitCode != 0 && refused.Error.Contains("need release 0.6"), $"{refused}");
 
         async Task<string> FindAsync(string mail) => (await RunAsync(Current, ["index", "find", "mail", mail])).Output;
