@@ -94,6 +94,8 @@ public sealed class CatalogCommandTests : ToolTestBase
     [Fact]
     public Task Cursors_and_epochs_identify_a_history() => WithDevAsync(["--nodes=1", "--logs=a,b"], async () =>
     {
+        // Epoch 5 starts above the revisions of four earlier ones.
+        const long Skipped = 4L << 36;
         await SucceedAsync("store", "create", "s", "--epoch", "5");
         Assert.Equal(5, (int)(await JsonAsync("store", "raise-epoch", "s", "--epoch", "2"))["epoch"]!);
         using Grpc.ReplicationClient client = Connect();
@@ -104,7 +106,9 @@ public sealed class CatalogCommandTests : ToolTestBase
         await client.ReplicatedLog("a").AppendStringAsync("second");
 
         Assert.Equal("2\tsecond\n", await SucceedAsync("log", "read", "a", "--after", cursor));
-        Assert.Equal("3\tPUT\tk\t2\n", await SucceedAsync("watch", "--store", "s", "--after", token, "--limit", "1"));
+        Assert.Equal(
+            $"{Skipped + 3}\tPUT\tk\t2\n",
+            await SucceedAsync("watch", "--store", "s", "--after", token, "--limit", "1"));
         await Task.WhenAll(
             FailAsync(14, "current history", "log", "read", "b", "--follow", "--after", cursor),
             FailAsync(2, "not a log cursor", "log", "read", "a", "--after", "1"),
@@ -112,7 +116,7 @@ public sealed class CatalogCommandTests : ToolTestBase
         await SucceedAsync("store", "delete", "s", "--yes");
         await SucceedAsync("store", "create", "s");
         await Task.WhenAll(
-            FailAsync(14, "revision 2 is from", "watch", "--store", "s", "--after", token),
+            FailAsync(14, $"revision {Skipped + 2} is from", "watch", "--store", "s", "--after", token),
             FailAsync(9, "is from", "get", "k", "--store", "s", "--consistency", "session", "--session", token));
     });
 }
