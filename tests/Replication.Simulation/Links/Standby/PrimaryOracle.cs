@@ -128,6 +128,12 @@ internal sealed class PrimaryOracle
 
     private void Promoted(Site site, StandbyRecord record, PromotionRecord how)
     {
+        // Without an arbiter, a drained primary can be failed over while its standby is completing the switchover.
+        if (!_reign.IsGuarded && record.Epoch < _reign.Epoch)
+        {
+            return;
+        }
+
         Site former = _world.OtherEnd(site);
         bool isSwitchover = how.Attempt > 0;
         bool isLive = former.Cluster.Nodes.Any(node => node.IsAlive);
