@@ -15,9 +15,9 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
 
     private AuthorizedStore Store => new(Real, Access, Ana);
 
-    public async Task InitializeAsync() => Real = (await Cluster.StartOnlyNodeAsync()).KeyValueStore("kv");
+    public async ValueTask InitializeAsync() => Real = (await Cluster.StartOnlyNodeAsync()).KeyValueStore("kv");
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await Access.DisposeAsync();
         await Cluster.DisposeAsync();

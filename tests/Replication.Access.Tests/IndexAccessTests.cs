@@ -16,9 +16,9 @@ public sealed class IndexAccessTests : IAsyncLifetime
 
     private KeyValueStore Real => Host.KeyValueStore("kv");
 
-    public async Task InitializeAsync() => Host = await Cluster.StartOnlyNodeAsync();
+    public async ValueTask InitializeAsync() => Host = await Cluster.StartOnlyNodeAsync();
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await Task.WhenAll(_controllers.Select(access => access.DisposeAsync().AsTask()));
         await Cluster.DisposeAsync();

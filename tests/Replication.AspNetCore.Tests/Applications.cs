@@ -14,9 +14,9 @@ public abstract class Applications : IAsyncLifetime
 
     protected TemporaryDirectory Root { get; } = new("hosting");
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public virtual async ValueTask DisposeAsync()
     {
         await StopAsync([.. _applications]);
         Root.Dispose();

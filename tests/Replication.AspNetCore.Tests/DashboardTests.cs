@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
@@ -15,8 +14,7 @@ using Replication.Grpc.Tests.Security;
 
 namespace Replication.AspNetCore.Tests;
 
-[SuppressMessage("Design", "CA1001", Justification = "xUnit disposes it through IAsyncLifetime.")]
-public sealed class DashboardTests : Applications, IAsyncLifetime
+public sealed class DashboardTests : Applications
 {
     private const string Policy = """
         version: 1
@@ -32,11 +30,11 @@ public sealed class DashboardTests : Applications, IAsyncLifetime
     private readonly HttpClient _http = new(new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = false });
     private X509Certificate2? _presented;
 
-    async Task IAsyncLifetime.DisposeAsync()
+    public override async ValueTask DisposeAsync()
     {
         _http.Dispose();
         await StopAsync([.. _webs]);
-        await DisposeAsync();
+        await base.DisposeAsync();
     }
 
     [Theory]

@@ -12,7 +12,7 @@ using Replication.Stores;
 
 namespace Replication.AspNetCore.Tests;
 
-public sealed class DataProtectionTests : Applications, IDisposable
+public sealed class DataProtectionTests : Applications
 {
     private readonly X509Certificate2 _certificate = NewCertificate();
 
@@ -122,7 +122,11 @@ public sealed class DataProtectionTests : Applications, IDisposable
                 .CountAsync(item => item.ValueAsString().Contains("<masterKey", StringComparison.Ordinal)));
     }
 
-    public void Dispose() => _certificate.Dispose();
+    public override async ValueTask DisposeAsync()
+    {
+        await base.DisposeAsync();
+        _certificate.Dispose();
+    }
 
     // A payload starts with four magic bytes and the id of its key.
     private static Guid KeyOf(byte[] payload) => new(payload.AsSpan(4, 16));

@@ -48,7 +48,7 @@ public sealed class RegistrationTests : Applications
         Assert.Throws<ArgumentException>(
             nameof(prefix), () => services.AddJsonCollection<string>("shop", prefix, overlapping));
         using ServiceProvider provider = services.BuildServiceProvider();
-        Assert.Contains("JsonCollection<Int32>", Record.Exception(provider.GetService<JsonCollection<int>>).Message);
+        Assert.Contains("JsonCollection<Int32>", Record.Exception(provider.GetService<JsonCollection<int>>)?.Message);
     }
 
     [Fact]

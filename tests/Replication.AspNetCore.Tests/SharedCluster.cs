@@ -11,7 +11,7 @@ namespace Replication.AspNetCore.Tests;
 [CollectionDefinition(nameof(SharedCluster))]
 public sealed class SharedCluster : ICollectionFixture<SharedCluster.Nodes>
 {
-    public sealed class Nodes : Applications, IDisposable
+    public sealed class Nodes : Applications
     {
         private IHost[]? _nodes;
         private ReplicationClient? _client;
@@ -34,6 +34,10 @@ public sealed class SharedCluster : ICollectionFixture<SharedCluster.Nodes>
             return await _client.OpenPartitionedStoreAsync(name);
         }
 
-        public void Dispose() => _client?.Dispose();
+        public override async ValueTask DisposeAsync()
+        {
+            await base.DisposeAsync();
+            _client?.Dispose();
+        }
     }
 }

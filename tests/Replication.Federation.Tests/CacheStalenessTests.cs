@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Kv;
@@ -7,7 +6,6 @@ using static Replication.Federation.Tests.FakeSource;
 namespace Replication.Federation.Tests;
 
 /// <summary>A cache's staleness bound, against a real store whose watch or reads can be cut.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "xUnit calls DisposeAsync.")]
 public sealed class CacheStalenessTests : IAsyncLifetime
 {
     private static readonly ReadConsistency Bound = ReadConsistency.Parse("bounded:2s");
@@ -18,7 +16,7 @@ public sealed class CacheStalenessTests : IAsyncLifetime
     private WatchCache _cache = null!;
     private FederatedReader _reader = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _store = await LocalStore.CreateInMemoryAsync();
         await _store.PutAsync("c/k", "old");
@@ -33,7 +31,7 @@ public sealed class CacheStalenessTests : IAsyncLifetime
         await UntilCacheServesAsync("old");
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _reader.DisposeAsync();
         await _store.DisposeAsync();

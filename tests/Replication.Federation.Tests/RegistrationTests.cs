@@ -36,7 +36,7 @@ public sealed class RegistrationTests : IAsyncLifetime
     private readonly FakeSource[] _own = [new(), new(), new()];
     private LocalStore _store = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _store = await LocalStore.CreateInMemoryAsync();
         await _store.PutAsync("other", "A cache needs a store that has revisions.");
@@ -48,7 +48,7 @@ public sealed class RegistrationTests : IAsyncLifetime
         await setup.ExecuteNonQueryAsync();
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _store.DisposeAsync();
         File.Delete(_path);

@@ -12,7 +12,7 @@ public sealed class StoreSourceTests : IAsyncLifetime
     private LocalStore _eu = null!;
     private LocalStore _us = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         (_eu, _us) = (await LocalStore.CreateInMemoryAsync(), await LocalStore.CreateInMemoryAsync());
         foreach (string key in "a b c".Split(' '))
@@ -22,7 +22,7 @@ public sealed class StoreSourceTests : IAsyncLifetime
         }
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _eu.DisposeAsync();
         await _us.DisposeAsync();

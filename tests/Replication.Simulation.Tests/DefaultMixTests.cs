@@ -10,7 +10,6 @@ using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
-using Xunit.Abstractions;
 
 namespace Replication.Simulation.Tests;
 

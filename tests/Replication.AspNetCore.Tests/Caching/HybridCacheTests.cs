@@ -15,9 +15,9 @@ public sealed class HybridCacheTests(SharedCluster.Nodes cluster) : IAsyncLifeti
 
     private KeyValueCache Cache => new(_store, timeProvider: _time, options: _options);
 
-    public async Task InitializeAsync() => _store = await cluster.ResetAsync(remote: false);
+    public async ValueTask InitializeAsync() => _store = await cluster.ResetAsync(remote: false);
 
-    public Task DisposeAsync() => Task.CompletedTask;
+    public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
     [Fact]
     public async Task An_invalidation_outlasts_entries_that_were_set_with_a_longer_maximum_lifetime()

@@ -15,13 +15,13 @@ public sealed class CollectionTransactionTests(SharedCluster.Nodes cluster) : IA
     private JsonCollection<int> _right = null!;
     private int _runs;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _store = await cluster.ResetAsync(remote: false);
         (_left, _right) = (new(_store, "left/"), new(_store, "right/"));
     }
 
-    public Task DisposeAsync() => Task.CompletedTask;
+    public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
     [Theory]
     [InlineData(false)]

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Diagnostics.CodeAnalysis;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Configuration;
@@ -15,8 +14,7 @@ using Replication.Log;
 namespace Replication.AspNetCore.Tests.Standby;
 
 /// <summary>Runs one web service in two regions of one node each, with the same settings for a standby.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "xUnit disposes it through IAsyncLifetime.")]
-public abstract class Regions : Applications, IAsyncLifetime
+public abstract class Regions : Applications
 {
     protected const string East = "east";
     protected const string West = "west";
@@ -37,10 +35,10 @@ public abstract class Regions : Applications, IAsyncLifetime
 
     protected string Scheme { get; set; } = "http";
 
-    async Task IAsyncLifetime.DisposeAsync()
+    public override async ValueTask DisposeAsync()
     {
         await StopAsync([.. _webs]);
-        await DisposeAsync();
+        await base.DisposeAsync();
     }
 
     protected static StandbyCluster StandbyOf(IHost app) => Node(app).Host.Standby;

@@ -7,9 +7,9 @@ public abstract class StoredJson : IAsyncLifetime
 {
     protected LocalStore Store { get; private set; } = null!;
 
-    public async Task InitializeAsync() => Store = await LocalStore.CreateInMemoryAsync();
+    public async ValueTask InitializeAsync() => Store = await LocalStore.CreateInMemoryAsync();
 
-    public async Task DisposeAsync() => await Store.DisposeAsync();
+    public async ValueTask DisposeAsync() => await Store.DisposeAsync();
 
     protected JsonCollection<T> Items<T>(JsonCollectionOptions? options = null) => new(Store, "c/", options ?? new());
 

@@ -11,7 +11,6 @@ using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Testing.Disks;
 using Replication.Testing.Files;
-using Xunit.Abstractions;
 
 namespace Replication.Faster.Tests.Compatibility;
 

@@ -8,7 +8,7 @@ using Replication.Storage.Identity;
 namespace Replication.Grpc.Tests.Api;
 
 /// <summary>One real host, used embedded and through the client.</summary>
-public sealed class HostedStoreTests : IAsyncLifetime, IDisposable
+public sealed class HostedStoreTests : IAsyncLifetime
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
     private static readonly byte[] Key = [1];
@@ -20,7 +20,7 @@ public sealed class HostedStoreTests : IAsyncLifetime, IDisposable
 
     private RemoteKeyValueStore Remote => _client.KeyValueStore("kv");
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         ClusterMember self = TestCluster.OnLoopback(1)[0];
         _host = await new TestCluster([self])
@@ -32,9 +32,11 @@ public sealed class HostedStoreTests : IAsyncLifetime, IDisposable
         _client = new(new() { Endpoints = { self.Address }, CallTimeout = Patience, AttemptTimeout = Patience });
     }
 
-    public Task DisposeAsync() => _host.DisposeAsync().AsTask();
-
-    public void Dispose() => _client.Dispose();
+    public async ValueTask DisposeAsync()
+    {
+        await _host.DisposeAsync();
+        _client.Dispose();
+    }
 
     [Theory]
     [InlineData(500_000, 1000, new[] { 6, 6, 6, 2 })]

@@ -24,9 +24,9 @@ public sealed class BindingContinuityTests : IAsyncLifetime
     private AccessController Access { get; } = new(AccessPolicy.Parse(
         "{version: 1, rules: [{principals: '*', stores: '*', allow: [read, write]}]}"));
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await Access.DisposeAsync();
         Directory.Delete(_backups, recursive: true);

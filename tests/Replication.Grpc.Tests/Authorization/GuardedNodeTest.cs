@@ -59,13 +59,13 @@ public abstract class GuardedNodeTest : IAsyncLifetime
 
     private string Folder { get; } = Directory.CreateTempSubdirectory("replication-access-").FullName;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await Cluster.StartNodesAsync([.. _members.Select(member => member.NodeId.Value)]);
         await Local.FillAsync("secret");
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _owned.ForEach(client => client.Dispose());
         await Cluster.DisposeAsync();

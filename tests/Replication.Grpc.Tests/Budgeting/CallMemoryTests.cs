@@ -12,7 +12,7 @@ using LogClient = Replication.Grpc.Api.V1.Log.LogClient;
 
 namespace Replication.Grpc.Tests.Budgeting;
 
-public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
+public sealed class CallMemoryTests : IAsyncLifetime
 {
     private const string Group = "kv";
     private static readonly ByteString Key = ByteString.CopyFromUtf8("k"), Other = ByteString.CopyFromUtf8("other");
@@ -32,7 +32,7 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
     private static TxnRequest ReadAndWrite =>
         new() { Group = Group, Then = { new TxnOp { Get = Key }, new TxnOp { Put = new() { Key = Other } } } };
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = new(TestCluster.OnLoopback(1))
         {
@@ -52,20 +52,15 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
         await _client.ReplicatedLog("log").AppendAsync(Large.Memory);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
-        Dispose();
+        _client.Dispose();
+        _channel.Dispose();
         await using (_cluster)
         {
             await UntilAsync(() => Memory is { UsedBytes: 0, Waiting: 0, Calls.UsedBytes: 0 }
                 && _cluster.Transports[1].Resources.Memory.BufferedBytes == 0);
         }
-    }
-
-    public void Dispose()
-    {
-        _client.Dispose();
-        _channel.Dispose();
     }
 
     [Fact]

@@ -36,9 +36,9 @@ public abstract class DoctorTest : IAsyncLifetime
 
     private protected TestCluster Cluster { get; private set; } = null!;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await StopWritersAsync();
         Client.Dispose();

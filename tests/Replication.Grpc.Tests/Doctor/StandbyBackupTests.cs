@@ -11,7 +11,7 @@ using Replication.Storage.Files;
 namespace Replication.Grpc.Tests.Doctor;
 
 /// <summary>Two clusters with the same backup settings.</summary>
-public sealed class StandbyBackupTests : IAsyncLifetime, IDisposable
+public sealed class StandbyBackupTests : IAsyncLifetime
 {
     private readonly TemporaryDirectory _directory = new("standby-backups");
     private readonly TestCluster _east;
@@ -22,7 +22,7 @@ public sealed class StandbyBackupTests : IAsyncLifetime, IDisposable
 
     private DirectoryBackupStorage Storage => new(_directory.Path);
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await Task.WhenAll(_east.StartAllAsync(), _west.StartAllAsync());
         await _east.Client.CreateStoreAsync("parts", GroupKind.KeyValueStore, new StoreLayout { Partitions = 2 });
@@ -32,13 +32,12 @@ public sealed class StandbyBackupTests : IAsyncLifetime, IDisposable
         await _west.Client.KeyValueStore("local").PutAsync("k", "west");
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _east.DisposeAsync();
         await _west.DisposeAsync();
+        _directory.Dispose();
     }
-
-    public void Dispose() => _directory.Dispose();
 
     [Fact]
     public async Task The_schedule_and_its_retention_follow_the_primary()

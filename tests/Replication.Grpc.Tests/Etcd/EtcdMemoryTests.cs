@@ -19,13 +19,13 @@ public sealed class EtcdMemoryTests : IAsyncLifetime
 
     private RequestMemory Memory => Cluster.Store().Replica.Environment.Requests;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         Cluster = await StartAsync(define: node => node.Options.MemoryLimitBytes = 128 << 20);
         await Cluster.PutAsync("a", Large);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await using EtcdCluster cluster = Cluster;
         await UntilAsync(() => (Memory.UsedBytes, Memory.Waiting) == (0, 0));

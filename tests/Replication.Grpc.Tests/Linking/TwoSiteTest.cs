@@ -15,9 +15,9 @@ public abstract class TwoSiteTest : IAsyncLifetime
 
     private protected Site West { get; }
 
-    public Task InitializeAsync() => Task.WhenAll(East.StartAsync(), West.StartAsync());
+    public async ValueTask InitializeAsync() => await Task.WhenAll(East.StartAsync(), West.StartAsync());
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await East.DisposeAsync();
         await West.DisposeAsync();

@@ -5,7 +5,6 @@ using Replication.Kv;
 using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Sessions;
-using Xunit.Abstractions;
 
 namespace Replication.Grpc.Tests.Placement;
 

@@ -19,7 +19,7 @@ using static Replication.Grpc.Tests.Placement.PlacedGroups;
 namespace Replication.Grpc.Tests.Recovering;
 
 /// <summary>Nodes that a recovery names as lost, but that run.</summary>
-public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
+public sealed class ReturningNodeTests : IAsyncLifetime
 {
     private const string Store = "kv";
 
@@ -36,12 +36,11 @@ public sealed class ReturningNodeTests : IAsyncLifetime, IDisposable
 
     private bool UsesTls => _members[0].Address.Scheme == "https";
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
-
-    public void Dispose()
+    public async ValueTask DisposeAsync()
     {
+        await _cluster.DisposeAsync();
         _clients.ForEach(client => client.Dispose());
         _authority.Dispose();
         Directory.Delete(_backups, recursive: true);

@@ -24,7 +24,7 @@ public sealed class FailoverTests : IAsyncLifetime
     private FreezableNode _one = null!;
     private FreezableNode _two = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _one = await FreezableNode.StartAsync(1);
         _two = OperatingSystem.IsLinux()
@@ -32,7 +32,7 @@ public sealed class FailoverTests : IAsyncLifetime
             : await FreezableNode.StartAsync(2);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _clients.ForEach(client => client.Dispose());
         await _one.DisposeAsync();

@@ -12,7 +12,7 @@ namespace Replication.Grpc.Tests.Remote;
 
 /// <summary>A change takes effect, its reply is lost, and the client repeats it. The result must not deny the change.
 /// </summary>
-public sealed class LostReplyTests : IAsyncLifetime, IDisposable
+public sealed class LostReplyTests : IAsyncLifetime
 {
     private const string Store = "kv";
 
@@ -40,22 +40,18 @@ public sealed class LostReplyTests : IAsyncLifetime, IDisposable
 
     private ReplicaHost Host => _cluster[1];
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _cluster.StartNodesAsync(1);
         await UntilAsync(() => Host.Placement.View.Placement.HasRecord);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _client.Dispose();
         await _stop.CancelAsync();
         await Task.WhenAny(_relaying);
         await _cluster.DisposeAsync();
-    }
-
-    public void Dispose()
-    {
         _relay.Dispose();
         _stop.Dispose();
     }

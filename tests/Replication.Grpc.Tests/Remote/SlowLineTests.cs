@@ -26,9 +26,9 @@ public sealed class SlowLineTests : IAsyncLifetime
 
     private NodeChannelOptions Options => new() { Time = _time, StallTimeout = Timeout, ConnectTimeout = Patience };
 
-    public async Task InitializeAsync() => _node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync();
+    public async ValueTask InitializeAsync() => _node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync();
 
-    public async Task DisposeAsync() => await _node.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _node.DisposeAsync();
 
     [Theory, InlineData(true, false), InlineData(false, false), InlineData(true, true)]
     public async Task An_upload_waits_on_only_if_its_own_connection_leads_to_a_node_that_serves(

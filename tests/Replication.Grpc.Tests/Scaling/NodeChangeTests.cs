@@ -136,7 +136,7 @@ public sealed class NodeChangeTests
             await Task.Delay(TimeSpan.FromSeconds(1));
             return term == Term();
         });
-        Task<Exception?> removal = Record.ExceptionAsync(() => host.Cluster.RemoveNodeAsync(new(2)));
+        Task<Exception?> removal = Record.ExceptionAsync(() => host.Cluster.RemoveNodeAsync(new(2))).AsTask();
         await Wait.UntilAsync(() => removal.IsCompleted || term != Term());
         if (!removal.IsCompleted
             || await removal is not QuorumUnavailableException { Reason: RejectReason.MajorityNotActive })

@@ -17,13 +17,13 @@ public sealed class WrongReplyTests : IAsyncLifetime
 
     private TestCluster Cluster { get; }
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await Cluster.StartNodesAsync(1);
         await Wait.UntilAsync(() => Cluster[1].Placement.View.Placement.HasRecord);
     }
 
-    public Task DisposeAsync() => Cluster.DisposeAsync().AsTask();
+    public ValueTask DisposeAsync() => Cluster.DisposeAsync();
 
     [Fact]
     public async Task A_web_server_is_refused()

@@ -124,9 +124,9 @@ public abstract class RegionsTest : IAsyncLifetime
 
     private protected Region North { get; } = new() { Name = "north" };
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public Task DisposeAsync() => Task.WhenAll(
+    public async ValueTask DisposeAsync() => await Task.WhenAll(
         East.DisposeAsync().AsTask(), West.DisposeAsync().AsTask(), North.DisposeAsync().AsTask());
 
     protected static async Task<string> FailsAsync(LinkError error, Func<Task> call)

@@ -29,9 +29,9 @@ public abstract class SingleNodeTest : IAsyncLifetime
 
     private TestCluster Cluster { get; }
 
-    public Task InitializeAsync() => Cluster.StartNodesAsync(1);
+    public async ValueTask InitializeAsync() => await Cluster.StartNodesAsync(1);
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         Client.Dispose();
         Channel.Dispose();

@@ -36,7 +36,7 @@ public abstract class ThreeNodeTest : IAsyncLifetime
 
     private protected TcpRelay ClientRelay { get; }
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await Cluster.StartNodesAsync(1, 2, 3);
         long revision = (await Writer.FillAsync("k")).Revision;
@@ -44,7 +44,7 @@ public abstract class ThreeNodeTest : IAsyncLifetime
             .GetAsync("k"u8.ToArray(), ReadConsistency.ConsistentPrefix)).Revision >= revision);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _clients.ForEach(client => client.Dispose());
         await Cluster.DisposeAsync();

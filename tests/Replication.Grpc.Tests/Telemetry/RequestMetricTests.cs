@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Federation;
@@ -10,7 +9,6 @@ using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Telemetry;
 
-[SuppressMessage("Design", "CA1001", Justification = "xUnit disposes it through IAsyncLifetime.")]
 public sealed class RequestMetricTests : IAsyncLifetime
 {
     private readonly TestCluster _cluster;
@@ -33,13 +31,13 @@ public sealed class RequestMetricTests : IAsyncLifetime
 
     private KeyValueStore Local => _cluster[1].KeyValueStore("kv");
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _cluster.StartNodesAsync(1);
         await Local.FillAsync("k");
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _client.Dispose();
         await _cluster.DisposeAsync();

@@ -15,7 +15,6 @@ namespace Replication.Grpc.Tests.Telemetry;
 /// <summary>An activity listener affects the whole process, so these tests run alone.</summary>
 [CollectionDefinition(nameof(TraceTests), DisableParallelization = true)]
 [Collection(nameof(TraceTests))]
-[SuppressMessage("Design", "CA1001", Justification = "xUnit disposes it through IAsyncLifetime.")]
 public sealed class TraceTests : IAsyncLifetime
 {
     private const string Secret = "secret-key";
@@ -48,14 +47,14 @@ public sealed class TraceTests : IAsyncLifetime
         _follower = Connect(_members[1].Address);
     }
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _cluster.StartNodesAsync(1, 2);
         await _cluster[2].KeyValueStore("kv").FillAsync(Secret);
         await _follower.KeyValueStore("kv").FillAsync(Secret);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _listener.Dispose();
         _follower.Dispose();

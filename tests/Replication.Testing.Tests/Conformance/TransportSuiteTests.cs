@@ -46,7 +46,7 @@ public sealed class TransportSuiteTests
 
     [Fact]
     public void Each_promise_has_a_transport_that_breaks_it() =>
-        Assert.Equal(Suite.Cases.Select(each => each.Name), Plants.Select(row => (string)row[1]));
+        Assert.Equal(Suite.Cases.Select(each => each.Name), Plants.Select(row => row.Data.Item2));
 
     private static TransportNetwork InMemory(int count)
     {

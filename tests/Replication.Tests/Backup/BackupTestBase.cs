@@ -22,9 +22,9 @@ public abstract class BackupTestBase : IAsyncLifetime
 
     protected IKeyValueStore Store => Source.KeyValueStore("kv");
 
-    public async Task InitializeAsync() => Source = await StartNewAsync();
+    public async ValueTask InitializeAsync() => Source = await StartNewAsync();
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await Task.WhenAll(_hosts.Select(host => host.DisposeAsync().AsTask()));
         Directory.Delete(Folder, recursive: true);

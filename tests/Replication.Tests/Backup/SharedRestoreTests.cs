@@ -393,7 +393,7 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
 
         internal HybridTimestamp BeforeIncrement { get; private set; }
 
-        public async Task InitializeAsync()
+        public async ValueTask InitializeAsync()
         {
             await using TestCluster cluster = await PlacedCluster.StartAsync(2);
             ReplicaHost host = cluster.Node(1);
@@ -416,7 +416,7 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
             await BackUpAsync(host, isIncremental: true);
         }
 
-        public Task DisposeAsync() => Task.CompletedTask;
+        public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
         internal async Task<RestoreOptions> PlanAsync(int nodes)
         {

@@ -12,7 +12,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Catalog;
 
 /// <summary>Deploys of a service whose next version declares one more store.</summary>
-public sealed class DeclaredGroupTests : IAsyncLifetime, IDisposable
+public sealed class DeclaredGroupTests : IAsyncLifetime
 {
     private const string Added = "invoices";
 
@@ -22,11 +22,13 @@ public sealed class DeclaredGroupTests : IAsyncLifetime, IDisposable
     private bool _hasMachine;
     private bool _holds;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
-
-    public void Dispose() => _log.Dispose();
+    public async ValueTask DisposeAsync()
+    {
+        await _cluster.DisposeAsync();
+        _log.Dispose();
+    }
 
     [Fact]
     public async Task A_store_that_is_declared_after_growth_survives_the_founder()

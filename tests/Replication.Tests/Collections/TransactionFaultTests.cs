@@ -6,7 +6,6 @@ using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Transactions;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Randomness;
-using Xunit.Abstractions;
 
 namespace Replication.Tests.Collections;
 

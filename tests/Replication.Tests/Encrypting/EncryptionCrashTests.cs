@@ -10,7 +10,6 @@ using Replication.Storage.Records;
 using Replication.Storage.Wal;
 using Replication.Testing.Disks;
 using Replication.Testing.Files;
-using Xunit.Abstractions;
 
 namespace Replication.Tests.Encrypting;
 

@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
@@ -9,14 +8,13 @@ using Replication.Transfer;
 namespace Replication.Tests.Geo;
 
 /// <summary>What links do after an operator's second step. The simulator's scenarios cover rollbacks.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "xUnit disposes it through IAsyncLifetime.")]
 public sealed class LinkTruthTests : IAsyncLifetime
 {
     private readonly Sites _sites = new();
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync() => await _sites.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _sites.DisposeAsync();
 
     [Fact]
     public async Task A_replaced_primary_fails_back_under_another_name_when_its_own_is_taken()

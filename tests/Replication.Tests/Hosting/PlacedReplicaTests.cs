@@ -31,7 +31,7 @@ public sealed class PlacedReplicaTests : IAsyncLifetime
         Generation = 1,
     };
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await StartAsync(
             options =>
@@ -60,7 +60,7 @@ public sealed class PlacedReplicaTests : IAsyncLifetime
         }));
     }
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
 
     [Fact]
     public async Task A_store_serves_only_while_it_is_a_member_and_returns_with_the_current_data()

@@ -6,7 +6,7 @@ using Replication.Tests.Placement;
 namespace Replication.Tests.Partitioning;
 
 /// <summary>A cluster whose partitions have one replica each, so that no leader changes by itself.</summary>
-public abstract class PartitionTestBase(int nodes = 1) : IAsyncLifetime, IDisposable
+public abstract class PartitionTestBase(int nodes = 1) : IAsyncLifetime
 {
     private readonly CancellationTokenSource _patience = new(TimeSpan.FromMinutes(2));
 
@@ -14,15 +14,14 @@ public abstract class PartitionTestBase(int nodes = 1) : IAsyncLifetime, IDispos
 
     protected CancellationToken Patience => _patience.Token;
 
-    public async Task InitializeAsync() => Cluster = await PlacedCluster.StartAsync(nodes);
+    public async ValueTask InitializeAsync() => Cluster = await PlacedCluster.StartAsync(nodes);
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _patience.CancelAsync();
         await Cluster.DisposeAsync();
+        _patience.Dispose();
     }
-
-    public void Dispose() => _patience.Dispose();
 
     protected static string KeyIn(int partition, int count, string prefix = "k") =>
         Enumerable.Range(0, 100_000).Select(i => $"{prefix}{i}")

@@ -1,7 +1,6 @@
 using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Xunit.Abstractions;
 
 namespace Replication.Tests.Placement;
 

@@ -28,9 +28,9 @@ public abstract class RepairTest : IAsyncLifetime
 
     private protected TestCluster Cluster { get; private set; } = null!;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public Task DisposeAsync() => Cluster.DisposeAsync().AsTask();
+    public ValueTask DisposeAsync() => Cluster.DisposeAsync();
 
     protected static string FolderOf(string group) => DirectoryLayout.StateOf(GroupId.FromName(group));
 

@@ -15,7 +15,7 @@ public sealed class DormantNodeChangeTests : IAsyncLifetime
     private TestCluster _cluster = null!;
     private bool _hasCode = true;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await StartAsync(define: node =>
         {
@@ -33,7 +33,7 @@ public sealed class DormantNodeChangeTests : IAsyncLifetime
         await _cluster.StopNodeAsync(_cluster.Node(3));
     }
 
-    public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
     public async Task A_node_that_its_majority_needs_stays_until_the_code_returns()

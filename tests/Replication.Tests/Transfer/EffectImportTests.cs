@@ -9,7 +9,7 @@ using static Replication.Tests.Transfer.ReportFiles;
 namespace Replication.Tests.Transfer;
 
 /// <summary>Imports the lost writes of a wallet, whose consumer adds a bonus of 1 for each deposit of 100.</summary>
-public sealed class EffectImportTests : IAsyncLifetime, IAsyncDisposable
+public sealed class EffectImportTests : IAsyncLifetime
 {
     private readonly Sites _sites = new();
     private Site _east = null!;
@@ -18,7 +18,7 @@ public sealed class EffectImportTests : IAsyncLifetime, IAsyncDisposable
     private ImportOptions Options =>
         new() { OpenOutbox = _west.Host.ReplicatedLog, OpenStore = _west.Host.KeyValueStore };
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         (_east, _west) = (await _sites.AddAsync("east"), await _sites.AddAsync("west"));
         await _west.FollowAsync(_east);
@@ -26,8 +26,6 @@ public sealed class EffectImportTests : IAsyncLifetime, IAsyncDisposable
     }
 
     public ValueTask DisposeAsync() => _sites.DisposeAsync();
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [Fact]
     public async Task An_import_that_is_interrupted_after_each_write_beside_a_consumer_makes_each_effect_once()

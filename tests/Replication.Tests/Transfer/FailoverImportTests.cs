@@ -11,7 +11,7 @@ using static Replication.Tests.Transfer.ReportFiles;
 namespace Replication.Tests.Transfer;
 
 /// <summary>Imports the reports of real failovers from the east to the west.</summary>
-public sealed class FailoverImportTests : IAsyncLifetime, IAsyncDisposable
+public sealed class FailoverImportTests : IAsyncLifetime
 {
     private readonly Sites _sites = new();
     private Site _east = null!;
@@ -19,7 +19,7 @@ public sealed class FailoverImportTests : IAsyncLifetime, IAsyncDisposable
 
     private static ImportOptions Unproven => new() { AllowUnproven = true };
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _east = await _sites.AddAsync("east", configure: options =>
             (options.StoreDefaults.MaxHistoryBytes, options.StoreDefaults.MaxHeldHistoryBytes) = (64 << 10, 0));
@@ -29,8 +29,6 @@ public sealed class FailoverImportTests : IAsyncLifetime, IAsyncDisposable
     }
 
     public ValueTask DisposeAsync() => _sites.DisposeAsync();
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [Fact]
     public async Task Revisions_are_imported_whole_and_once_unless_a_key_has_changed()

@@ -4,7 +4,7 @@ using Replication.SystemTests.Packages;
 namespace Replication.AspireTests;
 
 /// <summary>The README's app host and service, built outside the repository from packages alone.</summary>
-public sealed class PackagedAppHost : IAsyncLifetime, IDisposable
+public sealed class PackagedAppHost : IAsyncLifetime
 {
     private readonly PackageFeed _feed = new("feed");
 
@@ -12,7 +12,7 @@ public sealed class PackagedAppHost : IAsyncLifetime, IDisposable
 
     public string Assembly => $"{Folder}/bin/Debug/net11.0/Shop.AppHost.dll";
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _feed.PackAsync(["Replication.Raft", "Replication", "Replication.Client", "Replication.Aspire.Hosting"]);
         string aspire = typeof(DistributedApplication).Assembly.GetName().Version!.ToString(3);
@@ -27,9 +27,11 @@ public sealed class PackagedAppHost : IAsyncLifetime, IDisposable
         _feed.AssertCacheIsUntouched();
     }
 
-    public Task DisposeAsync() => Task.CompletedTask;
-
-    public void Dispose() => _feed.Dispose();
+    public ValueTask DisposeAsync()
+    {
+        _feed.Dispose();
+        return ValueTask.CompletedTask;
+    }
 
     private void Write(string name, string source, string sdk, string package, string items = "")
     {

@@ -6,7 +6,6 @@ using KvProcesses.Clients;
 using Replication.Errors;
 using Replication.Grpc;
 using Replication.Primitives;
-using Xunit.Abstractions;
 
 namespace Replication.HarnessTests;
 
@@ -95,7 +94,7 @@ public sealed class ContainerTests(ITestOutputHelper output) : IClassFixture<Con
     /// <summary>Runs <c>jepsen/docker/prepare</c>.</summary>
     public sealed class PreparedMachine : IAsyncLifetime
     {
-        public async Task InitializeAsync()
+        public async ValueTask InitializeAsync()
         {
             // Its output is not read: what it starts would hold the pipe open.
             using Process process = Process.Start(Path.Combine(AppContext.BaseDirectory, "docker", "prepare"))!;
@@ -104,6 +103,6 @@ public sealed class ContainerTests(ITestOutputHelper output) : IClassFixture<Con
             Assert.Equal(0, process.ExitCode);
         }
 
-        public Task DisposeAsync() => Task.CompletedTask;
+        public ValueTask DisposeAsync() => ValueTask.CompletedTask;
     }
 }

@@ -2,7 +2,6 @@ using Harness.Runs;
 using Harness.Soak;
 using KvProcesses.Processes;
 using Replication.Testing.Checkers;
-using Xunit.Abstractions;
 
 namespace Replication.HarnessTests;
 

@@ -1,6 +1,5 @@
 using Harness.Campaigns;
 using Harness.Runs;
-using Xunit.Abstractions;
 
 namespace Replication.HarnessTests;
 

@@ -1,2 +1,2 @@
 // These tests mostly wait for other processes, so three classes run at once, even on two cores.
-[assembly: CollectionBehavior(MaxParallelThreads = 3)]
+[assembly: Xunit.v3.Parallelization(MaxThreads = 3)]

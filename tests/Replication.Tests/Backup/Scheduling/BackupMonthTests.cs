@@ -3,7 +3,6 @@ using Replication.Backup.Scheduling;
 using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Xunit.Abstractions;
 
 namespace Replication.Tests.Backup.Scheduling;
 

@@ -76,8 +76,8 @@ public sealed class ActiveActiveTests
         }
 
         Assert.Equal("", await store.DumpAsync(Local));
-        Exception?[] puts = await Task.WhenAll(Enumerable.Range(0, 200)
-            .Select(i => Record.ExceptionAsync(() => store.PutStringAsync(i % 10 == 0 ? $"c{i}" : $"r{i}", "1"))));
+        Exception?[] puts = await Task.WhenAll(Enumerable.Range(0, 200).Select(i =>
+            Record.ExceptionAsync(() => store.PutStringAsync(i % 10 == 0 ? $"c{i}" : $"r{i}", "1")).AsTask()));
         Assert.All(puts, (error, i) => Assert.Equal(i % 10 == 0, error is not null));
 
         Assert.Equal(WriteOutcome.Committed, (await store.CompareAndSetAsync(Bytes("own"), null, Bytes("1"))).Outcome);

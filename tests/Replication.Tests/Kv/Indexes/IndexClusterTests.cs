@@ -22,7 +22,7 @@ public sealed class IndexClusterTests
         Assert.Equal(new(Email, IndexState.Ready) { IsEnforced = true }, await stores[0].CreateIndexAsync(Email));
 
         Exception?[] errors = await Task.WhenAll(Enumerable.Range(0, 900).Select(i =>
-            Record.ExceptionAsync(() => stores[i % 3].PutStringAsync($"u/{i}", User(i / 9)))));
+            Record.ExceptionAsync(() => stores[i % 3].PutStringAsync($"u/{i}", User(i / 9))).AsTask()));
 
         Assert.All(errors.Chunk(9), rivals => Assert.Single(rivals, error => error is null));
         Assert.All(errors.OfType<Exception>().Select(Assert.IsType<KeyValueStoreException>), error => Assert.Equal(

@@ -19,7 +19,7 @@ public sealed class WatchDispatcherTests : IAsyncLifetime
 
     private WatchDispatcher Dispatcher => Set.Dispatcher;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await StoreClusters.StartWithLittleMemoryAsync();
         _store = await _cluster.KvAsync();
@@ -27,7 +27,7 @@ public sealed class WatchDispatcherTests : IAsyncLifetime
         Set = new(new(_store.Replica, () => { }) { StepBytes = 4096, MaxQueued = 64 }, () => _wakes++);
     }
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
 
     [Fact]
     public async Task Idle_watches_are_neither_woken_nor_examined_and_share_one_progress_mark()

@@ -80,7 +80,7 @@ public sealed class KeyValueEngineSuiteTests
     public void Each_promise_has_an_engine_that_breaks_it() =>
         Assert.Equal(
             new KeyValueEngineSuite(new LsmEngineFactory()).Cases.Select(each => each.Name),
-            Plants.Select(row => (string)row[1]));
+            Plants.Select(row => row.Data.Item2));
 
     private enum Plant
     {

@@ -19,7 +19,7 @@ public sealed class DataDirectoryInspectionTests : IAsyncLifetime
 
     /// <summary>A node that has checkpoints and entries behind them; stopped, and as a loss of power leaves
     /// it.</summary>
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await using ReplicaHost host = await new TestCluster(InMemory(1))
         {
@@ -41,7 +41,7 @@ public sealed class DataDirectoryInspectionTests : IAsyncLifetime
         _killed = _disk.CrashClone();
     }
 
-    public Task DisposeAsync() => Task.CompletedTask;
+    public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
     [Fact]
     public void It_says_what_a_sound_directory_holds()

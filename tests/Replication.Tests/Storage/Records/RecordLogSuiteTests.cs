@@ -47,7 +47,7 @@ public sealed class RecordLogSuiteTests
     public void Each_promise_has_a_log_that_breaks_it() =>
         Assert.Equal(
             new RecordLogSuite(new SegmentRecordLogFactory()).Cases.Select(each => each.Name),
-            Plants.Select(row => (string)row[1]));
+            Plants.Select(row => row.Data.Item2));
 
     private enum Plant
     {

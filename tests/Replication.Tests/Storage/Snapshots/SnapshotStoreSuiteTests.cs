@@ -50,7 +50,7 @@ public sealed class SnapshotStoreSuiteTests
 
     [Fact]
     public void Each_promise_has_a_store_that_breaks_it() =>
-        Assert.Equal(Suite.Cases.Select(each => each.Name), Plants.Select(row => (string)row[1]));
+        Assert.Equal(Suite.Cases.Select(each => each.Name), Plants.Select(row => row.Data.Item2));
 
     [Theory]
     [MemberData(nameof(Plants))]

@@ -4,7 +4,7 @@ using Harness.Proxies;
 
 namespace Replication.ProcessTests.Harness;
 
-public sealed class FaultProxyTests : IAsyncLifetime, IDisposable
+public sealed class FaultProxyTests : IAsyncLifetime
 {
     private static readonly TimeSpan Soon = TimeSpan.FromSeconds(20);
     private readonly Link _forward = new();
@@ -14,7 +14,7 @@ public sealed class FaultProxyTests : IAsyncLifetime, IDisposable
     private FaultProxy _proxy = null!;
     private TcpClient? _answerer;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _target.Start();
         int port = FreePorts.Take(1)[0];
@@ -23,10 +23,9 @@ public sealed class FaultProxyTests : IAsyncLifetime, IDisposable
         _answerer = await _target.AcceptTcpClientAsync();
     }
 
-    public async Task DisposeAsync() => await _proxy.DisposeAsync();
-
-    public void Dispose()
+    public async ValueTask DisposeAsync()
     {
+        await _proxy.DisposeAsync();
         _dialler.Dispose();
         _answerer?.Dispose();
         _target.Dispose();

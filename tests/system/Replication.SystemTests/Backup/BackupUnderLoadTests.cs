@@ -5,7 +5,6 @@ using System.Text.Json.Nodes;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.Primitives;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Backup;
 

@@ -11,7 +11,7 @@ public sealed class Browser : IAsyncLifetime
     private IPlaywright _driver = null!;
     private IBrowser _chromium = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         string program = Environment.GetEnvironmentVariable("PATH")!.Split(Path.PathSeparator)
             .Select(folder => Path.Combine(folder, "chromium")).FirstOrDefault(File.Exists)
@@ -29,7 +29,7 @@ public sealed class Browser : IAsyncLifetime
         });
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _chromium.DisposeAsync();
         _driver.Dispose();

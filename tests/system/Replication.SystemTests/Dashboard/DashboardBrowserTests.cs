@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Microsoft.Playwright;
@@ -11,7 +10,6 @@ using static Microsoft.Playwright.Assertions;
 namespace Replication.SystemTests.Dashboard;
 
 /// <summary>Watches processes of the tool in Chromium. With <c>SCREENSHOTS=FOLDER</c>, it saves what it sees.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "xUnit disposes it through IAsyncLifetime.")]
 public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixture<Browser>, IAsyncLifetime
 {
     private const string Markup = "<img/src=x/onerror=alert(1)><b>";
@@ -23,9 +21,9 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
 
     private IPage Page => _page!;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await (_page?.CloseAsync() ?? Task.CompletedTask);
         await _tool.DisposeAsync();

@@ -12,13 +12,14 @@ public sealed class PostgreSqlLoadTests(PostgreSqlServer server) : IAsyncLifetim
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
     private readonly List<PostgreSqlSource> _sources = [];
 
-    public Task InitializeAsync() => server.ExecuteAsync("""
+    public async ValueTask InitializeAsync() => await server.ExecuteAsync("""
         DROP SCHEMA IF EXISTS load CASCADE; CREATE SCHEMA load; CREATE SEQUENCE load.calls;
         CREATE TABLE load.keys AS SELECT n::text AS k FROM generate_series(1, 1000) AS n;
         CREATE VIEW load.slow AS SELECT '1'::text AS k, pg_sleep(0.02)::text AS v
         """);
 
-    public Task DisposeAsync() => Task.WhenAll(_sources.Select(source => source.DisposeAsync().AsTask()));
+    public async ValueTask DisposeAsync() =>
+        await Task.WhenAll(_sources.Select(source => source.DisposeAsync().AsTask()));
 
     [Theory]
     [InlineData(1, "", 20)]

@@ -14,14 +14,15 @@ public sealed class PostgreSqlMappingTests(PostgreSqlServer server) : IAsyncLife
 
     private readonly List<PostgreSqlSource> _sources = [];
 
-    public Task InitializeAsync() => server.ExecuteAsync("""
+    public async ValueTask InitializeAsync() => await server.ExecuteAsync("""
         DROP SCHEMA IF EXISTS map CASCADE; DROP ROLE IF EXISTS tenant; CREATE SCHEMA map;
         CREATE ROLE tenant LOGIN; GRANT USAGE ON SCHEMA map TO tenant;
         ALTER DEFAULT PRIVILEGES IN SCHEMA map GRANT SELECT ON TABLES TO tenant;
         CREATE DOMAIN map.hash AS numeric(20, 0); CREATE TYPE map.size AS ENUM ('small', 'large')
         """);
 
-    public Task DisposeAsync() => Task.WhenAll(_sources.Select(source => source.DisposeAsync().AsTask()));
+    public async ValueTask DisposeAsync() =>
+        await Task.WhenAll(_sources.Select(source => source.DisposeAsync().AsTask()));
 
     [Theory]
     [InlineData("smallint", SqlKeyType.Integer, "-32768|-1|0|9|10|32767")]

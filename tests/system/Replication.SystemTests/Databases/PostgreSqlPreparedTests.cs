@@ -5,7 +5,7 @@ namespace Replication.SystemTests.Databases;
 [Collection(nameof(PostgreSqlServer))]
 public sealed class PostgreSqlPreparedTests(PostgreSqlServer server) : IAsyncLifetime
 {
-    public Task InitializeAsync() => server.ExecuteAsync("""
+    public async ValueTask InitializeAsync() => await server.ExecuteAsync("""
         DROP SCHEMA IF EXISTS plans CASCADE; DROP ROLE IF EXISTS planner; CREATE SCHEMA plans;
         CREATE TABLE plans.t (k text PRIMARY KEY, v varchar(10)); INSERT INTO plans.t VALUES ('k', 'tea');
         CREATE VIEW plans.prepared AS SELECT 'count'::text k, count(*)::text v FROM pg_prepared_statements;
@@ -13,7 +13,7 @@ public sealed class PostgreSqlPreparedTests(PostgreSqlServer server) : IAsyncLif
         GRANT SELECT ON ALL TABLES IN SCHEMA plans TO planner
         """);
 
-    public Task DisposeAsync() => Task.CompletedTask;
+    public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
     [Theory]
     [InlineData(false, "1")]

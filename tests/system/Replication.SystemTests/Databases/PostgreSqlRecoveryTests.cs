@@ -5,13 +5,12 @@ using Replication.Errors;
 using Replication.Federation;
 using Replication.Federation.PostgreSql;
 using Replication.Kv;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Databases;
 
 /// <summary>Fails PostgreSQL in the ways that a service meets, and reads through a reader with default settings.
 /// </summary>
-public sealed class PostgreSqlRecoveryTests(ITestOutputHelper output) : IAsyncLifetime, IAsyncDisposable
+public sealed class PostgreSqlRecoveryTests(ITestOutputHelper output) : IAsyncLifetime
 {
     // With these timeouts, the driver alone would wait for a silent server for longer than any test does.
     private const string Patient = "Timeout=1000;Command Timeout=1000;";
@@ -19,9 +18,7 @@ public sealed class PostgreSqlRecoveryTests(ITestOutputHelper output) : IAsyncLi
 
     private readonly PostgreSqlServer _primary = new(), _standby = new();
 
-    public Task InitializeAsync() => _primary.StartWithTableAsync();
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
+    public async ValueTask InitializeAsync() => await _primary.StartWithTableAsync();
 
     public async ValueTask DisposeAsync()
     {

@@ -14,7 +14,7 @@ public sealed class PostgreSqlServer : DatabaseServer, IAsyncLifetime
     // SIGQUIT stops it at once, and unlike SIGKILL frees its shared memory.
     protected override int StopSignal => 3;
 
-    public Task InitializeAsync() => CreateAsync(
+    public async ValueTask InitializeAsync() => await CreateAsync(
         "initdb", "--auth=trust", "--encoding=UTF8", "--locale=C", "--locale-provider=icu", "--icu-locale=en-US");
 
     public Task FollowAsync(int primaryPort) => CreateAsync(
@@ -56,8 +56,6 @@ public sealed class PostgreSqlServer : DatabaseServer, IAsyncLifetime
         command.Parameters.AddWithValue("v", value ?? DBNull.Value);
         return await command.ExecuteScalarAsync();
     }
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     protected override async Task<bool> IsReadyAsync()
     {

@@ -4,20 +4,18 @@ using Replication.Kv;
 
 namespace Replication.SystemTests.Databases;
 
-public sealed class PostgreSqlStalenessTests : IAsyncLifetime, IAsyncDisposable
+public sealed class PostgreSqlStalenessTests : IAsyncLifetime
 {
     private static readonly ReadConsistency Loose = ReadConsistency.Parse("bounded:10m");
     private static readonly ReadConsistency Tight = ReadConsistency.Parse("bounded:1s");
 
     private readonly PostgreSqlServer _primary = new(), _standby = new();
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _primary.StartWithTableAsync();
         await _primary.ExecuteAsync("GRANT pg_read_all_stats TO reader");
     }
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     public async ValueTask DisposeAsync()
     {

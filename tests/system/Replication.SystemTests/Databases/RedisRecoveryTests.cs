@@ -4,7 +4,6 @@ using Replication.Federation;
 using Replication.Federation.Redis;
 using Replication.Kv;
 using StackExchange.Redis;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Databases;
 

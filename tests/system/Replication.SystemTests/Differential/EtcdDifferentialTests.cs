@@ -1,7 +1,6 @@
 using System.Globalization;
 using Replication.Kv;
 using Replication.SystemTests.Nodes;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Differential;
 

@@ -6,7 +6,7 @@ namespace Replication.SystemTests.Etcd;
 
 /// <summary>kube-apiserver and kubectl. Config maps are listed from the server's cache, and secrets from the store.
 /// </summary>
-internal sealed class ApiServer : IDisposable
+internal sealed class ApiServer : IAsyncDisposable
 {
     public const string Resources = "/api/v1/namespaces/default";
 
@@ -55,5 +55,5 @@ internal sealed class ApiServer : IDisposable
             }));
     }
 
-    public void Dispose() => Plane.Dispose();
+    public ValueTask DisposeAsync() => Plane.DisposeAsync();
 }

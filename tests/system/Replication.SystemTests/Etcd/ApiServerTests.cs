@@ -33,7 +33,7 @@ public sealed class ApiServerTests
     {
         await using EtcdCluster cluster = new() { Policy = Policy };
         await cluster.InitializeAsync();
-        using ApiServer api = new();
+        await using ApiServer api = new();
         await api.StartAsync(
             cluster.Endpoints, $"--etcd-cafile={cluster.PathOf("ca.pem")}",
             $"--etcd-certfile={cluster.PathOf("client.pem")}", $"--etcd-keyfile={cluster.PathOf("client.key")}");
@@ -58,7 +58,7 @@ public sealed class ApiServerTests
     {
         await using EtcdCluster cluster = new();
         await cluster.InitializeAsync();
-        using ApiServer api = new();
+        await using ApiServer api = new();
         await api.StartAsync(cluster.Endpoints);
         string[] names = Names(20_000);
 
@@ -79,10 +79,10 @@ public sealed class ApiServerTests
     public async Task After_a_failover_that_loses_writes_the_running_server_lists_the_surviving_data()
     {
         await using EtcdCluster primary = new(), standby = new();
-        await Task.WhenAll(primary.InitializeAsync(), standby.InitializeAsync());
+        await Task.WhenAll(primary.InitializeAsync().AsTask(), standby.InitializeAsync().AsTask());
         await standby.ReplicationAsync($"link create dr --source {primary.NodeEndpoints}");
         await using LoadBalancer balancer = new(primary.Ports);
-        using ApiServer api = new();
+        await using ApiServer api = new();
         await api.StartAsync(balancer.Url);
         await api.CreateAsync("configmaps", ["changed", "deleted", "kept"]);
         string[] surviving = await api.ListAsync("configmaps");
@@ -116,7 +116,7 @@ public sealed class ApiServerTests
         using RealEtcd etcd = new();
         Etcdctl source = new(etcd.Url);
         string[] original;
-        using (ApiServer old = new())
+        await using (ApiServer old = new())
         {
             await old.StartAsync(etcd.Url, "--etcd-compaction-interval=10s");
             await old.CreateAsync("configmaps", Names(500));
@@ -136,7 +136,7 @@ public sealed class ApiServerTests
         Assert.Equal(stored, $"{(await copy.JsonAsync("get / --from-key"))["kvs"]}");
         etcd.Kill();
 
-        using ApiServer api = new();
+        await using ApiServer api = new();
         await api.StartAsync(cluster.Endpoints, "--etcd-compaction-interval=10s");
         Assert.Equal(original, await api.ListAsync("configmaps"));
         await api.KubectlAsync("label configmap object-00000 v=1");

@@ -7,7 +7,7 @@ namespace Replication.SystemTests.Etcd;
 
 /// <summary>Three <c>replication run --etcd</c> processes.</summary>
 [CollectionDefinition(nameof(EtcdCluster), DisableParallelization = true)]
-public sealed class EtcdCluster : IAsyncLifetime, IAsyncDisposable
+public sealed class EtcdCluster : IAsyncLifetime
 {
     private readonly TemporaryDirectory _directory = new("replication-etcd-api");
 
@@ -51,7 +51,7 @@ public sealed class EtcdCluster : IAsyncLifetime, IAsyncDisposable
         return new(new SocketsHttpHandler { UseProxy = false, SslOptions = tls });
     }
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         Nodes = await NodeCluster.InitializeAsync(new()
         {
@@ -93,8 +93,6 @@ public sealed class EtcdCluster : IAsyncLifetime, IAsyncDisposable
     /// <summary>Runs a command of the tool against this cluster. Spaces separate the arguments.</summary>
     public Task ReplicationAsync(string arguments) =>
         RunAsync($"{arguments} --endpoints {NodeEndpoints} --timeout 1min".Split(' '));
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     public async ValueTask DisposeAsync()
     {

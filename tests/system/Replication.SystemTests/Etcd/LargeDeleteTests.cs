@@ -7,7 +7,6 @@ using KvProcesses.Clients;
 using KvProcesses.Processes;
 using Replication.Grpc;
 using Replication.Kv;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Etcd;
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Etcdserverpb;
 using Google.Protobuf;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Etcd;
 
@@ -36,7 +35,7 @@ public sealed class RawDifferentialTests(ITestOutputHelper output)
     {
         using RealEtcd etcd = new();
         await using EtcdCluster cluster = new();
-        await Task.WhenAll(cluster.InitializeAsync(), EtcdCluster.HealthyAsync(etcd.Url));
+        await Task.WhenAll(cluster.InitializeAsync().AsTask(), EtcdCluster.HealthyAsync(etcd.Url));
         using RawClient reference = new(etcd.Url);
         (_etcd, _requests) = (reference, new(new Random(seed)));
         for (int round = 0; round < rounds; round++)

@@ -6,7 +6,7 @@ namespace Replication.SystemTests.Kubernetes;
 
 /// <summary>etcd, kube-apiserver and kube-controller-manager on loopback. There is no kubelet, so no pod runs.
 /// </summary>
-public sealed class ControlPlane : IAsyncLifetime, IDisposable
+public sealed class ControlPlane : IAsyncLifetime
 {
     private readonly TemporaryDirectory _directory = new("replication-control-plane");
     private readonly Stack<(Process Process, Task<string> Log)> _servers = [];
@@ -16,7 +16,7 @@ public sealed class ControlPlane : IAsyncLifetime, IDisposable
 
     internal string[] KubectlOptions => [$"--kubeconfig={Config}", $"--cache-dir={PathOf("cache")}"];
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _etcd = new RealEtcd();
         await StartApiServerAsync(_etcd.Url);
@@ -24,9 +24,7 @@ public sealed class ControlPlane : IAsyncLifetime, IDisposable
             "--controllers=serviceaccount,statefulset,job,disruption");
     }
 
-    public Task DisposeAsync() => Task.CompletedTask;
-
-    public void Dispose()
+    public ValueTask DisposeAsync()
     {
         while (_servers.TryPop(out (Process Process, Task<string> Log) server))
         {
@@ -37,6 +35,7 @@ public sealed class ControlPlane : IAsyncLifetime, IDisposable
 
         _etcd?.Dispose();
         _directory.Dispose();
+        return ValueTask.CompletedTask;
     }
 
     /// <summary>Starts only the API server, on the given etcd endpoints.</summary>

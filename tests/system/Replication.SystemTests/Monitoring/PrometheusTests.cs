@@ -5,7 +5,7 @@ using System.Text.RegularExpressions;
 namespace Replication.SystemTests.Monitoring;
 
 /// <summary>Checks samples/Monitoring with the real Prometheus and promtool.</summary>
-public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
+public sealed partial class PrometheusTests : IAsyncLifetime
 {
     private readonly ToolProcesses _tool = new();
     private readonly IReadOnlyList<int> _ports = FreePorts.Take(10);
@@ -13,11 +13,13 @@ public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
 
     private static string Rules => File.ReadAllText(Sample("alerts.yml"));
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync() => await _tool.DisposeAsync();
-
-    public void Dispose() => _http.Dispose();
+    public async ValueTask DisposeAsync()
+    {
+        await _tool.DisposeAsync();
+        _http.Dispose();
+    }
 
     [Fact]
     public async Task Promtool_accepts_the_configuration_and_every_rule_passes_its_test()

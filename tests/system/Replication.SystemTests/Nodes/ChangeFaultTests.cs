@@ -14,9 +14,9 @@ public sealed class ChangeFaultTests : IAsyncLifetime
 
     private NodeCluster Nodes => _cluster.Nodes;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await DetachAsync();
         _tracers.ForEach(tracer => tracer.Dispose());

@@ -13,7 +13,7 @@ public sealed class FirstStartFaultTests : IAsyncLifetime
     private readonly string _trace = Path.Combine(Path.GetTempPath(), $"replication-strace-{Guid.NewGuid():N}");
     private LoadedCluster _cluster = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await LoadedCluster.InitializeAsync();
         await _cluster.Nodes.StartAsync(1);
@@ -23,7 +23,7 @@ public sealed class FirstStartFaultTests : IAsyncLifetime
         await _cluster.MoreWritesAsync(20);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _cluster.DisposeAsync();
         File.Delete(_trace);

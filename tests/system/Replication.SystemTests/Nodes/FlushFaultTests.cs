@@ -11,7 +11,7 @@ public sealed class FlushFaultTests : IAsyncLifetime
     private readonly string _trace = Path.Combine(Path.GetTempPath(), $"replication-strace-{Guid.NewGuid():N}");
     private LoadedCluster _cluster = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await LoadedCluster.InitializeAsync("--checkpoint-log-bytes", "64KiB", "--log-bytes-max", "64MiB");
         await _cluster.Nodes.StartAllAsync();
@@ -22,7 +22,7 @@ public sealed class FlushFaultTests : IAsyncLifetime
         Assert.Equal(0, await _cluster.Nodes[Victim].WaitForExitAsync(Wait.Patience));
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _cluster.DisposeAsync();
         File.Delete(_trace);

@@ -14,7 +14,7 @@ public sealed class FullDiskTests : IAsyncLifetime
 
     private string Ballast => Path.Combine(Disk, "ballast");
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await LoadedCluster.InitializeAsync(
             "--disk-reserve-bytes", "24MiB", "--checkpoint-log-bytes", "256KiB", "--log-bytes-max", "64MiB");
@@ -29,7 +29,7 @@ public sealed class FullDiskTests : IAsyncLifetime
         await _cluster.MoreWritesAsync(20);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _cluster.StopLoadAsync();
         if (_cluster.Nodes.IsRunning(Victim))

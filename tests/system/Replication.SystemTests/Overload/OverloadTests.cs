@@ -8,7 +8,6 @@ using Replication.Errors;
 using Replication.Grpc;
 using Replication.Primitives;
 using Replication.SystemTests.Etcd;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Overload;
 

@@ -1,14 +1,11 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using KvProcesses.Processes;
 using Replication.Grpc;
 using Replication.Kv;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Samples;
 
 [Collection(Tool.ReleaseBuilds)]
-[SuppressMessage("Design", "CA1001", Justification = "xUnit calls DisposeAsync.")]
 public sealed class WebServiceSampleTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private const string NewVersion = "--ExtraStore=invoices";
@@ -19,9 +16,9 @@ public sealed class WebServiceSampleTests(ITestOutputHelper output) : IAsyncLife
     private readonly ToolProcesses _processes = new();
     private string _assembly = "";
 
-    public async Task InitializeAsync() => _assembly = await RepositoryBuild.AssemblyOfAsync("samples/WebService");
+    public async ValueTask InitializeAsync() => _assembly = await RepositoryBuild.AssemblyOfAsync("samples/WebService");
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         foreach (WebServiceInstance instance in _all)
         {

@@ -3,7 +3,6 @@ using KvProcesses.Processes;
 using Replication.Geo;
 using Replication.Grpc;
 using Replication.Kv;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Upgrades;
 

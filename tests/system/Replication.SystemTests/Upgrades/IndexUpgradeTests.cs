@@ -19,10 +19,10 @@ public sealed class IndexUpgradeTests : IAsyncLifetime
     private readonly Dictionary<int, IHost> _services = [];
     private NodeCluster _cluster = null!;
 
-    public async Task InitializeAsync() => _cluster =
+    public async ValueTask InitializeAsync() => _cluster =
         await NodeCluster.StartAsync(new NodeClusterOptions { Assembly = await ReleasedNode.BuildAsync("10761f4c") });
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await Task.WhenAll(_services.Values.Select(service => ((IAsyncDisposable)service).DisposeAsync().AsTask()));
         await _cluster.DisposeAsync();

@@ -6,7 +6,6 @@ using KvProcesses.Processes;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.SystemTests.Etcd;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Upgrades;
 

@@ -2,7 +2,6 @@ using KvProcesses.Clients;
 using KvProcesses.Processes;
 using Replication.Grpc;
 using Replication.Kv;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Upgrades;
 

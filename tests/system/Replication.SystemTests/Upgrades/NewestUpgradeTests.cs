@@ -1,5 +1,4 @@
 using KvProcesses.Processes;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Upgrades;
 

@@ -9,7 +9,6 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Storage.Identity;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Upgrades;
 

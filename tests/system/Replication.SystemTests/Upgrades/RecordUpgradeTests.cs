@@ -3,7 +3,6 @@ using KvProcesses.Processes;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Storage.Identity;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Upgrades;
 

@@ -4,7 +4,6 @@ using Replication.Grpc;
 using Replication.Grpc.Api;
 using Replication.Grpc.Tests.Remote;
 using Replication.Primitives;
-using Xunit.Abstractions;
 using Wire = Replication.Grpc.Api.V1;
 
 namespace Replication.SystemTests.Upgrades;

@@ -4,7 +4,6 @@ using Replication.Errors;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.SystemTests.Nodes;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Upgrades;
 

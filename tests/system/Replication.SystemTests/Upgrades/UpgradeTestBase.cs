@@ -6,7 +6,6 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.SystemTests.Nodes;
-using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Upgrades;
 
@@ -14,7 +13,7 @@ namespace Replication.SystemTests.Upgrades;
 /// <remarks>The load takes all processors, so no other test runs beside it.</remarks>
 [CollectionDefinition(nameof(UpgradeTestBase), DisableParallelization = true)]
 public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, params string[] nodeOptions)
-    : IAsyncLifetime, IDisposable
+    : IAsyncLifetime
 {
     private readonly TemporaryDirectory _folder = new("replication-upgrade");
     private readonly CancellationTokenSource _stop = new();
@@ -31,7 +30,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
 
     private protected LoadedCluster Cluster { get; private set; } = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         Released = await ReleasedNode.BuildAsync(commit);
 
@@ -40,17 +39,14 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
             Released, ["--checkpoint-log-bytes", "64KiB", "--log-bytes-max", "1MiB", .. nodeOptions]);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         if (Cluster is not null)
         {
             await Cluster.DisposeAsync();
         }
-    }
 
-    public void Dispose()
-    {
         _stop.Dispose();
         _folder.Dispose();
     }
@@ -178,7 +174,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
         await Wait.UntilAsync("the upgraded node joins", async () => await TryAddAsync(default) is null);
 
         Task<Exception?> TryAddAsync(CancellationToken token) =>
-            Record.ExceptionAsync(() => client.ChangeMembershipAsync(ClusterClient.Group, add, token));
+            Record.ExceptionAsync(() => client.ChangeMembershipAsync(ClusterClient.Group, add, token)).AsTask();
     }
 
     protected ReplicationClient Connect(int node) => new(new() { Endpoints = { Cluster.Nodes.Addresses[node] } });
