@@ -18,7 +18,7 @@ using Replication.Stores;
 
 namespace Replication;
 
-/// <summary>Adds a node, or a client of a remote cluster, to an application.</summary>
+/// <summary>Adds a node, or a distributed cache, to an application.</summary>
 public static class ReplicationServiceCollectionExtensions
 {
     /// <summary>Adds a durable node that starts and stops with the application, and health checks tagged <c>live</c>
@@ -77,12 +77,6 @@ public static class ReplicationServiceCollectionExtensions
             .UseTransport((provider, directory) => new GrpcTransport(
                 OptionsOf(provider).Transport, directory, provider.GetService<ILoggerFactory>(), TimeProvider.System)));
     }
-
-    /// <inheritdoc cref="ReplicationClientServiceCollectionExtensions.AddReplicationClient"/>
-    /// <remarks>Kept for programs that name this class. The extension method is in Replication.Client.</remarks>
-    public static ReplicationClientBuilder AddReplicationClient(
-        IServiceCollection services, IConfiguration configuration,
-        Action<ReplicationClientOptions>? configure = null) => services.AddReplicationClient(configuration, configure);
 
     /// <summary>Adds a <see cref="KeyValueCache"/> as the application's <see cref="IDistributedCache"/>.</summary>
     /// <param name="services">The services.</param>

@@ -42,16 +42,11 @@ internal ref struct StrictReader
 
     private delegate T ValueReader<T>(ref MessagePackReader reader);
 
-    /// <summary>Gets or sets the offset that error messages give for the first byte.</summary>
-    public long Origin { get; set; }
-
     public long Consumed => _reader.Consumed;
 
     public long Remaining => _length - _reader.Consumed;
 
     public bool End => _reader.End;
-
-    public bool IsNil => !_reader.End && _reader.IsNil;
 
     public byte NextCode => _reader.End ? throw Truncated("a value") : _reader.NextCode;
 
@@ -62,10 +57,6 @@ internal ref struct StrictReader
     public Nil ReadNil() => Read(static (ref r) => r.ReadNil(), "nil");
 
     public bool ReadBoolean() => Read(static (ref r) => r.ReadBoolean(), "a boolean");
-
-    public float ReadSingle() => Read(static (ref r) => r.ReadSingle(), "a number");
-
-    public double ReadDouble() => Read(static (ref r) => r.ReadDouble(), "a number");
 
     public ulong ReadUInt64() => Read(static (ref r) => r.ReadUInt64(), Integer);
 
@@ -110,31 +101,20 @@ internal ref struct StrictReader
         return count >= 0 && count <= Remaining ? count : throw Truncated("an array");
     }
 
-    public int ReadMapHeader()
-    {
-        int count = Read(static (ref r) => r.TryReadMapHeader(out int announced) ? announced : -1, "a map");
-        return count >= 0 && count <= Remaining / 2 ? count : throw Truncated("a map");
-    }
-
-    public ExtensionHeader ReadExtensionFormatHeader() =>
-        Read(static (ref r) => r.ReadExtensionFormatHeader(), "an extension value");
-
     /// <summary>Reads a string, or null for nil.</summary>
     public string? ReadString()
     {
-        long start = Origin + Consumed;
+        long start = Consumed;
         try
         {
-            return ReadStringSequence() is { } utf8 ? StrictText.Utf8.GetString(utf8) : null;
+            ReadOnlySequence<byte>? bytes = Read(static (ref r) => r.ReadStringSequence(), Text);
+            return bytes is { } utf8 ? StrictText.Utf8.GetString(utf8) : null;
         }
         catch (DecoderFallbackException error)
         {
             throw new MessagePackSerializationException($"The text at offset {start} is not valid UTF-8.", error);
         }
     }
-
-    /// <summary>Reads the bytes of a string without validating them, or null for nil.</summary>
-    public ReadOnlySequence<byte>? ReadStringSequence() => Read(static (ref r) => r.ReadStringSequence(), Text);
 
     /// <summary>Reads a binary value as a slice of the input, or as a copy if it spans segments.</summary>
     public ReadOnlyMemory<byte> ReadBytesMemory()
@@ -224,12 +204,12 @@ internal ref struct StrictReader
     {
         byte code = _reader.Sequence.Slice(offset, 1).ToArray()[0];
         return new($"Expected {expected} but found 0x{code:x2} ({MessagePackCode.ToMessagePackType(code)}) "
-            + $"before offset {Origin + offset + 1}.");
+            + $"before offset {offset + 1}.");
     }
 
     private MessagePackSerializationException OutOfRange() =>
-        new($"The number before offset {Origin + Consumed} does not fit the requested type.");
+        new($"The number before offset {Consumed} does not fit the requested type.");
 
     private readonly MessagePackSerializationException Truncated(string expected) =>
-        new($"The data is cut short: expected {expected}, but the input ends at offset {Origin + _length}.");
+        new($"The data is cut short: expected {expected}, but the input ends at offset {_length}.");
 }

@@ -11,28 +11,12 @@ public readonly record struct LogEntry(
     LogId Id, EntryKind Kind, HybridTimestamp Timestamp, ReadOnlyMemory<byte> Payload)
 {
     /// <summary>Gets what the core knows of this entry.</summary>
-    /// <exception cref="Serialization.MessagePackSerializationException">It should hold a membership, and
+    /// <exception cref="MessagePack.MessagePackSerializationException">It should hold a membership, and
     /// doesn't.</exception>
-    public EntryHeader Header => Kind == EntryKind.Membership ? DecodeMembershipHeader() : DecodeHeader();
-
-    /// <summary>Gets <see cref="Header"/> for codecs, which catch the MessagePack package's exception.</summary>
-    internal EntryHeader DecodeHeader() => new(
+    public EntryHeader Header => new(
         Id.Term, Kind, Payload.Length, Kind == EntryKind.Membership ? MembershipCodec.Read(Payload) : null);
 
     /// <summary>Gets this entry as a witness has it: without the bytes of a command.</summary>
     internal LogEntry ForWitness() =>
         Kind == EntryKind.Command ? this with { Kind = EntryKind.CommandWithheld, Payload = default } : this;
-
-    // The exception type is part of the released API.
-    private EntryHeader DecodeMembershipHeader()
-    {
-        try
-        {
-            return DecodeHeader();
-        }
-        catch (MessagePack.MessagePackSerializationException error)
-        {
-            throw new Serialization.MessagePackSerializationException(error.Message, error);
-        }
-    }
 }

@@ -221,7 +221,7 @@ internal static partial class PeerMessageForm
         var headers = new EntryHeader[entries.Length];
         for (int i = 0; i < entries.Length; i++)
         {
-            headers[i] = entries[i].DecodeHeader();
+            headers[i] = entries[i].Header;
         }
 
         var message = new AppendEntries

@@ -10,7 +10,6 @@ public sealed class FolderLayerTests
     private static readonly string[] Layers =
     [
         "Codecs Values",
-        "Serialization",
         "Primitives",
         "Errors Diagnostics Cluster/Levels",
         "Access Sessions",

@@ -72,7 +72,7 @@ public sealed class MalformedInputTests
         ];
 
         Assert.Null(MembershipRequest.TryRead((byte[])[0, .. membership]));
-        Assert.Throws<Replication.Serialization.MessagePackSerializationException>(
+        Assert.Throws<MessagePackSerializationException>(
             () => new LogEntry(default, EntryKind.Membership, default, membership).Header);
         AssertUnreadable(append, "cut short");
     }

@@ -1,7 +1,8 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text;
-using Replication.Serialization;
+using MessagePack;
+using Replication.Codecs;
 
 namespace Replication.Tests.Serialization;
 
@@ -11,47 +12,61 @@ public sealed class MessagePackGoldenTests
     [Fact]
     public void Every_value_is_written_as_the_independent_implementation_writes_it()
     {
-        int compared = 0;
-        foreach ((string kind, string value, byte[] expected) in Rows())
+        var rows = Rows().Where(row => IsStored(row.Kind)).ToList();
+        foreach ((string kind, string value, byte[] expected) in rows)
         {
             ArrayBufferWriter<byte> output = new();
             Write(output, kind, value);
             Assert.True(
                 output.WrittenSpan.SequenceEqual(expected),
                 $"{kind} {value}: wrote {Shown(output.WrittenSpan)}, expected {Shown(expected)}.");
-            compared++;
         }
 
-        Assert.True(compared > 500, $"Only {compared} values were compared.");
+        Assert.True(rows.Count > 400, $"Only {rows.Count} values were compared.");
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(7)]
+    public void Every_value_of_the_independent_implementation_is_read_and_skipped_to_its_end(int segmentBytes)
+    {
+        var rows = Rows().Where(row => row.Kind is not ("arrayheader" or "mapheader")).ToList();
+        foreach ((string kind, string value, byte[] encoded) in rows)
+        {
+            StrictReader reader = segmentBytes == 0 ? new(encoded) : new(Segments.Split(encoded, segmentBytes));
+            StrictReader skipping = reader;
+            skipping.Skip();
+            Assert.True(skipping.End, $"{kind} {value}: {skipping.Consumed} of {encoded.Length} bytes were skipped.");
+            if (IsStored(kind))
+            {
+                AssertRead(ref reader, kind, value);
+                Assert.True(reader.End, $"{kind} {value}: {reader.Consumed} of {encoded.Length} bytes were read.");
+            }
+        }
+
+        Assert.True(rows.Count > 500, $"Only {rows.Count} values were compared.");
     }
 
     [Fact]
-    public void Every_value_of_the_independent_implementation_is_read_back_to_its_end()
+    public void An_array_header_is_believed_only_if_its_elements_can_follow()
     {
-        int compared = 0;
-        foreach ((string kind, string value, byte[] encoded) in Rows())
+        var rows = Rows().Where(row => row is { Kind: "arrayheader", Value: not "0" }).ToList();
+        Assert.NotEmpty(rows);
+        foreach ((_, string value, byte[] encoded) in rows)
         {
-            MessagePackReader reader = new(encoded.AsSpan());
-            if (kind is "arrayheader" or "mapheader")
+            Assert.Throws<MessagePackSerializationException>(() => new StrictReader(encoded).ReadArrayHeader());
+            if (uint.Parse(value, CultureInfo.InvariantCulture) is <= 65536 and uint count)
             {
-                // A header alone announces what isn't there; the reader must say so rather than believe it.
-                AssertHeader(kind, value, encoded);
-                continue;
+                Assert.Equal((int)count, new StrictReader((byte[])[.. encoded, .. new byte[count]]).ReadArrayHeader());
             }
-
-            AssertRead(ref reader, kind, value);
-            Assert.True(reader.End, $"{kind} {value}: {reader.Consumed} of {encoded.Length} bytes were read.");
-
-            MessagePackReader skipping = new(encoded.AsSpan());
-            skipping.Skip();
-            Assert.True(skipping.End, $"{kind} {value}: {skipping.Consumed} of {encoded.Length} bytes were skipped.");
-            compared++;
         }
-
-        Assert.True(compared > 500, $"Only {compared} values were compared.");
     }
 
-    internal static void Write(IBufferWriter<byte> output, string kind, string value)
+    // Our formats have none of these, and only skip them.
+    private static bool IsStored(string kind) => kind is not ("float" or "double" or "mapheader" or "ext");
+
+    private static void Write(IBufferWriter<byte> output, string kind, string value)
     {
         MessagePackWriter writer = new(output);
         switch (kind)
@@ -62,20 +77,14 @@ public sealed class MessagePackGoldenTests
             case "bool":
                 writer.Write(bool.Parse(value));
                 break;
-            case "int" when value[0] == '-':
-                writer.Write(long.Parse(value, CultureInfo.InvariantCulture));
+            case "int" when long.TryParse(value, CultureInfo.InvariantCulture, out long signed):
+                writer.Write(signed);
                 break;
             case "int":
                 writer.Write(ulong.Parse(value, CultureInfo.InvariantCulture));
                 break;
-            case "double":
-                writer.Write(BitConverter.UInt64BitsToDouble(Convert.ToUInt64(value, 16)));
-                break;
-            case "float":
-                writer.Write(BitConverter.UInt32BitsToSingle(Convert.ToUInt32(value, 16)));
-                break;
             case "str" or "text":
-                writer.Write(Text(kind, value));
+                writer.WriteText(Text(kind, value));
                 break;
             case "bin":
                 writer.Write(Enumerable.Repeat((byte)0x5a, Count(value)).ToArray().AsSpan());
@@ -91,16 +100,6 @@ public sealed class MessagePackGoldenTests
             case "arrayheader":
                 writer.WriteArrayHeader(uint.Parse(value, CultureInfo.InvariantCulture));
                 break;
-            case "mapheader":
-                writer.WriteMapHeader(uint.Parse(value, CultureInfo.InvariantCulture));
-                break;
-            case "ext":
-                string[] parts = value.Split(':');
-                uint length = uint.Parse(parts[1], CultureInfo.InvariantCulture);
-                writer.WriteExtensionFormatHeader(
-                    new ExtensionHeader(sbyte.Parse(parts[0], CultureInfo.InvariantCulture), length));
-                writer.WriteRaw(Enumerable.Repeat((byte)0x11, (int)length).ToArray());
-                break;
             default:
                 throw new InvalidOperationException($"The golden file holds a kind that no test knows: {kind}.");
         }
@@ -108,7 +107,7 @@ public sealed class MessagePackGoldenTests
         writer.Flush();
     }
 
-    private static void AssertRead(ref MessagePackReader reader, string kind, string value)
+    private static void AssertRead(ref StrictReader reader, string kind, string value)
     {
         switch (kind)
         {
@@ -119,18 +118,11 @@ public sealed class MessagePackGoldenTests
             case "bool":
                 Assert.Equal(bool.Parse(value), reader.ReadBoolean());
                 break;
-            case "int" when value[0] == '-':
-                Assert.Equal(MessagePackType.Integer, reader.NextMessagePackType);
-                Assert.Equal(long.Parse(value, CultureInfo.InvariantCulture), reader.ReadInt64());
+            case "int" when long.TryParse(value, CultureInfo.InvariantCulture, out long signed):
+                Assert.Equal(signed, reader.ReadInt64());
                 break;
             case "int":
                 Assert.Equal(ulong.Parse(value, CultureInfo.InvariantCulture), reader.ReadUInt64());
-                break;
-            case "double":
-                Assert.Equal(Convert.ToUInt64(value, 16), BitConverter.DoubleToUInt64Bits(reader.ReadDouble()));
-                break;
-            case "float":
-                Assert.Equal(Convert.ToUInt32(value, 16), BitConverter.SingleToUInt32Bits(reader.ReadSingle()));
                 break;
             case "str" or "text":
                 Assert.Equal(Text(kind, value), reader.ReadString());
@@ -147,39 +139,12 @@ public sealed class MessagePackGoldenTests
                 }
 
                 break;
-            case "ext":
-                ExtensionHeader header = reader.ReadExtensionFormatHeader();
-                Assert.Equal(value, $"{header.TypeCode}:{header.Length}");
-                Assert.True(reader.ReadRaw(header.Length).ToArray().All(b => b == 0x11));
-                break;
             default:
                 throw new InvalidOperationException($"The golden file holds a kind that no test knows: {kind}.");
         }
     }
 
-    private static void AssertHeader(string kind, string value, byte[] encoded)
-    {
-        uint count = uint.Parse(value, CultureInfo.InvariantCulture);
-        bool isMap = kind == "mapheader";
-        if (count > 0)
-        {
-            Assert.Throws<MessagePackSerializationException>(() => ReadHeader(encoded, isMap));
-        }
-
-        if (count <= 65536)
-        {
-            byte[] followed = [.. encoded, .. new byte[count * (isMap ? 2 : 1)]];
-            Assert.Equal((int)count, ReadHeader(followed, isMap));
-        }
-    }
-
-    private static int ReadHeader(byte[] encoded, bool isMap)
-    {
-        MessagePackReader reader = new(encoded.AsSpan());
-        return isMap ? reader.ReadMapHeader() : reader.ReadArrayHeader();
-    }
-
-    internal static IEnumerable<(string Kind, string Value, byte[] Bytes)> Rows()
+    private static IEnumerable<(string Kind, string Value, byte[] Bytes)> Rows()
     {
         string path = Path.Combine(AppContext.BaseDirectory, "Serialization", "messagepack-golden.txt");
         foreach (string line in File.ReadLines(path))
