@@ -59,9 +59,6 @@ public sealed class RaftConfig
     /// read.</value>
     public CopyRule CommitRule { get; init; } = CopyRule.Majority;
 
-    /// <summary>Gets a value that has no effect: a leader always sends entries to all peers at once.</summary>
-    public TimeSpan ThriftyDelay { get; init; }
-
     /// <summary>Gets the most entries in one AppendEntries.</summary>
     /// <value>The default value is 1,024. At least 1.</value>
     public int AppendEntriesMax { get; init; } = 1024;

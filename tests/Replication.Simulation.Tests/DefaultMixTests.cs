@@ -68,9 +68,6 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         // Threads and system calls, which the simulator replaces.
         nameof(ReplicaHostOptions.DirectLogWrites), nameof(ReplicaHostOptions.AllowSynchronousContinuations),
 
-        // Accepted for compatibility, without effect.
-        nameof(ReplicaHostOptions.LogBusyPolling), nameof(ReplicaHostOptions.ThriftyDelay),
-
         // Argument checks, made before anything is proposed.
         nameof(KeyValueLimits.BatchBytesMax), nameof(KeyValueLimits.BatchOperationsMax),
     ];

@@ -12,7 +12,7 @@ internal sealed class FlatSettings(IConfiguration section)
     // Only the tool has these. An application declares its groups, its logging and its HTTP endpoints in code.
     private static readonly string[] ToolOnly =
     [
-        "Stores", "Logs", "Http", "LogLevel", "WaitForBootstrap", "ExitWithInput", "HugePages", "Endpoints", "Token",
+        "Stores", "Logs", "Http", "LogLevel", "WaitForBootstrap", "ExitWithInput", "Endpoints", "Token",
         "TokenFile", "Groups", "ChangeTimeout", "Etcd", "EtcdStore", "EtcdAdvertise", "EtcdPasswords",
         "EtcdTokenLifetime", "BackupS3Endpoint", "BackupS3Region", "BackupS3SingleWriter", "HttpAnonymous",
     ];

@@ -74,6 +74,5 @@ internal sealed record HelpTopic(string Title, string[] Common, string[] Rare)
         ]),
         new("Requests", [],
             ["write-timeout", "read-timeout", "session-timeout", "forward-writes", "allow-synchronous-continuations"]),
-        new("Without effect", [], ["thrifty-delay", "log-busy-polling", "huge-pages", "version-window"]),
     ];
 }

@@ -68,6 +68,9 @@ internal sealed class NestedSettings(Func<string, string> sourceOf)
         ["HOST", "STANDBY", "CLUSTERS", _] => [Flat("StandbyClusters", key, $"{key.Key}={List(key)}")],
         ["HOST", "STANDBY", "ARBITER"] => [Flat("StandbyArbiter", key, List(key))],
         ["HOST", "STANDBY", "EXCLUDE"] => [Flat("StandbyExclude", key, List(key))],
+
+        // Only an application can have a custom engine, which uses it.
+        ["HOST", "ENGINE", "VERSIONWINDOW"] => [],
         ["TRANSPORT", "LISTEN"] => [Custom(key.Path, key, s =>
             s.Listen = GrpcTransportOptionsBinding.EndPoint(key, s.Listen ?? s.Network.Listen))],
         ["TRANSPORT", "PEERADDRESSES", string node] => [Flat("Peer", key, $"{node}={Text(key)}")],

@@ -84,8 +84,6 @@ internal static class SettingTable
             Duration(t)),
         new("IdleHeartbeatInterval", "DURATION", "heartbeat interval of idle groups; 0 for automatic (0ms)",
             (s, t) => s.Host.IdleHeartbeatInterval = Duration(t)),
-        new("ThriftyDelay", "DURATION", "accepted for compatibility; has no effect",
-            (s, t) => s.Host.ThriftyDelay = Duration(t)),
         new("ElectionTimeoutMin", "DURATION", "minimum election timeout (300ms)", (s, t) =>
             s.Host.ElectionTimeoutMin = Duration(t)),
         new("ElectionTimeoutMax", "DURATION", "maximum election timeout (600ms)", (s, t) =>
@@ -125,9 +123,6 @@ internal static class SettingTable
             (s, t) => s.DirectLogWrites = Flag(t)),
         new("LogFlushesMax", "NUMBER", "maximum concurrent log flushes on a slow disk (4 on Linux, else 1)", (s, t) =>
             s.Host.LogFlushesMax = Count(t)),
-        new("LogBusyPolling", "BOOL", "accepted for compatibility; has no effect",
-            (s, t) => s.Host.LogBusyPolling = Flag(t)),
-        new("HugePages", "BOOL", "accepted for compatibility; has no effect", (_, t) => Flag(t)),
         new("CheckpointLogBytes", "SIZE", "log bytes between checkpoints, shared by all groups (64MiB)", (s, t) =>
             s.Host.CheckpointLogBytes = Size(t)),
         new("LogBytesMax", "SIZE", "log size at which writes are rejected (8GiB)", (s, t) => s.Host.LogBytesMax =
@@ -152,8 +147,6 @@ internal static class SettingTable
         .. StoreSettings.All,
         .. BackupSettings.All,
         .. StandbySettings.All,
-        new("VersionWindow", "DURATION", "ignored by the built-in engine (0s)", (s, t) =>
-            s.Host.Engine.VersionWindow = Duration(t)),
         new("ValueCacheBytesMax", "SIZE", "cache of all groups; 0 derives it from the memory limit (0)", (s, t) =>
             s.Host.Engine.ValueCacheBytesMax = Size(t)),
         new("CompactionDeadRatio", "NUMBER", "share of dead bytes that starts a compaction (0.5)", (s, t) =>

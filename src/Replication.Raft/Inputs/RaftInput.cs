@@ -36,9 +36,6 @@ public sealed class Propose : RaftInput
 {
     /// <summary>Gets or sets the headers of the proposed entries, in order; their terms are ignored.</summary>
     public ReadOnlyMemory<EntryHeader> Entries { get; set; }
-
-    /// <summary>Gets or sets a value that has no effect: a leader always sends entries to all peers at once.</summary>
-    public bool WantsMoreCopies { get; set; }
 }
 
 /// <summary>Everything to persist up to an output's PersistSequence is durable on this node's disk.</summary>

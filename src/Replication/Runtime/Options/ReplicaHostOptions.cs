@@ -69,9 +69,6 @@ public sealed class ReplicaHostOptions
             : IdleHeartbeatInterval;
     }
 
-    /// <summary>Gets or sets a value that has no effect. It is accepted for compatibility with release 0.1.</summary>
-    public TimeSpan ThriftyDelay { get; set; }
-
     /// <summary>Gets or sets the shortest time a follower waits for its leader before it stands for election.</summary>
     /// <value>The default value is 300 ms. At least twice <see cref="HeartbeatInterval"/>, at most 60 s.</value>
     public TimeSpan ElectionTimeoutMin { get; set; } = TimeSpan.FromMilliseconds(300);
@@ -216,9 +213,6 @@ public sealed class ReplicaHostOptions
     /// nothing.</remarks>
     /// <value>The default value is 1. From 1 to 8.</value>
     public int LogFlushesMax { get; set; } = 1;
-
-    /// <summary>Gets or sets a value that has no effect. It is accepted for compatibility with release 0.1.</summary>
-    public bool LogBusyPolling { get; set; }
 
     /// <summary>Gets or sets after how many bytes of applied log a host's only group makes a checkpoint. Of several
     /// each gets, when it is opened, this divided by how many the host has had since its start, but at least a quarter.

@@ -70,6 +70,8 @@ public sealed class SettingTests
     }
 
     [Theory]
+    [InlineData("""{ "Replication": { "HugePages": true } }""", "Replication:HugePages is not a setting")]
+    [InlineData("""{ "Replication": { "Host": { "ThriftyDelay": "0s" } } }""", "ThriftyDelay is not a setting")]
     [InlineData("{}", "is missing")]
     [InlineData("""{ "Replicaton": { "NodeId": 1 } }""", "is missing (top-level keys: [Replicaton])")]
     [InlineData("""{ "Replication": "NodeId=1" }""", "is not an object")]
@@ -207,7 +209,7 @@ public sealed class SettingTests
             .Select(p => p.Name)
             .Except(["CertificateFiles", "IntermediateCertificates", "Access"])
             .Except(["KeyValue", "StoreDefaults", "Engine", "PeerAddresses", "AdvertisedAddresses", "Authorities"])
-            .Except(["Backup", "Standby"])
+            .Except(["Backup", "Standby", nameof(Storage.Engine.KeyValueEngineOptions.VersionWindow)])
             .Concat(typeof(Hosting.StandbyOptions).GetProperties().Select(p => $"Standby{p.Name}"))
             .Concat(typeof(Backup.BackupScheduleOptions).GetProperties().Select(p => $"Backup{p.Name}"));
 

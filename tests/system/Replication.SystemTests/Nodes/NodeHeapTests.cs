@@ -5,20 +5,6 @@ public sealed class NodeHeapTests
 {
     private const int Node = 1;
 
-    [Fact]
-    public async Task A_node_accepts_the_flags_of_removed_tunings_and_serves_writes()
-    {
-        await using LoadedCluster cluster = await LoadedCluster.InitializeAsync(
-            "--huge-pages", "true", "--log-busy-polling", "true", "--thrifty-delay", "4ms");
-        await cluster.Nodes.StartAllAsync();
-
-        cluster.StartLoad();
-        await cluster.MoreWritesAsync(20);
-        await cluster.StopLoadAsync();
-
-        await cluster.AssertNothingLostAsync(compareReplicas: true);
-    }
-
     // The workstation collector ends that thread after 20 s without work.
     [Fact]
     public async Task A_node_has_the_thread_for_background_collections_from_its_start_and_keeps_it()
