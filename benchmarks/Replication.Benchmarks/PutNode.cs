@@ -93,6 +93,8 @@ internal sealed class PutNode : ITransport
         node.Post(new PeerArrival(node.Group, Id, message));
     }
 
+    public int ProtocolVersionOf(NodeId peer) => PeerMessageCodec.VersionMax;
+
     public void SetMembers(IReadOnlyList<ClusterMember> members)
     {
     }

@@ -67,6 +67,32 @@ internal sealed class ConsumerInstance(IReplicatedLog log, CallRecorder calls, s
         ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken) =>
         log.TryAppendAsync(record, request, cancellationToken);
 
+    public IReplicatedLog WithDurability(WriteDurability durability) => log.WithDurability(durability);
+
+    public IAsyncEnumerable<LogRecord> ReadAfterAsync(
+        LogCursor cursor, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        log.ReadAfterAsync(cursor, consistency, cancellationToken);
+
+    public ValueTask<LogInfo> GetInfoAsync(ReadConsistency consistency, CancellationToken cancellationToken) =>
+        log.GetInfoAsync(consistency, cancellationToken);
+
+    public ValueTask<LogCursor> SeekAsync(
+        LogStart start, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        log.SeekAsync(start, consistency, cancellationToken);
+
+    public ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken) =>
+        log.SetRetentionAsync(retention, cancellationToken);
+
+    public ValueTask<bool> ResetConsumerAsync(string name, LogStart start, CancellationToken cancellationToken) =>
+        log.ResetConsumerAsync(name, start, cancellationToken);
+
+    public ValueTask<bool> DeleteConsumerAsync(string name, CancellationToken cancellationToken) =>
+        log.DeleteConsumerAsync(name, cancellationToken);
+
+    public ValueTask<LogAppendResult> TryAppendBatchAsync(
+        IReadOnlyList<LogMessage> records, LogAppendCondition condition, RequestId request,
+        CancellationToken cancellationToken) => log.TryAppendBatchAsync(records, condition, request, cancellationToken);
+
     public ValueTask<LogAppendResult> TryTrimAsync(
         long before, RequestId request, CancellationToken cancellationToken) =>
         log.TryTrimAsync(before, request, cancellationToken);

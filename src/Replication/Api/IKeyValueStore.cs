@@ -83,10 +83,8 @@ public interface IKeyValueStore : IKeyValueHistory
     /// <summary>Reads up to 1,000 leases linearizably, in id order. Each key with its own expiry has one.</summary>
     /// <param name="afterId">The last id of the previous page. The listing ends with an empty page.</param>
     /// <param name="cancellationToken">Cancels the read.</param>
-    /// <exception cref="NotSupportedException">A custom store does not implement it.</exception>
     ValueTask<IReadOnlyList<LeaseSummary>> ListLeasesAsync(
-        long afterId = 0, CancellationToken cancellationToken = default) =>
-        throw new NotSupportedException($"{GetType().Name} does not implement {nameof(ListLeasesAsync)}.");
+        long afterId = 0, CancellationToken cancellationToken = default);
 
     /// <summary>Adds an index, unless the store has it. The store builds it in the background, and keeps it right
     /// whoever writes.</summary>
@@ -97,29 +95,21 @@ public interface IKeyValueStore : IKeyValueHistory
     /// upgrade that the index's version needs, or the index is unique and an active-active link merges its keys.
     /// </exception>
     /// <exception cref="WriteFailedException">It may not exist. Retrying is harmless.</exception>
-    /// <exception cref="NotSupportedException">A custom store does not implement it.</exception>
-    ValueTask<IndexInfo> CreateIndexAsync(IndexDefinition index, CancellationToken cancellationToken = default) =>
-        throw new NotSupportedException($"{GetType().Name} does not implement {nameof(CreateIndexAsync)}.");
+    ValueTask<IndexInfo> CreateIndexAsync(IndexDefinition index, CancellationToken cancellationToken = default);
 
     /// <summary>Removes an index, and keeps its items. Returns whether it existed.</summary>
     /// <exception cref="WriteFailedException">It may still exist. Retrying is harmless.</exception>
-    /// <exception cref="NotSupportedException">A custom store does not implement it.</exception>
-    ValueTask<bool> DropIndexAsync(IndexDefinition index, CancellationToken cancellationToken = default) =>
-        throw new NotSupportedException($"{GetType().Name} does not implement {nameof(DropIndexAsync)}.");
+    ValueTask<bool> DropIndexAsync(IndexDefinition index, CancellationToken cancellationToken = default);
 
     /// <summary>Lists the indexes. A snapshot level gets the current ones.</summary>
-    /// <exception cref="NotSupportedException">A custom store does not implement it.</exception>
     ValueTask<IndexListing> ListIndexesAsync(
-        ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
-        throw new NotSupportedException($"{GetType().Name} does not implement {nameof(ListIndexesAsync)}.");
+        ReadConsistency consistency = default, CancellationToken cancellationToken = default);
 
     /// <summary>Reads one page of items in the order of an index, from one state.</summary>
     /// <exception cref="ArgumentException">A value does not fit its member.</exception>
     /// <exception cref="KeyValueStoreException">The index does not exist, is still building, or is invalid.</exception>
-    /// <exception cref="NotSupportedException">A custom store does not implement it.</exception>
     ValueTask<KeyValuePage> ReadIndexAsync(
-        IndexQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
-        throw new NotSupportedException($"{GetType().Name} does not implement {nameof(ReadIndexAsync)}.");
+        IndexQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default);
 
     /// <summary>Opens a session. A write that is retried with one of its request ids is executed once.</summary>
     /// <param name="timeout">The idle time after which it expires, 1 s to 365 days; null for the default.</param>

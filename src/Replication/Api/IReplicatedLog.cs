@@ -16,8 +16,7 @@ public interface IReplicatedLog
 
     /// <summary>Gets a view whose writes use a durability level, in place of any earlier level or rule.</summary>
     /// <remarks>A write that names an unknown link throws <see cref="ArgumentException"/> and has no effect.</remarks>
-    IReplicatedLog WithDurability(WriteDurability durability) =>
-        throw new NotSupportedException($"{GetType().Name} does not support durability levels.");
+    IReplicatedLog WithDurability(WriteDurability durability);
 
     /// <summary>Appends a record, which is copied before the call returns.</summary>
     /// <returns>The outcome and, if committed, the record's position.</returns>
@@ -40,13 +39,11 @@ public interface IReplicatedLog
     /// <exception cref="Errors.LogTrimmedException">The next record was trimmed.</exception>
     /// <exception cref="KeyValueStoreException">SessionLost: the cursor is not in this log's history.</exception>
     IAsyncEnumerable<LogRecord> ReadAfterAsync(
-        LogCursor cursor, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
-        throw new NotSupportedException($"{GetType().Name} does not support cursors.");
+        LogCursor cursor, ReadConsistency consistency = default, CancellationToken cancellationToken = default);
 
     /// <summary>Follows the records after a saved <see cref="LogRecord.Cursor"/> until cancelled.</summary>
     /// <inheritdoc cref="ReadAfterAsync" path="/exception"/>
-    IAsyncEnumerable<LogRecord> SubscribeAfterAsync(LogCursor cursor, CancellationToken cancellationToken = default) =>
-        throw new NotSupportedException($"{GetType().Name} does not support cursors.");
+    IAsyncEnumerable<LogRecord> SubscribeAfterAsync(LogCursor cursor, CancellationToken cancellationToken = default);
 
     /// <summary>Removes all records before a position.</summary>
     /// <returns>The outcome and, if committed, the first position kept.</returns>
@@ -61,26 +58,23 @@ public interface IReplicatedLog
     /// <exception cref="ArgumentException">The batch is empty or exceeds <see cref="LogLimits"/>.</exception>
     ValueTask<LogAppendResult> TryAppendBatchAsync(
         IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,
-        CancellationToken cancellationToken = default) => throw Unsupported("batches");
+        CancellationToken cancellationToken = default);
 
     /// <summary>Gets the log's bounds, size, retention and consumers.</summary>
     /// <exception cref="Errors.QuorumUnavailableException">The level cannot be met now. Safe to retry.</exception>
     ValueTask<LogInfo> GetInfoAsync(
-        ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
-        throw Unsupported("log information");
+        ReadConsistency consistency = default, CancellationToken cancellationToken = default);
 
     /// <summary>Finds the cursor before a start, for <see cref="ReadAfterAsync"/> and
     /// <see cref="SubscribeAfterAsync"/>.</summary>
     /// <exception cref="Errors.LogTrimmedException">The position was trimmed.</exception>
     /// <exception cref="ArgumentException">The position lies beyond the next free one.</exception>
     ValueTask<LogCursor> SeekAsync(
-        LogStart start, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
-        throw Unsupported("seeking");
+        LogStart start, ReadConsistency consistency = default, CancellationToken cancellationToken = default);
 
     /// <summary>Replaces the retention policy.</summary>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
-    ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken = default) =>
-        throw Unsupported("retention");
+    ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken = default);
 
     /// <summary>Makes an instance the active one of a named consumer, which is created if needed. Safe to retry.
     /// </summary>
@@ -93,7 +87,7 @@ public interface IReplicatedLog
     /// <inheritdoc cref="SetRetentionAsync" path="/exception"/>
     ValueTask<LogConsumerClaim?> ClaimConsumerAsync(
         string name, string instance, TimeSpan timeout, LogStart start = default,
-        CancellationToken cancellationToken = default) => throw Unsupported("consumers");
+        CancellationToken cancellationToken = default);
 
     /// <summary>Stores a consumer's progress, and renews or releases the claim. An older cursor than the stored one
     /// does not move it back. Safe to retry.</summary>
@@ -101,19 +95,17 @@ public interface IReplicatedLog
     /// <inheritdoc cref="SetRetentionAsync" path="/exception"/>
     ValueTask<bool> CommitConsumerAsync(
         LogConsumerClaim claim, LogCursor cursor, bool release = false,
-        CancellationToken cancellationToken = default) => throw Unsupported("consumers");
+        CancellationToken cancellationToken = default);
 
     /// <summary>Moves a consumer to a start, and ends its claim.</summary>
     /// <returns>False if there is no such consumer.</returns>
     /// <inheritdoc cref="SetRetentionAsync" path="/exception"/>
-    ValueTask<bool> ResetConsumerAsync(string name, LogStart start, CancellationToken cancellationToken = default) =>
-        throw Unsupported("consumers");
+    ValueTask<bool> ResetConsumerAsync(string name, LogStart start, CancellationToken cancellationToken = default);
 
     /// <summary>Deletes a consumer, and ends its claim.</summary>
     /// <returns>False if there is no such consumer.</returns>
     /// <inheritdoc cref="SetRetentionAsync" path="/exception"/>
-    ValueTask<bool> DeleteConsumerAsync(string name, CancellationToken cancellationToken = default) =>
-        throw Unsupported("consumers");
+    ValueTask<bool> DeleteConsumerAsync(string name, CancellationToken cancellationToken = default);
 
     /// <summary>Opens a session. A write that is retried with one of its request ids is executed once.</summary>
     /// <param name="timeout">The idle time after which it expires, 1 s to 365 days; null for the default.</param>
@@ -124,6 +116,4 @@ public interface IReplicatedLog
     /// <summary>Closes a session. Later writes with its request ids are rejected.</summary>
     /// <returns>Whether this call is known to have closed it.</returns>
     ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default);
-
-    private NotSupportedException Unsupported(string feature) => new($"{GetType().Name} does not support {feature}.");
 }

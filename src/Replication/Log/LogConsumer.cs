@@ -141,23 +141,9 @@ public sealed class LogConsumer
             }
         }
         catch (Exception error) when (
-            error is (ReplicationException and not GroupNotFoundException) or NotSupportedException
-                or OperationCanceledException)
+            error is (ReplicationException and not GroupNotFoundException) or OperationCanceledException)
         {
             // Records that succeed do not need that log.
-        }
-    }
-
-    // A record of another history may mean that the log has become a standby under this claim.
-    private async Task RequirePrimaryAsync(CancellationToken cancellationToken)
-    {
-        try
-        {
-            await _log.GetInfoAsync(ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
-        }
-        catch (NotSupportedException)
-        {
-            // An application's own wrapper need not offer this. The next commit then ends the claim.
         }
     }
 
@@ -221,7 +207,8 @@ public sealed class LogConsumer
                 {
                     if (record.Cursor.HistoryId != history)
                     {
-                        await RequirePrimaryAsync(end.Token).ConfigureAwait(false);
+                        // The log may have become a standby under this claim, and then this read fails.
+                        await _log.GetInfoAsync(ReadConsistency.Linearizable, end.Token).ConfigureAwait(false);
                         history = record.Cursor.HistoryId;
                     }
 

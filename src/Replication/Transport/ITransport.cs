@@ -47,7 +47,7 @@ public interface ITransport : IAsyncDisposable
     /// otherwise stores get no revisions.</param>
     /// <returns>The version from <see cref="PeerHandshake.Judge"/>; 1 if it is not known.</returns>
     /// <remarks>Called on executors; never blocks or throws.</remarks>
-    int ProtocolVersionOf(NodeId peer) => PeerMessageCodec.Version;
+    int ProtocolVersionOf(NodeId peer);
 
     /// <summary>Gets whether messages to a peer can leave. While they cannot, the host holds back writes that it would
     /// forward to that peer.</summary>

@@ -179,7 +179,7 @@ public sealed class ChainedBatchTests : SingleNodeTest
     private async Task<(InterceptedLog, LogProducer)> StartAsync(bool isRemote = true, bool isWrapped = false)
     {
         await UntilAsync(() => !Host.ReplicatedLog("log").WriteBasis.IsNone);
-        InterceptedLog log = new(LogOf(isRemote)) { HasInfo = true };
+        InterceptedLog log = new(LogOf(isRemote));
         LogProducer producer = (isWrapped ? Wrapper.Of(log) : log).CreateProducer(new()
         {
             TimeProvider = _time,

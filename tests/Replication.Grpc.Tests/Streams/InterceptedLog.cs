@@ -21,8 +21,6 @@ internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog, IOwne
 
     public ProducerSet? Producers { get; init; }
 
-    public bool HasInfo { get; init; }
-
     public string Name => log.Name;
 
     public async ValueTask<LogAppendResult> TryAppendBatchAsync(
@@ -69,8 +67,27 @@ internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog, IOwne
     public IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken cancellationToken) =>
         log.SubscribeAsync(from, cancellationToken);
 
+    public IReplicatedLog WithDurability(WriteDurability durability) => log.WithDurability(durability);
+
+    public IAsyncEnumerable<LogRecord> ReadAfterAsync(
+        LogCursor cursor, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        log.ReadAfterAsync(cursor, consistency, cancellationToken);
+
     public ValueTask<LogInfo> GetInfoAsync(ReadConsistency consistency, CancellationToken cancellationToken) =>
-        HasInfo ? log.GetInfoAsync(consistency, cancellationToken) : throw new NotSupportedException();
+        log.GetInfoAsync(consistency, cancellationToken);
+
+    public ValueTask<LogCursor> SeekAsync(
+        LogStart start, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        log.SeekAsync(start, consistency, cancellationToken);
+
+    public ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken) =>
+        log.SetRetentionAsync(retention, cancellationToken);
+
+    public ValueTask<bool> ResetConsumerAsync(string name, LogStart start, CancellationToken cancellationToken) =>
+        log.ResetConsumerAsync(name, start, cancellationToken);
+
+    public ValueTask<bool> DeleteConsumerAsync(string name, CancellationToken cancellationToken) =>
+        log.DeleteConsumerAsync(name, cancellationToken);
 
     public ValueTask<LogAppendResult> TryTrimAsync(
         long before, RequestId request, CancellationToken cancellationToken) =>

@@ -56,6 +56,8 @@ internal sealed class PlantedNetwork(Plant plant, int count)
                 ? _inner.StartAsync(this, cancellationToken) : ValueTask.CompletedTask;
         }
 
+        public int ProtocolVersionOf(NodeId peer) => PeerMessageCodec.VersionMax;
+
         public void SetMembers(IReadOnlyList<ClusterMember> members)
         {
             (_members, _held) = (members, null);

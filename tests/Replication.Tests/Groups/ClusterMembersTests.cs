@@ -36,6 +36,8 @@ public sealed class ClusterMembersTests
     {
         public List<string> Told { get; } = [];
 
+        public int ProtocolVersionOf(NodeId peer) => PeerMessageCodec.VersionMax;
+
         public void SetMembers(IReadOnlyList<ClusterMember> members) =>
             Told.Add(string.Join(' ', members.Select(member => member.NodeId)));
 

@@ -235,6 +235,8 @@ internal sealed class SteppedNode : ITransport
 
     public bool IsConnectedTo(NodeId peer) => !IsDialing;
 
+    public int ProtocolVersionOf(NodeId peer) => PeerMessageCodec.VersionMax;
+
     // Nodes are found by their numbers here.
     public void SetMembers(IReadOnlyList<ClusterMember> members)
     {

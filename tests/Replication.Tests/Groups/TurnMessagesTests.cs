@@ -40,6 +40,8 @@ public sealed class TurnMessagesTests
             Sent.Add($"{receiver.Value}: "
                 + string.Join(' ', messages.ToArray().Select(message => message.Group.Value)));
 
+        public int ProtocolVersionOf(NodeId peer) => PeerMessageCodec.VersionMax;
+
         public void SetMembers(IReadOnlyList<ClusterMember> members)
         {
         }

@@ -37,7 +37,7 @@ internal sealed class ExpiryLookup(IKeyValueStore store) : IDisposable
         }
         catch (Exception error) when (error is ReplicationException or NotSupportedException)
         {
-            // Listing needs release 0.3 and the right to read every key. The other leases are read one by one.
+            // Listing needs the right to read every key. The other leases are read one by one.
         }
     }
 

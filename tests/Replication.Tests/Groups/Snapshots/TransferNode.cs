@@ -175,6 +175,8 @@ internal sealed class TransferNode : ISnapshotOwner, ITransport
     public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken) =>
         ValueTask.CompletedTask;
 
+    public int ProtocolVersionOf(NodeId peer) => PeerMessageCodec.VersionMax;
+
     public void SetMembers(IReadOnlyList<ClusterMember> members)
     {
     }
