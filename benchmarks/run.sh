@@ -56,8 +56,8 @@ case ${1:-} in
     federation) run FederatedReads "${@:2}" ;;
     crash-restart)
         # Precompiled but not native: a startup hook measures the collector's pauses.
-        dotnet publish samples/KvNode "${build[@]}" --use-current-runtime --no-self-contained -o artifacts/kvnode
-        run Recovery "$@" artifacts/kvnode
+        dotnet publish src/Replication.Cli "${build[@]}" --use-current-runtime --no-self-contained -o artifacts/tool-r2r
+        run Recovery "$@" artifacts/tool-r2r
         ;;
     engine) run Engines "${@:2}" ;;
     micro) run Benchmarks "${@:2}" ;;

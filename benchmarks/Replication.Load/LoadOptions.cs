@@ -89,7 +89,7 @@ internal sealed record LoadOptions
 
     public static Option<string> SystemsOption() => Symbols.Text(
         "--systems", "names", "Comma-separated: etcd, replication, or replication@PATH with a native executable, an "
-            + "assembly, or a folder that has the native replication or KvNode.dll.", "replication,etcd");
+            + "assembly, or a folder that has the native replication or Replication.Cli.dll.", "replication,etcd");
 
     /// <summary>Reads the command line; throws FormatException with the offending text.</summary>
     public static LoadOptions Parse(IReadOnlyList<string> arguments) => From(CommandRunner.Parse(Define(), arguments));

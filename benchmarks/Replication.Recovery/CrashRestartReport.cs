@@ -24,7 +24,7 @@ internal sealed class CrashRestartReport(NodeCluster cluster, VersionedKeys keys
             Symbols.Number("--batch", "Overwrites per request.", 1, 500, 50),
             Symbols.Number("--minutes", "Time limit.", 1, 600, 15),
             Symbols.TextArgument(
-                "directory", "A published KvNode (default: the one beside this program).", isOptional: true),
+                "directory", "A published tool (default: the one beside this program).", isOptional: true),
         };
         command.SetAction(line => RunAsync(nodeOf(line), name => line.GetValue<int>(name)));
         return command;

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using KvProcesses.Processes;
 using Replication.Recovery;
 using Replication.Tooling;
 
@@ -9,4 +8,4 @@ RootCommand command = new("Measures recovery after a crash.") { CrashRestartRepo
 return CommandRunner.Run(command, args);
 
 static string NodeOf(ParseResult line) =>
-    line.GetValue<string>("directory") is { } path ? Path.Combine(path, "KvNode.dll") : KvNodeProgram.Assembly;
+    Path.Combine(line.GetValue<string>("directory") ?? AppContext.BaseDirectory, "Replication.Cli.dll");

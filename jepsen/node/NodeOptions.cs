@@ -7,7 +7,7 @@ using Replication.Raft.Primitives;
 
 namespace ServiceNode;
 
-/// <summary>What the node is started with: the options of KvNode's <c>run</c> that the harness uses, and where HTTP
+/// <summary>What the node is started with: the options of the tool's <c>run</c> that the harness uses, and where HTTP
 /// is served.</summary>
 internal sealed record NodeOptions
 {

@@ -14,23 +14,8 @@ namespace Replication.Cli;
 /// <summary>The entry point: runs a command, and turns a failure into one line and an exit code.</summary>
 internal static class Tool
 {
-    /// <summary>Gets whether the process is the KvNode sample, whose commands and output scripts rely on.</summary>
-    public static bool IsKvNode { get; private set; }
-
-    /// <summary>Gets the program's name, for messages.</summary>
-    public static string Name => IsKvNode ? "kvnode" : "replication";
-
-    public static async Task<int> RunKvNodeAsync(string[] args)
-    {
-        IsKvNode = true;
-        if (args.Length == 0 || args.Any(a => a is "--help" or "--help-all" or "-h"))
-        {
-            HelpText.Write(Console.Out);
-            return (int)(args.Length == 0 ? ExitCode.BadSetting : ExitCode.Stopped);
-        }
-
-        return await RunAsync(NodeCommands.Create(), args);
-    }
+    /// <summary>The program's name, for messages.</summary>
+    public const string Name = "replication";
 
     /// <summary>Returns the exit code and the message for an error.</summary>
     public static (ExitCode Code, string Message) Explain(Exception error) => error switch

@@ -66,7 +66,7 @@ public class PageTests
 
     [Theory]
     [InlineData("replication")]
-    [InlineData("KvNode.dll")]
+    [InlineData("Replication.Cli.dll")]
     public void A_build_is_found_in_its_folder(string name)
     {
         using TemporaryDirectory folder = new("replication-page-test");

@@ -13,7 +13,7 @@ internal static class ScaleCommand
         Symbols.Number("--timeout", "Minutes after which the run fails.", 1, 1440, 60);
 
     private static readonly Option<string> Node =
-        Symbols.Text("--node", "path", "KvNode.dll or Replication.Cli.dll of any build.", KvNodeProgram.Assembly);
+        Symbols.Text("--node", "path", "Replication.Cli.dll of any build.", KvNodeProgram.Assembly);
 
     public static Command Create()
     {

@@ -17,7 +17,7 @@ internal sealed class StandbyBenchmark(string program, int nodes, int groups, st
     {
         Command command = new("standby", "Measures a standby cluster that is 60 ms away from its primary.")
         {
-            Symbols.Text("--native", "folder", "The server. The default is this commit's KvNode."),
+            Symbols.Text("--native", "folder", "The server. The default is this commit's portable tool."),
             Symbols.Number("--groups", "Stores in each cluster.", 1, 2000, 200),
             Symbols.Number("--nodes", "Nodes in each cluster.", 1, 7, 3),
             Symbols.Choice("--only", "Takes one measurement instead of all.", Measurements),

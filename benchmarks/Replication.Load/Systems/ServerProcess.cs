@@ -8,8 +8,9 @@ internal static class ServerProcess
 {
     /// <summary>Finds the server at a path, which is the program itself or its folder.</summary>
     public static string Find(string path) => Path.GetFullPath(
-        Array.Find([path, Path.Combine(path, "replication"), Path.Combine(path, "KvNode.dll")], File.Exists)
-            ?? throw new FormatException($"'{path}' is not a program, or a folder with replication or KvNode.dll."));
+        Array.Find([path, Path.Combine(path, "replication"), Path.Combine(path, "Replication.Cli.dll")], File.Exists)
+            ?? throw new FormatException(
+                $"'{path}' is not a program, or a folder with replication or Replication.Cli.dll."));
 
     /// <summary>Runs a program, which must succeed, and returns its output.</summary>
     public static async Task<string> RunAsync(string program, params string[] arguments)

@@ -5,7 +5,7 @@ using static Harness.Workloads.Keys;
 
 namespace Harness.Workloads;
 
-/// <summary>Keys of a KvNode cluster.</summary>
+/// <summary>Keys of a cluster of the tool's nodes.</summary>
 /// <param name="level">The level of reads.</param>
 internal sealed class KvRegisters(ReadConsistency level) : IRegisters
 {

@@ -29,7 +29,7 @@ internal static class Terminal
     /// </summary>
     public static async Task WithProgressAsync(string description, Task work)
     {
-        if (Tool.IsKvNode || Console.IsErrorRedirected || await work.EndsWithinAsync(TimeSpan.FromSeconds(0.5)))
+        if (Console.IsErrorRedirected || await work.EndsWithinAsync(TimeSpan.FromSeconds(0.5)))
         {
             await work;
             return;
@@ -67,11 +67,8 @@ internal static class Terminal
     /// <summary>Writes a line to standard error, in place of any line of progress.</summary>
     public static void WriteNotice(string text)
     {
-        if (!Tool.IsKvNode)
-        {
-            text = DataText.Printable(text);
-            Console.Error.WriteLine(Console.IsErrorRedirected ? text : $"\r{text,-79}");
-        }
+        text = DataText.Printable(text);
+        Console.Error.WriteLine(Console.IsErrorRedirected ? text : $"\r{text,-79}");
     }
 
     /// <summary>Prints advice on Ctrl+C, until the result is disposed. The signal still ends the process.</summary>

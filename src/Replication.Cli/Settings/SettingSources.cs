@@ -8,8 +8,8 @@ using Replication.Primitives;
 
 namespace Replication.Cli.Settings;
 
-/// <summary>Reads settings; what comes later wins: <c>kvnode.json</c> beside the program, <c>--config FILE</c>,
-/// <c>REPLICATION__NAME</c> in the environment, the command line.</summary>
+/// <summary>Reads settings; what comes later wins: <c>--config FILE</c>, <c>REPLICATION__NAME</c> in the environment,
+/// the command line.</summary>
 internal static class SettingSources
 {
     private const string Section = "Replication";
@@ -33,34 +33,42 @@ internal static class SettingSources
     public static NodeSettings Read(ParseResult parsed) =>
         Read(parsed, Environment.GetEnvironmentVariables(), AppContext.BaseDirectory);
 
-    public static NodeSettings Read(ParseResult parsed, IDictionary environment, string programDirectory) => Apply(
-    [
-        .. FromFile(Path.Combine(programDirectory, "kvnode.json"), optional: true),
-        .. parsed.ValuesOf(SettingOptions.Config).SelectMany(path => FromFile(path, optional: false)),
-        .. FromEnvironment(environment),
-        .. FromCommandLine(parsed),
-    ]);
+    public static NodeSettings Read(ParseResult parsed, IDictionary environment, string programDirectory)
+    {
+        // Ignoring the file could leave a node without its certificates or its policy.
+        string unread = Path.Combine(programDirectory, "kvnode.json");
+        if (File.Exists(unread))
+        {
+            throw new NodeException(
+                ExitCode.BadSetting, $"{unread} is no longer read. Rename it and pass it with --config, or delete it.");
+        }
+
+        return Apply(
+        [
+            .. parsed.ValuesOf(SettingOptions.Config).SelectMany(FromFile),
+            .. FromEnvironment(environment),
+            .. FromCommandLine(parsed),
+        ]);
+    }
 
     /// <summary>Reads the command line alone.</summary>
     public static NodeSettings ReadCommandLine(ParseResult parsed) => Apply([.. FromCommandLine(parsed)]);
 
-    private static Assignment[] FromFile(string path, bool optional)
+    private static Assignment[] FromFile(string path)
     {
         if (!File.Exists(path))
         {
-            return optional
-                ? []
-                : throw new NodeException(ExitCode.BadSetting, $"--config {path}: there is no such file.");
+            throw new NodeException(ExitCode.BadSetting, $"--config {path}: there is no such file.");
         }
 
         try
         {
-            // Not AddJsonFile: its file provider treats a hidden file, such as .kvnode.json, as missing.
+            // Not AddJsonFile: its file provider treats a hidden file, such as .node.json, as missing.
             byte[] json = Encoding.UTF8.GetBytes(BoundedInput.ReadText(path));
             CheckSize(json);
             using MemoryStream file = new(json);
             IConfigurationRoot root = new ConfigurationBuilder().AddJsonStream(file).Build();
-            CheckSection(root, path, optional);
+            CheckSection(root, path);
             return FromEntries(
                 key => $"{path}: {Section}:{key}",
                 from pair in root.GetSection(Section).AsEnumerable(makePathsRelative: true)
@@ -94,10 +102,10 @@ internal static class SettingSources
         }
     }
 
-    private static void CheckSection(IConfigurationRoot root, string path, bool mayBeEmpty)
+    private static void CheckSection(IConfigurationRoot root, string path)
     {
         string[] keys = [.. root.GetChildren().Select(child => child.Key)];
-        bool hasSection = keys.Contains(Section, StringComparer.OrdinalIgnoreCase) || (mayBeEmpty && keys.Length == 0);
+        bool hasSection = keys.Contains(Section, StringComparer.OrdinalIgnoreCase);
         string? problem =
             !hasSection ? $"the section \"{Section}\" is missing (top-level keys: [{string.Join(", ", keys)}])"
             : root[Section] is { Length: > 0 } ? $"\"{Section}\" is not an object"

@@ -12,7 +12,7 @@ namespace KvProcesses.Clients;
 /// node by itself. Callable from any thread.</summary>
 public sealed class ClusterClient : IStoreClient, IDisposable
 {
-    /// <summary>Name of the store that KvNode has by default.</summary>
+    /// <summary>Name of the store that a node has by default.</summary>
     public const string Group = "kv";
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(10);

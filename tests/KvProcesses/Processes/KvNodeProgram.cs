@@ -3,17 +3,17 @@ using System.Runtime.InteropServices;
 
 namespace KvProcesses.Processes;
 
-/// <summary>The built KvNode program beside the running one.</summary>
+/// <summary>Starts the portable tool beside the running program, or another program.</summary>
 public static class KvNodeProgram
 {
     /// <summary>Gets the program's assembly.</summary>
-    public static string Assembly { get; } = Path.Combine(AppContext.BaseDirectory, "KvNode.dll");
+    public static string Assembly { get; } = Path.Combine(AppContext.BaseDirectory, "Replication.Cli.dll");
 
     /// <summary>Prepares a start of the program; its standard input, output and error are pipes.</summary>
     /// <param name="arguments">Command and options.</param>
     /// <param name="wrapper">A program and its options to run it under, for example <c>strace -f</c>; empty for
     /// none.</param>
-    /// <param name="assembly">An assembly or a native executable; null for KvNode beside the running program.</param>
+    /// <param name="assembly">An assembly or a native executable; null for <see cref="Assembly"/>.</param>
     /// <returns>What to start.</returns>
     public static ProcessStartInfo Prepare(
         IEnumerable<string> arguments, IReadOnlyList<string>? wrapper = null, string? assembly = null)
@@ -59,7 +59,7 @@ public static class KvNodeProgram
         {
             process.Kill();
             throw new TimeoutException(
-                $"KvNode {string.Join(' ', arguments)} did not end within {timeout.TotalSeconds} s.");
+                $"'{string.Join(' ', arguments)}' did not end within {timeout.TotalSeconds} s.");
         }
 
         return new ProgramResult(

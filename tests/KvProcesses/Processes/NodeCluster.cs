@@ -4,7 +4,7 @@ using Replication.TestSupport;
 
 namespace KvProcesses.Processes;
 
-/// <summary>A cluster of KvNode processes on loopback. Not thread-safe.</summary>
+/// <summary>A cluster of node processes on loopback. Not thread-safe.</summary>
 public sealed class NodeCluster : ILinkableCluster
 {
     private static readonly TimeSpan InitTimeout = TimeSpan.FromSeconds(60);

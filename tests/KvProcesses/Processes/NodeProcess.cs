@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace KvProcesses.Processes;
 
-/// <summary>One run of a KvNode process, from start to end. Callable from any thread.</summary>
+/// <summary>One run of a node process, from start to end. Callable from any thread.</summary>
 /// <remarks>The process can't outlive its starter: it is killed on dispose, and ends by itself when its standard input
 /// closes.</remarks>
 public sealed class NodeProcess : IAsyncDisposable

@@ -8,5 +8,5 @@ public static class ToolProgram
         Environment.GetEnvironmentVariable("NATIVE_TOOL") is { Length: > 0 } path ? path : null;
 
     /// <summary>Gets <see cref="Native"/>, or else the portable tool beside the running program.</summary>
-    public static string Location { get; } = Native ?? Path.Combine(AppContext.BaseDirectory, "Replication.Cli.dll");
+    public static string Location { get; } = Native ?? KvNodeProgram.Assembly;
 }

@@ -18,9 +18,9 @@ internal static class MembersCommand
     public static async Task<ExitCode> ExecuteAsync(ParseResult parsed)
     {
         NodeSettings settings = SettingSources.ReadForClient(parsed);
-        bool isJson = Tool.IsKvNode || Console.IsOutputRedirected || parsed.GetValue(CommandLine.Json);
+        bool isJson = Console.IsOutputRedirected || parsed.GetValue(CommandLine.Json);
         MemberSettings members = settings.Change;
-        if (members.Endpoints.Count == 0 && (Tool.IsKvNode || members.IsChange))
+        if (members.Endpoints.Count == 0 && members.IsChange)
         {
             throw new NodeException(ExitCode.BadSetting,
                 "--endpoints is missing: give a running node's address, such as --endpoints http://127.0.0.1:7001.");

@@ -3,7 +3,7 @@ using Replication.Cli.Settings;
 
 namespace Replication.Cli.Commands;
 
-/// <summary>Defines the server and maintenance commands, which KvNode offers too.</summary>
+/// <summary>Defines the server and maintenance commands.</summary>
 internal static class NodeCommands
 {
     public static Command[] Create()

@@ -45,7 +45,7 @@ internal static partial class RunCommand
         BackgroundCollections.Start();
         using StopSignals signals = new();
         using ILoggerFactory loggers = CreateLoggers(settings.LogLevel);
-        ILogger logger = loggers.CreateLogger(Tool.IsKvNode ? "KvNode" : "Replication");
+        ILogger logger = loggers.CreateLogger("Replication");
         if (settings.Host.MemoryLimitBytes is > 0 and < HeapLimit.MinProcessBytes)
         {
             LogSmallLimit(logger, settings.Host.MemoryLimitBytes, HeapLimit.MinProcessBytes);

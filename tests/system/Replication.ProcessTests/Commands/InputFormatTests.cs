@@ -64,13 +64,14 @@ public sealed class InputFormatTests
     {
         using TemporaryDirectory directory = new("replication-settings");
         string[] stores = [.. Enumerable.Range(0, 12).Select(i => $"s{i}")];
-        File.WriteAllText(Path.Combine(directory.Path, "kvnode.json"), $$"""
+        string file = Path.Combine(directory.Path, "node.json");
+        File.WriteAllText(file, $$"""
             { "Replication": {
                 "Stores": ["{{string.Join("\",\"", stores)}}"], "Groups": ["a", "b"], "Member": ["4=a:1", "7=b:1"] } }
             """);
 
-        NodeSettings settings =
-            SettingSources.Read(Parse(), new Hashtable { ["REPLICATION__GROUPS__0"] = "c" }, directory.Path);
+        NodeSettings settings = SettingSources.Read(
+            Parse("--config", file), new Hashtable { ["REPLICATION__GROUPS__0"] = "c" }, directory.Path);
 
         Assert.Equal(stores, settings.Stores);
         Assert.Equal(["c"], settings.Change.Groups);

@@ -174,7 +174,7 @@ public sealed class NodeCommandTests : IDisposable
     {
         Assert.True(result.ExitCode == code, $"Exit code {result.ExitCode}, not {code}: {result.Error}");
         string line = Assert.Single(result.Error.Split('\n', StringSplitOptions.RemoveEmptyEntries), l =>
-            l.StartsWith("kvnode: ", StringComparison.Ordinal));
+            l.StartsWith("replication: ", StringComparison.Ordinal));
         Assert.Contains(words, line, StringComparison.Ordinal);
         Assert.DoesNotContain("   at ", result.Error, StringComparison.Ordinal);
         Assert.Equal("", result.Output);

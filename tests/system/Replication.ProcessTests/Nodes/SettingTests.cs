@@ -107,8 +107,9 @@ public sealed class SettingTests
     public void The_command_line_wins_over_the_environment_which_wins_over_files()
     {
         using TemporaryDirectory directory = new("replication-settings");
+        string first = Path.Combine(directory.Path, "first.json");
         File.WriteAllText(
-            Path.Combine(directory.Path, "kvnode.json"),
+            first,
             """
             { "Replication": {
                 "HeartbeatInterval": "10ms", "ElectionTimeoutMin": "100ms", "WriteTimeout": "1s",
@@ -127,8 +128,8 @@ public sealed class SettingTests
             ["PATH"] = "ignored",
         };
 
-        NodeSettings settings =
-            SettingSources.Read(Parse("--config", file, "--heartbeat-interval", "40ms"), environment, directory.Path);
+        NodeSettings settings = SettingSources.Read(
+            Parse("--config", first, "--config", file, "--heartbeat-interval", "40ms"), environment, directory.Path);
 
         Assert.Equal(TimeSpan.FromMilliseconds(40), settings.Host.HeartbeatInterval);
         Assert.Equal(TimeSpan.FromMilliseconds(200), settings.Host.ElectionTimeoutMin);
@@ -217,15 +218,14 @@ public sealed class SettingTests
     }
 
     [Fact]
-    public void The_help_text_names_every_setting_and_every_exit_code()
+    public void A_settings_file_beside_the_program_is_refused_instead_of_ignored()
     {
-        using StringWriter output = new();
-        HelpText.Write(output);
+        using TemporaryDirectory directory = new("replication-settings");
+        File.WriteAllText(Path.Combine(directory.Path, "kvnode.json"), """{ "Replication": { "Policy": "p" } }""");
 
-        Assert.All(
-            SettingTable.All, s => Assert.Contains($"  {s.Option} ", output.ToString(), StringComparison.Ordinal));
-        Assert.All(Enum.GetValues<ExitCode>().Where(code => code < ExitCode.KeyNotFound), c => Assert
-            .Contains($"\n  {(int)c}  ", output.ToString(), StringComparison.Ordinal));
+        var error = Assert.Throws<NodeException>(() => SettingSources.Read(Parse(), new Hashtable(), directory.Path));
+
+        Assert.Contains("--config", error.Message, StringComparison.Ordinal);
     }
 
     internal static ParseResult Parse(params string[] arguments) =>

@@ -127,7 +127,7 @@ public sealed class ChangeFaultTests : IAsyncLifetime
         Stop stop = new(struck.Node, string.Join('\n', words));
         Assert.True(struck.Hits > 0, $"The fault was never injected: the run proves nothing. {stop.Words}");
         Assert.True(code == StorageFailed, $"Exit code {code}, not {StorageFailed}: {stop.Words}");
-        Assert.Contains(words, l => l.StartsWith("kvnode: ", StringComparison.Ordinal)
+        Assert.Contains(words, l => l.StartsWith("replication: ", StringComparison.Ordinal)
             && paths.Any(path => l.Contains(Path.GetFileName(path), StringComparison.Ordinal)));
         return stop;
     }

@@ -50,7 +50,7 @@ public sealed class FirstStartFaultTests : IAsyncLifetime
 
         Assert.True(FlushFault.Hits(_trace) > 0, "The fault was never injected: the run proves nothing.");
         Assert.True(code == StorageFailed, $"Exit code {code}, not {StorageFailed}: {string.Join('\n', words)}");
-        Assert.Contains(words, l => l.StartsWith("kvnode: ", StringComparison.Ordinal));
+        Assert.Contains(words, l => l.StartsWith("replication: ", StringComparison.Ordinal));
         await _cluster.MoreWritesAsync(50);
 
         await _cluster.Nodes.StartAsync(Victim);

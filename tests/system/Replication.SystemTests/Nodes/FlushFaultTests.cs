@@ -57,7 +57,7 @@ public sealed class FlushFaultTests : IAsyncLifetime
 
         Assert.True(FlushFault.Hits(_trace) > 0, "The fault was never injected: the run proves nothing.");
         Assert.True(code == StorageFailed, $"Exit code {code}, not {StorageFailed}: {string.Join('\n', words)}");
-        Assert.Contains(words, l => l.StartsWith("kvnode: ", StringComparison.Ordinal)
+        Assert.Contains(words, l => l.StartsWith("replication: ", StringComparison.Ordinal)
             && PathsOf(files).Any(p => l.Contains(Path.GetFileName(p), StringComparison.Ordinal)));
         await _cluster.MoreWritesAsync(50);
 
@@ -109,7 +109,8 @@ public sealed class FlushFaultTests : IAsyncLifetime
 
         Assert.Equal(StorageFailed, await victim.WaitForExitAsync(Wait.Patience));
         Assert.Contains(victim.Log.Recent(50), line =>
-            line.StartsWith("kvnode: ", StringComparison.Ordinal) && line.Contains("log.", StringComparison.Ordinal));
+            line.StartsWith("replication: ", StringComparison.Ordinal)
+            && line.Contains("log.", StringComparison.Ordinal));
     }
 
     private async Task<(int Code, IReadOnlyList<string> Words)> RunVictimAsync(FlushFault fault)
