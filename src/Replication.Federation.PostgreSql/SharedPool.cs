@@ -35,8 +35,6 @@ internal sealed class SharedPool
         NpgsqlConnectionStringBuilder settings;
         try
         {
-            connectionString = WithoutMultiplexing(connectionString);
-
             // Only a data source validates the combination of settings.
             NpgsqlDataSource.Create(connectionString).Dispose();
             settings = new(connectionString);
@@ -45,7 +43,8 @@ internal sealed class SharedPool
         {
             // Npgsql's message can quote the password.
             throw new ArgumentException($"{option} is not a valid Npgsql connection string. "
-                + "Use the form 'Host=HOST;Database=NAME;Username=USER;Password=PASSWORD', not a URL.");
+                + "Use the form 'Host=HOST;Database=NAME;Username=USER;Password=PASSWORD', not a URL, and only "
+                + "settings that Npgsql knows. It has no Multiplexing or Write Coalescing Buffer Threshold Bytes.");
         }
 
         // Npgsql's builder resolves synonyms, but cannot tell a default from a value that was given.
@@ -76,17 +75,6 @@ internal sealed class SharedPool
             pool._sources += isSampler ? 0 : 1;
             return new(pool, isSampler);
         }
-    }
-
-    // Release 0.4 accepted these settings, which Npgsql 11 no longer knows.
-    private static string WithoutMultiplexing(string connectionString)
-    {
-        DbConnectionStringBuilder given = new() { ConnectionString = connectionString };
-        int count = given.Count;
-        given.Remove("Multiplexing");
-        given.Remove("Write Coalescing Buffer Threshold Bytes");
-        given.Remove("WriteCoalescingBufferThresholdBytes");
-        return given.Count == count ? connectionString : given.ConnectionString;
     }
 
     /// <summary>Gives a source its share, so that reads of a locked table cannot occupy the whole pool.</summary>

@@ -76,7 +76,7 @@ public sealed class StoreSource : IFederatedSource
         }
         catch (KeyValueStoreException error) when (error.Error == StoreError.RevisionsUnavailable && !query.Reverse)
         {
-            // A cluster of release 0.1 has only the plain scan.
+            // A store with a custom engine has only the plain scan.
         }
 
         return await ScanPageAsync(query.Range.From, query.Range.To, query.Limit, consistency, cancellationToken)

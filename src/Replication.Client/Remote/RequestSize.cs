@@ -13,14 +13,13 @@ internal static class RequestSize
     public static bool IsUpload(int bytes) =>
         bytes is > Primitives.WriteWindow.SmallBytes and <= BoundedGzip.MaxMessageBytes;
 
-    /// <exception cref="ReplicationException">The request exceeds the message limit. Programs written against
-    /// earlier releases catch this type.</exception>
+    /// <exception cref="ArgumentException">The request exceeds the message limit.</exception>
     public static void Check(IMessage request)
     {
         int bytes = request.CalculateSize();
         if (bytes > BoundedGzip.MaxMessageBytes)
         {
-            throw new ReplicationException(ExplainValue(request) ?? ExplainTotal(request, bytes));
+            throw new ArgumentException(ExplainValue(request) ?? ExplainTotal(request, bytes));
         }
     }
 

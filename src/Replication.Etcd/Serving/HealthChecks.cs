@@ -30,7 +30,6 @@ internal sealed class HealthChecks(EtcdStore store, MaintenanceService maintenan
         ["", "health"] => ServeHealthAsync(http),
         ["", "livez"] or ["", "livez", Serializable] =>
             ServeAsync(http, [Serializable], (_, _) => Task.FromResult(LivenessProblem)),
-        ["", "readyz"] when !http.Request.Query.ContainsKey("verbose") => ServeReadinessAsync(http),
         ["", "readyz"] => ServeAsync(http, ReadinessChecks(http.Request.Query), FindProblemAsync),
         ["", "readyz", (Corruption or Serializable or Linearizable or NonLearner) and var name] =>
             ServeAsync(http, [name], FindProblemAsync),
@@ -70,21 +69,12 @@ internal sealed class HealthChecks(EtcdStore store, MaintenanceService maintenan
         }
     }
 
-    private static IEnumerable<string> Included(HttpContext http, IEnumerable<string> checks) =>
-        checks.Where(name => !http.Request.Query["exclude"].Contains(name));
-
-    private static Task SendJsonAsync(HttpContext http, string? problem)
-    {
-        JsonObject body = new() { ["health"] = problem is null ? "true" : "false", ["reason"] = problem ?? "" };
-        return JsonGateway.SendAsync(http, problem is null ? 200 : 503, body);
-    }
-
     private static async Task ServeAsync(
         HttpContext http, IEnumerable<string> checks, Func<string, CancellationToken, Task<string?>> findProblem)
     {
         StringBuilder lines = new();
         bool isHealthy = true;
-        foreach (string check in Included(http, checks))
+        foreach (string check in checks.Where(name => !http.Request.Query["exclude"].Contains(name)))
         {
             string? problem = await findProblem(check, http.RequestAborted).ConfigureAwait(false);
             lines.Append(problem is null ? $"[+]{check} ok\n" : $"[-]{check} failed: {problem}\n");
@@ -137,18 +127,7 @@ internal sealed class HealthChecks(EtcdStore store, MaintenanceService maintenan
         string? problem = await maintenance.FindProblemAsync(
             query["serializable"] != "true", !query["exclude"].Contains("NOSPACE"), http.RequestAborted)
             .ConfigureAwait(false);
-        await SendJsonAsync(http, problem).ConfigureAwait(false);
-    }
-
-    // etcd returns text here, but programs written for release 0.3 parse this. They get a missing leader first.
-    private async Task ServeReadinessAsync(HttpContext http)
-    {
-        string? problem = null;
-        foreach (string check in Included(http, ReadinessChecks(http.Request.Query)).Reverse())
-        {
-            problem ??= await FindProblemAsync(check, http.RequestAborted).ConfigureAwait(false);
-        }
-
-        await SendJsonAsync(http, problem).ConfigureAwait(false);
+        JsonObject body = new() { ["health"] = problem is null ? "true" : "false", ["reason"] = problem ?? "" };
+        await JsonGateway.SendAsync(http, problem is null ? 200 : 503, body).ConfigureAwait(false);
     }
 }

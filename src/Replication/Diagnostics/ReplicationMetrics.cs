@@ -59,9 +59,6 @@ internal sealed class ReplicationMetrics : IDisposable
 
     public NodeId Node { get; }
 
-    /// <summary>Gets what tells whether a group has series of its own.</summary>
-    public Func<string, bool> Shows { get; init; } = _ => true;
-
     public Histogram<double> RequestDuration { get; }
 
     public Counter<long> Moves { get; }
@@ -108,13 +105,8 @@ internal sealed class ReplicationMetrics : IDisposable
 
     public void Dropped() => _dropped.Add(1);
 
-    public void Rejected(string group, int count, RejectReason reason)
-    {
-        if (Shows(group))
-        {
-            _rejected.Add(count, Instruments.Group(group), new(MetricNames.Reason, Reasons[reason]));
-        }
-    }
+    public void Rejected(string group, int count, RejectReason reason) =>
+        _rejected.Add(count, Instruments.Group(group), new(MetricNames.Reason, Reasons[reason]));
 
     /// <summary>Shows a number that is read when somebody asks.</summary>
     /// <param name="name">The instrument.</param>
@@ -132,19 +124,9 @@ internal sealed class ReplicationMetrics : IDisposable
 
     public void Dispose() => _meter.Dispose();
 
-    private void Add(Counter<long> counter, long count, string group)
-    {
-        if (Shows(group))
-        {
-            counter.Add(count, Instruments.Group(group));
-        }
-    }
+    private static void Add(Counter<long> counter, long count, string group) =>
+        counter.Add(count, Instruments.Group(group));
 
-    private void Record(Histogram<double> histogram, TimeSpan duration, string group)
-    {
-        if (Shows(group))
-        {
-            histogram.Record(duration.TotalSeconds, Instruments.Group(group));
-        }
-    }
+    private static void Record(Histogram<double> histogram, TimeSpan duration, string group) =>
+        histogram.Record(duration.TotalSeconds, Instruments.Group(group));
 }

@@ -68,10 +68,7 @@ internal static class HostStartup
                 TimeProvider = definition.TimeProvider,
                 LoggerFactory = definition.LoggerFactory,
                 Metrics = new ReplicationMetrics(
-                    definition.MeterFactory, definition.Options.ClusterId, definition.Options.NodeId)
-                {
-                    Shows = group => group != GroupRecord.CatalogName || groups.IsCatalogInUse,
-                },
+                    definition.MeterFactory, definition.Options.ClusterId, definition.Options.NodeId),
             });
         }
         catch

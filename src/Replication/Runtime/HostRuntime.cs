@@ -183,7 +183,7 @@ internal sealed class HostRuntime : IAsyncDisposable
         }
 
         _isStarted = true;
-        new HostGauges(Metrics, () => _places.Values.Select(place => place.Hosted).Where(g => Metrics.Shows(g.Name)))
+        new HostGauges(Metrics, () => _places.Values.Select(place => place.Hosted))
             .Register(_parts.Options, _log, _memory, () => _disk.AvailableBytes, () => Scrub);
         Outboxes.Start(Metrics);
         await _parts.Transport.StartAsync(Router, cancellationToken).ConfigureAwait(false);

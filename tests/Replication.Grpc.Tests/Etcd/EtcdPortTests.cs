@@ -57,10 +57,11 @@ public sealed class EtcdPortTests
         await cluster.Nodes[2].DisposeAsync();
         await Wait.UntilAsync(() => cluster.Nodes[1].Status("kv").Raft.Leader.IsNone);
 
-        Assert.Equal("""503 {"health":"false","reason":"RAFT NO LEADER"}""", (await GetAsync("readyz")).Trim());
+        Assert.Equal(
+            $"503 {Local}[-]linearizable_read failed: RAFT NO LEADER\n[+]non_learner ok\n", await GetAsync("readyz"));
         Assert.All(
             await Task.WhenAll(GetAsync("readyz?exclude=linearizable_read"), GetAsync("readyz?serializable=true")),
-            result => Assert.Equal("""200 {"health":"true","reason":""}""", result.Trim()));
+            result => Assert.Equal("200 ok\n", result));
         Assert.StartsWith($"503 {Local}[-]linearizable", await GetAsync("readyz?verbose"), StringComparison.Ordinal);
         Assert.StartsWith("503 [-]", await GetAsync("readyz/linearizable_read"), StringComparison.Ordinal);
         string[] passing =

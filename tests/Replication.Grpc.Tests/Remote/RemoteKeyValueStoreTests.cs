@@ -362,7 +362,7 @@ public class RemoteKeyValueStoreTests
             client.KeyValueStore("orders").TryPutAsync(default, Bytes("v")).AsTask());
         await Assert.ThrowsAsync<GroupNotFoundException>(
             () => client.KeyValueStore("nope").GetAsync(Bytes("k")).AsTask());
-        await Assert.ThrowsAsync<ReplicationException>(
+        await Assert.ThrowsAsync<ArgumentException>(
             () => client.KeyValueStore("orders").TryPutAsync(Bytes("k"), new byte[5 << 20]).AsTask());
     }
 

@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Grpc.Core;
-using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
 
@@ -88,25 +87,12 @@ public sealed class OversizedRequestTests : SingleNodeTest
         Assert.False((await Channel.KeyValue.GetAsync(raw)).Found);
     }
 
-    [Fact]
-    public async Task The_client_throws_the_types_that_earlier_releases_threw()
-    {
-        IKeyValueStore store = StoreOf(isRemote: true);
-        IReplicatedLog log = LogOf(isRemote: true);
-
-        await Assert.ThrowsAsync<ArgumentException>(async () => await store.TryPutAsync(Key, new byte[3_000_000]));
-        await Assert.ThrowsAsync<ReplicationException>(async () => await store.TryPutAsync(Key, new byte[5_000_000]));
-        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
-            async () => await log.TryAppendAsync(new byte[3_000_000]));
-    }
-
     private static KeyValueTransaction TransactionOf(int puts, byte[] value) =>
         new KeyValueTransaction().Then([.. Enumerable.Repeat(TxnOperation.Put(Key, value), puts)]);
 
     private static async Task RefusedAsync(string text, Func<Task> call)
     {
-        Exception error = await Assert.ThrowsAnyAsync<Exception>(call);
-        Assert.True(error is ArgumentException or ReplicationException, $"{error}");
+        ArgumentException error = await Assert.ThrowsAnyAsync<ArgumentException>(call);
         Assert.Contains(text, error.Message, StringComparison.Ordinal);
     }
 }

@@ -18,20 +18,6 @@ public sealed class StateMachineSimulationTests
         Assert.True(search.Unknown < 5);
     }
 
-    // Release 0.4 gave these fingerprints. Users keep seeds as regression tests.
-    [Theory]
-    [InlineData(1, SimulationProfile.Swarm, 11270630926335064562)]
-    [InlineData(2, SimulationProfile.Swarm, 11484854344429805078)]
-    [InlineData(3, SimulationProfile.Swarm, 4277874164073430706)]
-    [InlineData(51, SimulationProfile.Standard, 11882631492329914616)]
-    public void Seeds_replay_as_in_release_0_4(ulong seed, SimulationProfile profile, ulong fingerprint)
-    {
-        SimulationReport report =
-            StateMachineSimulation.Run(() => new TallyWorkload(), seed, new() { Profile = profile });
-
-        Assert.Equal(fingerprint, report.Fingerprint);
-    }
-
     [Fact]
     public void The_bug_that_is_planted_in_the_sample_is_found_and_its_line_finds_it_again()
     {

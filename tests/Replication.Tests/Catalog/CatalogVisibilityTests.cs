@@ -9,11 +9,10 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Catalog;
 
-/// <summary>Every cluster has a catalog, which must not change what programs of release 0.3 see.</summary>
 public sealed class CatalogVisibilityTests
 {
     [Fact]
-    public async Task Metrics_and_inspections_have_the_catalog_only_once_a_call_has_created_a_store()
+    public async Task Metrics_and_inspections_have_the_catalog_from_the_start()
     {
         Guid id = Guid.NewGuid();
         ConcurrentDictionary<string, bool> measured = new();
@@ -21,18 +20,12 @@ public sealed class CatalogVisibilityTests
         await using TestCluster cluster = await TestCluster.StartAsync(founders: [Member(1)], id: id);
         await cluster.Node(1).ListStoresAsync();
 
-        await AssertGroupsAsync("audit", Store);
-        await CreateAsync(cluster.Node(1), "a");
-        await AssertGroupsAsync("(catalog)", "a", "audit", Store);
+        listener.RecordObservableInstruments();
+        await cluster.StopNodeAsync(cluster.Node(1));
 
-        async Task AssertGroupsAsync(params string[] groups)
-        {
-            await cluster.StopNodeAsync(cluster.Node(1));
-            Assert.Equal(groups, DataDirectoryInspection.Read(cluster.DiskOf(1)).Groups.Select(group => group.Name));
-            await (await cluster.StartNodeAsync(1)).ListStoresAsync();
-            listener.RecordObservableInstruments();
-            Assert.Equal(groups, measured.Keys.Order(StringComparer.Ordinal));
-        }
+        string[] groups = ["(catalog)", "audit", Store];
+        Assert.Equal(groups, measured.Keys.Order(StringComparer.Ordinal));
+        Assert.Equal(groups, DataDirectoryInspection.Read(cluster.DiskOf(1)).Groups.Select(group => group.Name));
     }
 
     [Fact]

@@ -129,19 +129,13 @@ internal static class StoreCommands
             stores.Select(RowOf));
     }
 
-    private static string[] RowOf(StoreInfo store)
-    {
-        // Scripts match the words "catalog" and "node".
-        bool showsDeclared = store.IsDeclared && !Console.IsOutputRedirected;
-        return
-        [
-            DataText.Printable(store.Name), KindOf(store), store.Id.ToString(),
-            showsDeclared ? "declaration" : store.IsInCatalog ? "catalog" : "node",
-            store.Replicas?.ToString(CultureInfo.InvariantCulture)
-                ?? (store.IsInCatalog || showsDeclared ? "all" : "-"),
-            store.Partitions?.ToString(CultureInfo.InvariantCulture) ?? "-",
-        ];
-    }
+    private static string[] RowOf(StoreInfo store) =>
+    [
+        DataText.Printable(store.Name), KindOf(store), store.Id.ToString(),
+        store.IsDeclared ? "declaration" : store.IsInCatalog ? "catalog" : "node",
+        store.Replicas?.ToString(CultureInfo.InvariantCulture) ?? (store.IsInCatalog || store.IsDeclared ? "all" : "-"),
+        store.Partitions?.ToString(CultureInfo.InvariantCulture) ?? "-",
+    ];
 
     private static async Task DeleteAsync(ClientContext context)
     {

@@ -44,7 +44,7 @@ internal static class LogAppendCommand
         long? expected = context.Arguments.GetValue(Expected);
         RemoteReplicatedLog log = await context.OpenLogAsync();
 
-        // A plain append also works before the upgrade to 0.3, and with a custom engine.
+        // A plain append also works with a custom engine.
         LogAppendResult result = await context.Client.WaitAsync(
             "Appending",
             records is [var only] && headers.Count == 0 && expected is null

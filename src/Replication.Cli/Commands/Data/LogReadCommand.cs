@@ -199,7 +199,7 @@ internal static class LogReadCommand
         }
     }
 
-    // Release 0.2 cannot seek.
+    // A log with a custom engine cannot seek.
     private static async Task<long> OldestAsync(RemoteReplicatedLog log, ReadConsistency level)
     {
         try

@@ -25,17 +25,13 @@ internal static class StoreWriter
             return;
         }
 
-        // Unlike transactions, batches need no revisions, and those without options work on servers of release 0.1.
+        // Unlike transactions, batches need no revisions, which a store with a custom engine lacks.
         KeyValueBatch batch = new();
         _ = write.Kind == TxnOperationKind.Put ? batch.Put(write.Key, write.Value) : batch.Delete(write.Key);
         IKeyValueStore store = await context.OpenStoreOfKeyAsync(write.Key);
         await CheckIndexedValuesAsync(context, store, [write]);
-        CommitOptions options = OptionsOf(context);
-        KeyValueWriteResult result = await context.Client.WaitAsync(
-            "Writing",
-            options == default
-                ? store.TryWriteAsync(batch).AsTask()
-                : store.TryCommitBatchAsync(batch, options).AsTask());
+        KeyValueWriteResult result =
+            await context.Client.WaitAsync("Writing", store.TryCommitBatchAsync(batch, OptionsOf(context)).AsTask());
         KeyCommands.RequireCommitted(result.Outcome, result.Reason, result.Detail);
         ReportDurability(context, result.Durability);
         context.Print("OK", ResultJson.Of(result, context.Session));

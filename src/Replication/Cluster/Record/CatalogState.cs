@@ -37,10 +37,6 @@ internal sealed record CatalogState
     /// <summary>Gets whether a placed group was ever created.</summary>
     public bool HasPlaced { get; private init; }
 
-    /// <summary>Gets whether a call has ever created or placed a store or log. Until then the catalog is only
-    /// bookkeeping, which release 0.3 did not have, so metrics and inspections do not list it as a group.</summary>
-    public bool IsInUse { get => field || HasPlaced; private init; }
-
     private ImmutableDictionary<string, int> PartitionCounts { get; init; } =
         ImmutableDictionary.Create<string, int>(StringComparer.Ordinal);
 
@@ -203,7 +199,6 @@ internal sealed record CatalogState
                 Groups = Groups.SetItem(name, change),
                 Local = Local.Remove(name),
                 Created = Created.Add(id),
-                IsInUse = IsInUse || change.Source == GroupSource.Created,
                 HasPlaced = HasPlaced || change.Replicas > 0,
                 PartitionCounts =
                     isPartition ? PartitionCounts.SetItem(partition.Store, partition.Count) : PartitionCounts,

@@ -50,12 +50,6 @@ internal static class StoredCatalog
         return [.. machine.State.Groups.Values.Select(change => change.Group).Where(group => group.IsPlaced)];
     }
 
-    /// <inheritdoc cref="CatalogState.IsInUse"/>
-    /// <remarks>The saved record may be late or void, so the node's own groups count too.</remarks>
-    public static bool IsInUse(IFileSystem files, int incarnation, IEnumerable<GroupRecord> groups) =>
-        groups.Any(group => group.IsFromCatalog || group.IsPlaced)
-        || SavedRecord.Read(files, incarnation).Catalog.IsInUse;
-
     private static IEnumerable<string> SnapshotsOf(IFileSystem files, GroupId group)
     {
         string state = DirectoryLayout.StateOf(group);

@@ -28,10 +28,10 @@ internal sealed class OutboxMonitor(Func<IEnumerable<HostedGroup>> groups, TimeP
     {
         metrics.Observe(
             MetricNames.OutboxBacklog, "{event}", "Leader: a store's outbox events that no relay has sent yet.",
-            () => Measure(metrics, sample => sample.Logs.Sum(log => log.Events)));
+            () => Measure(sample => sample.Logs.Sum(log => log.Events)));
         metrics.Observe(
             MetricNames.OutboxOldestAge, "s", "Leader: the age of a store's oldest unsent outbox event.",
-            () => Measure(metrics, sample => sample.Logs.Select(sample.AgeOf).DefaultIfEmpty().Max().TotalSeconds));
+            () => Measure(sample => sample.Logs.Select(sample.AgeOf).DefaultIfEmpty().Max().TotalSeconds));
         _running = RunAsync(_stop.Token);
     }
 
@@ -101,11 +101,11 @@ internal sealed class OutboxMonitor(Func<IEnumerable<HostedGroup>> groups, TimeP
         }
     }
 
-    private IEnumerable<Measurement<T>> Measure<T>(ReplicationMetrics metrics, Func<StoreSample, T> read)
+    private IEnumerable<Measurement<T>> Measure<T>(Func<StoreSample, T> read)
         where T : struct =>
         from hosted in groups()
         let sample = Find(hosted)
-        where sample is not null && metrics.Shows(hosted.Name)
+        where sample is not null
         select new Measurement<T>(read(sample), Instruments.Group(hosted.Name));
 
     /// <summary>The backlogs of one store at a revision, and at a time in Unix milliseconds.</summary>

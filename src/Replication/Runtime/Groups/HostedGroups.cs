@@ -95,10 +95,6 @@ internal sealed class HostedGroups : IDisposable
     /// <summary>Gets or sets what reads the newest state that the node has saved, applied or heard of.</summary>
     public Func<CatalogState> KnownCatalog { get; set; }
 
-    /// <inheritdoc cref="CatalogState.IsInUse"/>
-    /// <remarks>Before the gate, only such a call founds the catalog.</remarks>
-    public bool IsCatalogInUse => Level.Promised == ClusterLevel.None || KnownCatalog().IsInUse;
-
     /// <summary>Gets a number that changes whenever a group is added or removed.</summary>
     public int Version => Volatile.Read(ref _version);
 

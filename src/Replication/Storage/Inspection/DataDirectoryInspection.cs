@@ -1,5 +1,3 @@
-using Replication.Cluster.Levels;
-using Replication.Cluster.Record;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Members;
@@ -45,7 +43,7 @@ public sealed class DataDirectoryInspection
     public BootHistory Boots { get; }
 
     /// <summary>Gets the groups, in order of their names; of a damaged log as far as it can be read.</summary>
-    /// <remarks>They include <c>(catalog)</c> once a call has created or placed a store or log.</remarks>
+    /// <remarks>They include <c>(catalog)</c>.</remarks>
     public IReadOnlyList<GroupInspection> Groups { get; }
 
     /// <summary>Gets what is not as a stopping node leaves it; of each log and each file the first damage.</summary>
@@ -125,8 +123,7 @@ public sealed class DataDirectoryInspection
         Membership founders = new(directory.Founders.Select(founder => founder.InGroup()));
         reader.Collect(() => GroupKindsFile.Read(directory.View));
         reader.Collect(() => EpochFloors.Read(directory.View));
-        CatalogVote? vote = null;
-        reader.Collect(() => vote = CatalogVote.Read(directory.View, directory.Incarnation));
+        reader.Collect(() => CatalogVote.Read(directory.View, directory.Incarnation));
         reader.Collect(() => RecoveryFile.Read(directory.View));
         reader.Collect(() => RecoveryFile.Read(directory.View, RecoveryFile.CutsName));
         LossStop? stop = null;
@@ -139,13 +136,6 @@ public sealed class DataDirectoryInspection
             RecoveredGroup log = logs.GetValueOrDefault(id) ?? new RecoveredGroup();
             log.HardState = created?.Freed.Latest(log.HardState) ?? log.HardState;
             groups.Add(Read(reader, id, name, log, isLogWhole, created?.Founders ?? founders));
-        }
-
-        // Before the gate, only a call founds the catalog.
-        if (vote is not { Level: ClusterLevel.None }
-            && !StoredCatalog.IsInUse(directory.View, directory.Incarnation, catalog.Values))
-        {
-            groups.RemoveAll(group => catalog.GetValueOrDefault(group.Id) is { IsCatalog: true });
         }
 
         groups.Sort((left, right) => string.CompareOrdinal(left.Name, right.Name));

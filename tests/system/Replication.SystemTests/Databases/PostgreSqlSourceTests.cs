@@ -58,12 +58,11 @@ public sealed class PostgreSqlSourceTests(PostgreSqlServer server)
     }
 
     [Fact]
-    public async Task The_multiplexing_settings_of_older_drivers_are_ignored()
+    public void A_setting_that_the_driver_lacks_is_refused()
     {
-        await CreateAsync("(k text PRIMARY KEY, v text); INSERT INTO t VALUES ('a', '1')");
-        await using PostgreSqlSource source = Source(options =>
-            options.ConnectionString += ";multiplexing=true;Write Coalescing Buffer Threshold Bytes=500");
-        Assert.Equal("1", await source.GetStringAsync("a"));
+        var error = Assert.Throws<ArgumentException>(
+            () => Source(options => options.ConnectionString += ";multiplexing=true"));
+        Assert.Contains("Multiplexing", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]

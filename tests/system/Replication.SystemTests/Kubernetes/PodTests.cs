@@ -78,7 +78,6 @@ public sealed class PodTests(ITestOutputHelper output)
         await AssertValueAsync(nodes[2], "first-value");
         (await nodes[2].ExecAsync("put", "greeting", "second-value", Patience)).AssertSuccess();
         await watcher.UntilLoggedAsync("second-value");
-        AssertRefused(await nodes[0].ExecAsync("join", "4"), "This volume belongs to node 1");
     }
 
     private static async Task LoseVolumeAsync(PodRunner runner, Pod[] nodes)
@@ -91,9 +90,6 @@ public sealed class PodTests(ITestOutputHelper output)
         Pod job = await runner.StartJobAsync();
         Assert.Equal(9, await job.ExitCodeAsync());
         Assert.Contains("these nodes have no data: 2", await job.LogAsync(), StringComparison.Ordinal);
-        AssertRefused(await nodes[1].ExecAsync("join", "2"), "a node id above 3");
-        AssertRefused(await nodes[1].ExecAsync("join", "../4"), "a node id above 3");
-        AssertRefused(await nodes[1].ExecAsync("join", "10"), "Add a certificate for node 10");
         await AssertWaitingAsync(nodes[1]);
         Assert.Empty(IdentitiesOf(runner, 1));
     }
@@ -115,7 +111,6 @@ public sealed class PodTests(ITestOutputHelper output)
         nodes[0] = await runner.StartNodeAsync(0);
         Pod added = await runner.StartNodeAsync(3);
         await AssertWaitingAsync(added);
-        AssertRefused(await added.ExecAsync("join", "4"), "Node 4 is a member already");
 
         (await nodes[0].ExecAsync("node", "add", PodRunner.AddressOf(3), Patience)).AssertSuccess();
         await added.UntilReadyAsync();
@@ -146,9 +141,6 @@ public sealed class PodTests(ITestOutputHelper output)
         read.AssertSuccess();
         Assert.Equal(expected, read.Output.Trim());
     }
-
-    private static void AssertRefused(ToolResult result, string message) =>
-        Assert.True(result.ExitCode == 2 && result.Error.Contains(message, StringComparison.Ordinal), $"{result}");
 
     private static string[] IdentitiesOf(PodRunner runner, int ordinal) =>
         Directory.GetFiles(runner.VolumeOf(ordinal), "identity", SearchOption.AllDirectories);
