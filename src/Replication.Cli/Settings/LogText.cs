@@ -2,6 +2,7 @@ using System.Text;
 using Replication.Log;
 using Replication.Parsing;
 using Replication.Primitives;
+using Replication.Transfer;
 
 namespace Replication.Cli.Settings;
 
@@ -67,23 +68,28 @@ internal static class LogText
         return headers;
     }
 
-    /// <summary>Gets the lines of a text file that are not empty. A byte order mark selects the encoding.</summary>
-    public static List<byte[]> Lines(byte[] file)
+    /// <summary>Gets the lines of a text file that are not empty, in UTF-8.</summary>
+    public static List<byte[]> Lines(byte[] file, Encoding? encoding = null)
     {
-        ReadOnlySpan<byte> text = file switch
-        {
-            [0xEF, 0xBB, 0xBF, .. var rest] => rest,
-            [0xFF, 0xFE, .. var rest] => Encoding.Convert(Encoding.Unicode, Encoding.UTF8, rest),
-            [0xFE, 0xFF, .. var rest] => Encoding.Convert(Encoding.BigEndianUnicode, Encoding.UTF8, rest),
-            _ => file,
-        };
+        using StreamReader text = new(
+            new MemoryStream(file), ImportText.EncodingOf(file, encoding), detectEncodingFromByteOrderMarks: false);
         List<byte[]> lines = [];
-        foreach (Range range in text.Split((byte)'\n'))
+        for (int number = 1; text.ReadLine() is { } line; number++)
         {
-            if (text[range].TrimEnd((byte)'\r') is { IsEmpty: false } line)
+            if (line.AsSpan().ContainsAny('\0', (char)ImportText.Substitute))
             {
-                lines.Add(lines.Count < LogLimits.MaxBatchRecords ? line.ToArray() : throw new ArgumentException(
-                    $"The batch has more than {LogLimits.MaxBatchRecords} records. Split it, or use 'import'."));
+                throw ImportFormatException.BadText(number);
+            }
+
+            if (line.Length > 0)
+            {
+                lines.Add(Encoding.UTF8.GetBytes(line));
+            }
+
+            if (lines.Count > LogLimits.MaxBatchRecords)
+            {
+                throw new ArgumentException(
+                    $"The batch has more than {LogLimits.MaxBatchRecords} records. Split it, or use 'import'.");
             }
         }
 

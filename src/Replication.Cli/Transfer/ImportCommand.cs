@@ -58,9 +58,6 @@ internal static class ImportCommand
         "--format", "FORMAT", "json or csv (default: detected)",
         text => IsCsvName(text) is null ? throw new FormatException("json or csv is expected") : text);
 
-    private static readonly Option<Encoding> CodePage = CommandLine.Option(
-        "--encoding", "NAME", "a code page such as windows-1252 (default: UTF-8 or UTF-16)", ParseEncoding);
-
     private static readonly Option<char?> Separator = CommandLine.Option<char?>(
         "--separator", "CHARACTER", "the CSV separator, or 'tab' (default: detected)", text => text switch
         {
@@ -89,8 +86,8 @@ internal static class ImportCommand
         new Command("import", "Load a JSON or CSV file into a store or a log, or copy an etcd cluster. Safe to repeat.")
         {
             Input, Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, DryRun,
-            Durability, Format, CodePage, Separator, HeaderLine, NoHeader, NoQuotes, KeepCase, Records, SearchAfter,
-            AllowUnproven, Decisions, AllowFiltered,
+            Durability, Format, EncodingOption.Option, Separator, HeaderLine, NoHeader, NoQuotes, KeepCase, Records,
+            SearchAfter, AllowUnproven, Decisions, AllowFiltered,
         }.With([.. EtcdSourceOptions.All, EtcdImportCommand.ShortenLeases, EtcdImportCommand.Abandon]),
         ChooseAsync);
 
@@ -145,7 +142,7 @@ internal static class ImportCommand
         Option[] forFiles =
         [
             Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, Durability, Format,
-            CodePage, Separator, HeaderLine, KeepCase, TransferCommand.Log, SearchAfter, PartitionOptions.Number,
+            EncodingOption.Option, Separator, HeaderLine, KeepCase, TransferCommand.Log, SearchAfter, PartitionOptions.Number,
             PartitionOptions.Key, NoHeader, NoQuotes, Records, AllowUnproven, Decisions, AllowFiltered,
         ];
         Option[] forEtcd = [.. EtcdSourceOptions.All, EtcdImportCommand.ShortenLeases];
@@ -202,7 +199,7 @@ internal static class ImportCommand
         try
         {
             await using Stream input = Open(path);
-            if (await ReadAsync(input, import, isCsv, parsed.GetValue(CodePage), csv) is { } header)
+            if (await ReadAsync(input, import, isCsv, parsed.GetValue(EncodingOption.Option), csv) is { } header)
             {
                 progress.Clear();
                 await Console.Error.WriteLineAsync(DataText.Printable(header.Description));
@@ -280,19 +277,4 @@ internal static class ImportCommand
         "JSON" or "JSONL" or "NDJSON" => false,
         _ => null,
     };
-
-    private static Encoding ParseEncoding(string name)
-    {
-        Encoding.RegisterProvider(CodePagesEncodingProvider.Instance);
-        try
-        {
-            return int.TryParse(name.AsSpan().TrimStart("cpCP"), out int number)
-                ? Encoding.GetEncoding(number)
-                : Encoding.GetEncoding(name.Equals("utf8", StringComparison.OrdinalIgnoreCase) ? "utf-8" : name);
-        }
-        catch (Exception e) when (e is ArgumentException or NotSupportedException)
-        {
-            throw new FormatException("an encoding such as windows-1252, cp850 or shift_jis is expected", e);
-        }
-    }
 }

@@ -23,6 +23,12 @@ internal sealed record PasswordEntry(string User, int Iterations, string Salt, s
                 : "A user name needs 1 to 256 printable characters, no leading '#', and no space at either end.");
         }
 
+        // A reader puts these in place of bytes in another encoding, and no client would send them.
+        if (password.AsSpan().ContainsAny('\uFFFD', '\0'))
+        {
+            throw new ArgumentException("The password is not valid UTF-8 text. Convert it to UTF-8.");
+        }
+
         string salt = Base64Url.EncodeToString(RandomNumberGenerator.GetBytes(SaltBytes));
         PasswordEntry entry = new(user, iterations, salt, "");
         return entry with { Hash = Base64Url.EncodeToString(SHA256.HashData(entry.DeriveKey(password))) };

@@ -27,8 +27,8 @@ internal static class LogAppendCommand
     public static Command Create() => ClientContext.Define(
         new("append", "Append records and print their positions.")
         {
-            LogOptions.Name, Values, KeyCommands.ValueFile, Batch, Header, Expected, LogOptions.Durability,
-            PartitionOptions.Number, PartitionOptions.Key,
+            LogOptions.Name, Values, KeyCommands.ValueFile, Batch, EncodingOption.Option, Header, Expected,
+            LogOptions.Durability, PartitionOptions.Number, PartitionOptions.Key,
         },
         RunAsync, hasStore: false);
 
@@ -83,10 +83,13 @@ internal static class LogAppendCommand
         {
             ([_, string extra, ..], _, false) => throw new ArgumentException(
                 $"\"{extra}\" is one argument too many. Quote text that contains spaces, or add --batch."),
+            (_, null, _) or (_, _, false) when parsed.GetValue(EncodingOption.Option) is not null =>
+                throw new ArgumentException("--encoding applies only to the lines of --file with --batch."),
             ({ Length: > 0 } values, null, _) => [.. values.Select(KeyCommands.Literal)],
             ([], string path, false) => [KeyCommands.ReadValueFile(path, "record")],
             ([], string path, true) => LogText.Lines(
-                KeyCommands.ReadFile(path, "batch", $"the limit is {LogLimits.MaxBatchBytes}. Split the batch.")),
+                KeyCommands.ReadFile(path, "batch", $"the limit is {LogLimits.MaxBatchBytes}. Split the batch."),
+                parsed.GetValue(EncodingOption.Option)),
             _ => throw new ArgumentException("Give either VALUE or --file PATH."),
         };
 }

@@ -12,8 +12,8 @@ public sealed class ImportFormatException : FormatException
     public long Line { get; }
 
     internal static ImportFormatException BadText(long line, Exception? cause = null) => new(
-        line, "The text is not valid in its encoding. Save the file as UTF-8, or give the tool its code page, as in "
-        + "--encoding windows-1252.", cause);
+        line, "The text is not valid in its encoding. Save the file as UTF-8, or give the tool its encoding, as in "
+        + "--encoding windows-1252 or --encoding utf-16.", cause);
 
     internal static ImportFormatException ValueTooLarge(long line, long? bytes = null) => new(
         line, $"The value has {(bytes is null ? "more than 2 MiB" : $"{bytes} bytes")}. The limit "

@@ -12,40 +12,44 @@ internal static class ImportText
     public const byte Substitute = 0x1A;
 
     private const int BufferBytes = 64 << 10;
-    private const int Utf8 = 65001;
-    private const int Utf16 = 1200;
-    private const int Utf16BigEndian = 1201;
-    private const int Utf32 = 12000;
-    private const int Utf32BigEndian = 12001;
+    private const int HeadBytes = 4;
 
     /// <summary>Opens the text. A byte order mark overrides the encoding. The input stays open.</summary>
     public static async Task<Stream> OpenAsync(Stream input, Encoding? encoding, CancellationToken cancellationToken)
     {
-        (byte[] head, Stream text) = await PeekAsync(input, 4, cancellationToken).ConfigureAwait(false);
-        (int codePage, int markBytes) = head switch
-        {
-            [0xEF, 0xBB, 0xBF, ..] => (Utf8, 3),
-            [0xFF, 0xFE, 0, 0] => (Utf32, 4),
-            [0, 0, 0xFE, 0xFF] => (Utf32BigEndian, 4),
-            [0xFF, 0xFE, ..] => (Utf16, 2),
-            [0xFE, 0xFF, ..] => (Utf16BigEndian, 2),
-            [> 0, 0, > 0, 0] => (Utf16, 0),
-            [0, > 0, 0, > 0] => (Utf16BigEndian, 0),
-            [0x1F, 0x8B, ..] => throw new ImportFormatException(1, "The input is compressed. Pipe it through gunzip."),
-            [0x50, 0x4B, 3, 4] or [0xD0, 0xCF, 0x11, 0xE0] => throw new ImportFormatException(
-                1, "The input is a workbook or a ZIP archive. Save the sheet as CSV, or unpack the archive."),
-            _ => (0, 0),
-        };
+        (byte[] head, Stream text) = await PeekAsync(input, HeadBytes, cancellationToken).ConfigureAwait(false);
+        encoding = EncodingOf(head, encoding);
+        int markBytes = head.StartsWith(encoding.Preamble) ? encoding.Preamble.Length : 0;
         await text.ReadExactlyAsync(head.AsMemory(0, markBytes), cancellationToken).ConfigureAwait(false);
-        encoding = codePage == 0 ? encoding : Encoding.GetEncoding(codePage);
-        if (encoding is null or { CodePage: Utf8 })
+        return encoding is UTF8Encoding ? text : Encoding.CreateTranscodingStream(text, encoding, Encoding.UTF8);
+    }
+
+    /// <summary>Gets the encoding of a file's byte order mark, or else the given one, or else UTF-8. It decodes
+    /// invalid bytes as <see cref="Substitute"/>.</summary>
+    /// <exception cref="ImportFormatException">The file does not start like text in that encoding.</exception>
+    public static Encoding EncodingOf(byte[] start, Encoding? given)
+    {
+        if (start is [0x1F, 0x8B, ..])
         {
-            return text;
+            throw new ImportFormatException(1, "The input is compressed. Pipe it through gunzip.");
         }
 
-        encoding = (Encoding)encoding.Clone();
+        if (start is [0x50, 0x4B, 3, 4, ..] or [0xD0, 0xCF, 0x11, 0xE0, ..])
+        {
+            throw new ImportFormatException(
+                1, "The input is a workbook or a ZIP archive. Save the sheet as CSV, or unpack the archive.");
+        }
+
+        using StreamReader reader = new(
+            new MemoryStream(start, 0, Math.Min(start.Length, HeadBytes)), given ?? Encoding.UTF8);
+        if (reader.ReadToEnd().Contains('\0', StringComparison.Ordinal))
+        {
+            throw ImportFormatException.BadText(1);
+        }
+
+        var encoding = (Encoding)reader.CurrentEncoding.Clone();
         encoding.DecoderFallback = new DecoderReplacementFallback($"{(char)Substitute}");
-        return Encoding.CreateTranscodingStream(text, encoding, Encoding.UTF8);
+        return encoding;
     }
 
     /// <summary>Returns the first bytes of the input, and a stream that still starts with them.</summary>

@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Replication.Cli.Settings;
 using Replication.Cli.Transfer;
 using Replication.Transfer;
 
@@ -132,6 +133,8 @@ public sealed class ImportParserTests
     [InlineData("id,a;id\n1,2;3\n", 1, "--separator")]
     [InlineData("id,a\n1,x\n2,Zoë\n", 3, "--encoding")]
     [InlineData("id,a\n1,5\nTotal,5\n\n", 3, "like a total")]
+    [InlineData("i\0d\0\n\01\0", 1, "--encoding utf-16")]
+    [InlineData("\u00FF\u00FEi\0d\0\n\0\0\u00D8x\0", 2, "--encoding")]
     [InlineData("PK\u0003\u0004", 1, "workbook")]
     [InlineData("", 1, "empty")]
     public async Task A_bad_or_ambiguous_table_is_refused_with_its_line(string text, long line, string message)
@@ -157,6 +160,35 @@ public sealed class ImportParserTests
         Collector read = await ReadAsync(Encoding.UTF8.GetBytes(text), isCsv: true, new(HeaderLine: headerLine));
 
         Assert.Equal(value, Assert.Single(read.Rows).Value);
+    }
+
+    [Theory]
+    [InlineData("latin1", "latin1", false)]
+    [InlineData("utf-16", "utf-16", false)]
+    [InlineData("utf-16BE", "utf-16", true)]
+    [InlineData("utf-8", "latin1", true)]
+    public async Task A_byte_order_mark_or_else_the_given_encoding_decides(string saved, string given, bool hasMark)
+    {
+        byte[] file = Encoding.GetEncoding(saved).GetBytes((hasMark ? "\uFEFF" : "") + "id\r\nZoë");
+        using Collector read = new(new() { KeyField = "id" });
+
+        await ImportCommand.ReadAsync(new MemoryStream(file), read, isCsv: true, Encoding.GetEncoding(given), default);
+
+        Assert.Equal("Zoë", Assert.Single(read.Rows).Key);
+        Assert.Equal(["id", "Zoë"], LogText.Lines(file, Encoding.GetEncoding(given)).Select(Encoding.UTF8.GetString));
+    }
+
+    [Theory]
+    [InlineData("610A0A5A6FEB", 3)] // Latin-1.
+    [InlineData("EFBBBF610AC3", 2)] // Cut off.
+    [InlineData("FFFE61000A0000D86100", 2)] // Half a surrogate pair.
+    [InlineData("61000A00", 1)] // UTF-16 without its mark.
+    public void A_batch_of_log_records_with_invalid_bytes_is_refused_with_the_line(string hex, long line)
+    {
+        var error = Assert.Throws<ImportFormatException>(() => LogText.Lines(Convert.FromHexString(hex)));
+
+        Assert.Equal(line, error.Line);
+        Assert.Equal("\uFFFD"u8.ToArray(), Assert.Single(LogText.Lines("\uFFFD"u8.ToArray())));
     }
 
     [Theory]
