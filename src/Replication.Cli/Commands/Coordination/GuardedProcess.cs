@@ -96,6 +96,12 @@ internal static class GuardedProcess
             process.StartInfo.FileName = "/usr/bin/env";
         }
 
+        // On Windows this would also kill the children that are meant to outlive the program.
+        if (OperatingSystem.IsLinux())
+        {
+            process.StartInfo.KillOnParentExit = true;
+        }
+
         try
         {
             process.Start();

@@ -158,7 +158,18 @@ public sealed class PhysicalFileSystem : IFileSystem
         return drive.TotalSize - drive.TotalFreeSpace + drive.AvailableFreeSpace;
     });
 
-    bool IFileSystem.TryLink(string source, string target) => SystemCalls.TryLink(Full(source), Full(target));
+    bool IFileSystem.TryLink(string source, string target)
+    {
+        try
+        {
+            File.CreateHardLink(Full(target), Full(source));
+            return true;
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
 
     internal static StorageFailedException Failure(string operation, string path, int error)
     {

@@ -83,10 +83,6 @@ internal static partial class SystemCalls
     public static int LockExclusively(SafeFileHandle file) =>
         Retry(file, static handle => Flock(handle, ExclusiveNonBlocking));
 
-    /// <summary>Creates a hard link. The framework has no call for that.</summary>
-    public static bool TryLink(string source, string target) =>
-        OperatingSystem.IsWindows() ? WindowsCalls.TryLink(source, target) : Link(source, target) == 0;
-
     // fsync leaves the bytes in the drive's cache, but shares and some external drives have nothing better. After any
     // other error it must not run, because it could report success for lost bytes.
     private static int SyncOnMac(SafeFileHandle file)
@@ -118,9 +114,6 @@ internal static partial class SystemCalls
     // Returns the error number instead of setting it.
     [LibraryImport("libc", EntryPoint = "posix_fadvise")]
     private static partial int Advise(SafeFileHandle file, long offset, long length, int advice);
-
-    [LibraryImport("libc", EntryPoint = "link", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Link(string source, string target);
 
     [LibraryImport("libc", EntryPoint = "flock", SetLastError = true)]
     private static partial int Flock(SafeFileHandle file, int operation);

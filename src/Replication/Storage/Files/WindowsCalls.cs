@@ -25,9 +25,6 @@ internal static partial class WindowsCalls
         return error == AccessDenied && !wasOpened ? SyncDirectory(path, AddSubdirectory, out wasOpened) : error;
     }
 
-    public static bool TryLink(string source, string target) =>
-        CreateHardLinkW(Extend(Path.GetFullPath(target)), Extend(Path.GetFullPath(source)), 0);
-
     /// <summary>Gives a normalized, full path the prefix that lifts the limit of 260 characters.</summary>
     public static string Extend(string path) => path switch
     {
@@ -51,10 +48,6 @@ internal static partial class WindowsCalls
     [LibraryImport("kernel32.dll", SetLastError = true)]
     [return: MarshalAs(UnmanagedType.Bool)]
     private static partial bool FlushFileBuffers(SafeFileHandle file);
-
-    [LibraryImport("kernel32.dll", StringMarshalling = StringMarshalling.Utf16)]
-    [return: MarshalAs(UnmanagedType.Bool)]
-    private static partial bool CreateHardLinkW(string target, string source, nint security);
 
     // FileShare and FileMode.Open have the values that Windows expects.
     [LibraryImport(

@@ -39,6 +39,18 @@ public sealed class LockCommandTests : ToolTestBase
     });
 
     [Fact]
+    public Task The_program_ends_with_a_tool_that_is_killed() => WithDevAsync(["--nodes=1"], async () =>
+    {
+        Process tool = Lock("a", "echo ready; read x");
+        Assert.Equal("ready", await NextLineAsync(tool));
+
+        tool.Kill();
+
+        // The output ends only once the program, which shares it, has ended too.
+        Assert.Empty(await tool.StandardOutput.ReadToEndAsync().WaitAsync(Wait.Patience));
+    });
+
+    [Fact]
     public async Task A_signal_during_the_start_reaches_the_program() =>
         Assert.Equal(143, await GuardedProcess.RunAsync(new("sleep", ["30"]), null, new(canceled: true), default));
 
