@@ -142,8 +142,9 @@ internal static class ImportCommand
         Option[] forFiles =
         [
             Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, Durability, Format,
-            EncodingOption.Option, Separator, HeaderLine, KeepCase, TransferCommand.Log, SearchAfter, PartitionOptions.Number,
-            PartitionOptions.Key, NoHeader, NoQuotes, Records, AllowUnproven, Decisions, AllowFiltered,
+            EncodingOption.Option, Separator, HeaderLine, KeepCase, TransferCommand.Log, SearchAfter,
+            PartitionOptions.Number, PartitionOptions.Key, NoHeader, NoQuotes, Records, AllowUnproven, Decisions,
+            AllowFiltered,
         ];
         Option[] forEtcd = [.. EtcdSourceOptions.All, EtcdImportCommand.ShortenLeases];
         Option[] unfit = hasFile ? [.. forEtcd, EtcdImportCommand.Abandon]

@@ -61,10 +61,13 @@ public sealed class EtcdLoginTests
     }
 
     [Fact]
+    public void A_password_that_was_not_decoded_is_refused() =>
+        Assert.Throws<ArgumentException>(() => PasswordEntry.Create("alice", "caf\uFFFD", 1));
+
+    [Fact]
     public void Tokens_round_trip_and_a_damaged_one_never_gets_another_expiry()
     {
         Random random = new(1);
-        Assert.Throws<ArgumentException>(() => PasswordEntry.Create("alice", "caf\uFFFD", 1));
         PasswordEntry entry = PasswordEntry.Create("alice", "right", 1);
         Dictionary<string, PasswordEntry> users = new() { ["alice"] = entry };
         for (int i = 0; i < 500; i++)
