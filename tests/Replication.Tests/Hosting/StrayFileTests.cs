@@ -73,7 +73,7 @@ public sealed class StrayFileTests : IDisposable
 
         DataDirectoryInspection found = DataDirectoryInspection.Read(_node.Files, "x");
         Assert.Empty(found.Findings);
-        Assert.Equal("x", Assert.Single(found.Groups).Name);
+        Assert.Equal(["x"], found.Groups.Select(group => group.Name).Except(["(catalog)"]));
         Assert.All(strays, stray => Assert.True(File.Exists(stray)));
     }
 }

@@ -51,14 +51,14 @@ public sealed class DataDirectoryInspectionTests : IAsyncLifetime
         Assert.Empty(found.Findings);
         Assert.Equal(new NodeId(1), found.Identity.NodeId);
         Assert.Equal(1, found.Incarnation);
-        GroupInspection group = Assert.Single(found.Groups);
-        Assert.Equal(Store, group.Name);
+        Assert.Equal(["(catalog)", Store], found.Groups.Select(each => each.Name));
+        GroupInspection group = found.Groups[1];
         Assert.Equal(Puts + 2, group.Last.Index.Value);
         Assert.InRange(group.Committed.Index.Value, 6, Puts + 2);
         Assert.True(group.Committed.Index >= group.Base.Index);
         Assert.Equal(group.Last.Term, group.HardState.CurrentTerm);
         Assert.Equal([new NodeId(1)], group.Membership.Members.Select(member => member.Id));
-        Assert.Equal(Store, Assert.Single(DataDirectoryInspection.Read(_disk).Groups).Name);
+        Assert.Equal(Store, DataDirectoryInspection.Read(_disk).Groups[1].Name);
     }
 
     [Fact]
@@ -138,7 +138,7 @@ public sealed class DataDirectoryInspectionTests : IAsyncLifetime
         Assert.Equal([FileFindingKind.Leftover, FileFindingKind.TornTail], found.Findings.Select(f => f.Kind));
         DataDirectoryInspection after = DataDirectoryInspection.Read(_killed, Store);
         Assert.Empty(after.Findings);
-        Assert.Equal(found.Groups[0].Last, after.Groups[0].Last);
+        Assert.Equal(found.Groups.Select(group => group.Last), after.Groups.Select(group => group.Last));
     }
 
     [Fact]
