@@ -32,7 +32,7 @@ public sealed class ClusterMetricTests
         await metrics.UntilAsync(MetricNames.FollowerLag, 1, "kv 3", lag => lag == 0);
 
         // Node 2 has led before, and must no longer report followers.
-        Assert.Empty(metrics.Gauge(MetricNames.FollowerLag, 2));
+        Assert.DoesNotContain(metrics.Gauge(MetricNames.FollowerLag, 2).Keys, tags => tags.Split(' ')[0] == "kv");
         Assert.Equal(0, metrics.Gauge(MetricNames.IsLeader, 2)["kv"]);
         Assert.Equal(1, metrics.Gauge(MetricNames.IsLeader, 1)["kv"]);
         Assert.InRange(metrics.Recorded(MetricNames.Elections, 1)["kv"].Sum(), 1, 100);

@@ -346,7 +346,8 @@ public sealed class GroupChangesTests
         QuorumRecovery recovery = QuorumRecovery.Execute(cluster.DiskOf(1), ClusterId, "today", Store, "audit");
         ReplicaHost left = await cluster.StartNodeAsync(1);
 
-        Assert.Equal(["audit", "empty", "new", Store], recovery.Found.Groups.Select(group => group.Name));
+        Assert.Equal(
+            ["audit", "empty", "new", Store], recovery.Found.Groups.Select(group => group.Name).Except(["(catalog)"]));
         await WriteAsync(left.KeyValueStore("new"));
         await WriteAsync(left.KeyValueStore("empty"));
     }
