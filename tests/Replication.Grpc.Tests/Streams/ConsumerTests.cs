@@ -139,8 +139,8 @@ public sealed class ConsumerTests : SingleNodeTest
         var error = await Assert.ThrowsAsync<ReplicationException>(() => without.Run);
         Assert.IsType<TaskCanceledException>(error.InnerException);
 
-        // The wrapper has no GetInfoAsync, so only the append fails.
-        await using RunningConsumer broken = Start(new InterceptedLog(Client.ReplicatedLog("missing")));
+        // The check at the start passes, so only the append fails.
+        await using RunningConsumer broken = Start(new InterceptedLog(Client.ReplicatedLog("missing")) { InfoFrom = log });
         await Assert.ThrowsAsync<GroupNotFoundException>(() => broken.Run);
         await using RunningConsumer working = Start(Client.ReplicatedLog("dead"));
         await working.Run;

@@ -21,6 +21,9 @@ internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog, IOwne
 
     public ProducerSet? Producers { get; init; }
 
+    /// <summary>Gets another log that answers <see cref="GetInfoAsync"/>.</summary>
+    public IReplicatedLog? InfoFrom { get; init; }
+
     public string Name => log.Name;
 
     public async ValueTask<LogAppendResult> TryAppendBatchAsync(
@@ -74,7 +77,7 @@ internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog, IOwne
         log.ReadAfterAsync(cursor, consistency, cancellationToken);
 
     public ValueTask<LogInfo> GetInfoAsync(ReadConsistency consistency, CancellationToken cancellationToken) =>
-        log.GetInfoAsync(consistency, cancellationToken);
+        (InfoFrom ?? log).GetInfoAsync(consistency, cancellationToken);
 
     public ValueTask<LogCursor> SeekAsync(
         LogStart start, ReadConsistency consistency, CancellationToken cancellationToken) =>

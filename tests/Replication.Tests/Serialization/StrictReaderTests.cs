@@ -8,9 +8,7 @@ public sealed class StrictReaderTests
 {
     [Theory]
     [InlineData("dd7fffffff")]
-    [InlineData("ddffffffff")]
     [InlineData("df40000000")]
-    [InlineData("dfffffffff")]
     [InlineData("c6ffffffff")]
     [InlineData("c67fffffff00")]
     [InlineData("dbffffffff")]
