@@ -46,7 +46,7 @@ internal sealed class RemoteBackupSource(ReplicationClient client, RemoteMembers
             AfterRevision = request.AfterRevision,
             IncludeFloors = request.IncludesFloors,
             AllowEncryptedSource = request.AllowsEncryptedSource,
-            RecordsLayout = request.RecordsLayout,
+            RecordsLayout = true,
             StateOnly = request.IsStateOnly,
             OmitHistory = request.OmitsHistory,
             PreviousLog = request.PreviousLog is not { } log ? null : new()
@@ -112,6 +112,6 @@ internal sealed class RemoteBackupSource(ReplicationClient client, RemoteMembers
     }
 
     private static string Describe(Status status) => status.StatusCode == StatusCode.Unimplemented
-        ? "This server has no backups. Back up through a node of a current release, not through a gateway."
+        ? "This server has no backups. Back up through a node, not through a gateway."
         : status.DebugException?.GetBaseException().Message ?? status.Detail;
 }

@@ -31,6 +31,6 @@ public sealed record RemoteGroupStatus
     /// repaired, the replica neither serves nor leads.</summary>
     public string? Damage { get; init; }
 
-    /// <summary>Gets which region losses the group survives; empty without regions, or from an older node.</summary>
+    /// <summary>Gets which region losses the group survives; empty without regions.</summary>
     public IReadOnlyList<RegionLoss> RegionLosses { get; init; } = [];
 }

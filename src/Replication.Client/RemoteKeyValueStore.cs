@@ -267,7 +267,6 @@ public sealed class RemoteKeyValueStore : IKeyValueStore, IDurableHandle
             return _calls.CommitBatchAsync(batch, options, cancellationToken);
         }
 
-        // Older nodes support this much.
         RemoteKeyValueStore store = options.Durability.Rule is { } rule ? WithAcknowledgement(rule) : this;
         return store.TryWriteAsync(batch, options.Request, cancellationToken);
     }

@@ -29,7 +29,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
         _producers = producers;
         (Name, _caller, _link) = (name, caller, durability.Link ?? "");
         (_calls, _durability) = (new(name, caller, durability), durability.ToApi());
-        _acknowledgement = durability.Link is null ? durability.Rule.ToApi() : TxnConversions.GeoGuard;
+        _acknowledgement = durability.Link is null ? durability.Rule.ToApi() : null;
     }
 
     /// <summary>Gets the name of the group.</summary>

@@ -135,23 +135,6 @@ public sealed class StoreExtensionTests(SharedCluster.Nodes cluster)
         Assert.Equal(5, await store.EnumerateAsync(InPairs).CountAsync().AsTask().WaitAsync(Minute));
     }
 
-    [Fact]
-    public async Task Scans_counts_and_sessions_work_without_revisions()
-    {
-        await using LocalStore local =
-            await LocalStore.CreateInMemoryAsync(new KeyValueStoreOptions { EnableRevisions = false });
-        IKeyValueStore store = local.WithSession();
-        await FillAsync(store, 5);
-
-        Assert.Equal(0, (await store.PutAsync("other", "v")).Revision);
-        Assert.Equal(ReadLevel.Linearizable, (await store.GetAsync("other")).Level);
-        Assert.Equal(5, await store.CountAsync("k/"));
-        Assert.Equal(
-            ["k/4", "k/3", "k/2", "k/1", "k/0"],
-            await store.EnumerateAsync(InPairs with { Reverse = true, KeysOnly = true })
-                .Select(item => item.KeyAsString() + item.ValueAsString()).ToListAsync());
-    }
-
     [Theory, InlineData(false), InlineData(true)]
     public async Task A_watch_selects_a_key_or_a_prefix(bool remote)
     {

@@ -4,8 +4,7 @@ using Replication.Kv.Leases;
 
 namespace Replication.Grpc.Api;
 
-/// <summary>Converts deadlines and changes of expiry. They are operations of their own, which older nodes refuse.
-/// </summary>
+/// <summary>Converts deadlines and changes of expiry. They are operations of their own.</summary>
 internal static class ExpiryConversions
 {
     public static TxnOp ToApi(TxnOperation operation, Google.Protobuf.ByteString key, Google.Protobuf.ByteString value)

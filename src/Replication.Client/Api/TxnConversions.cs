@@ -8,9 +8,8 @@ namespace Replication.Grpc.Api;
 /// <summary>Converts transactions. Invalid input causes an <see cref="ArgumentException"/>.</summary>
 internal static class TxnConversions
 {
-    /// <summary>Gets the rule that accompanies a GeoAcked write. An older node, which would ignore the link and
-    /// acknowledge too early, cannot meet the rule and rejects the write. Do not change it.</summary>
-    public static CopyRule GeoGuard { get; } = new() { Regions = { "geo-acked-unsupported" } };
+    // Clients of release 0.5 send this rule with a link. It has no effect.
+    private static readonly CopyRule GeoGuard = new() { Regions = { "geo-acked-unsupported" } };
 
     /// <summary>Copies a transaction, with its keys and values.</summary>
     public static TxnRequest ToApi(this KeyValueTransaction transaction, string group, in CommitOptions options) =>
@@ -34,7 +33,6 @@ internal static class TxnConversions
         durability.Link is { } link ? new()
         {
             GeoLink = link,
-            Copies = GeoGuard,
             Fallback = durability.Fallback is { } fallback ? fallback.ToApi() ?? new() : null,
         }
         : durability.Rule is null ? null
@@ -61,7 +59,7 @@ internal static class TxnConversions
         return header;
     }
 
-    /// <summary>Gets the level that an executed write reached. An older node neither falls back nor says so.</summary>
+    /// <summary>Gets the level that an executed write reached.</summary>
     public static WriteDurability Reached(this ResponseHeader header, WriteDurability requested) =>
         requested.Reached(header.UsedFallback);
 

@@ -6,44 +6,21 @@ namespace Replication.Grpc.Calls;
 
 /// <summary>The client's end of a stream of calls that a node has accepted.</summary>
 internal sealed class PipelineStream(
-    IBatchStream<PipelinedAnswer, PipelinedCall> items, CallAttempt attempt, Func<Task> complete, IDisposable call)
-    : IDisposable
+    AsyncDuplexStreamingCall<PipelinedCalls, PipelinedAnswers> call, CallAttempt attempt) : IDisposable
 {
-    public IBatchStream<PipelinedAnswer, PipelinedCall> Items => items;
+    public IBatchStream<PipelinedAnswer, PipelinedCall> Items { get; } =
+        new MultiItemStream<PipelinedAnswer, PipelinedCall, PipelinedAnswers, PipelinedCalls>(
+            call.ResponseStream, call.RequestStream, message => message.Answers,
+            calls => new() { Calls = { calls }, AcceptsRuns = true });
 
     public CallAttempt Attempt => attempt;
-
-    /// <summary>Opens <c>PipelineMany</c>, or <c>Pipeline</c> on a node that lacks it. Every stream negotiates again,
-    /// because the node may have been upgraded.</summary>
-    /// <param name="channel">The channel to the node.</param>
-    /// <param name="lifetime">Resets the stream, also after it has opened.</param>
-    /// <exception cref="CallException">The stream did not open. No call was sent.</exception>
-    public static async Task<PipelineStream> OpenAsync(NodeChannel channel, CancellationToken lifetime)
-    {
-        try
-        {
-            return await OpenAsync(
-                () => channel.KeyValue.PipelineMany(cancellationToken: lifetime),
-                static c => new MultiItemStream<PipelinedAnswer, PipelinedCall, PipelinedAnswers, PipelinedCalls>(
-                    c.ResponseStream, c.RequestStream, m => m.Answers,
-                    calls => new() { Calls = { calls }, AcceptsRuns = true }))
-                .ConfigureAwait(false);
-        }
-        catch (CallException e) when (e.StatusCode == StatusCode.Unimplemented)
-        {
-            return await OpenAsync(
-                () => channel.KeyValue.Pipeline(cancellationToken: lifetime),
-                static c => new SingleItemStream<PipelinedAnswer, PipelinedCall>(c.ResponseStream, c.RequestStream))
-                .ConfigureAwait(false);
-        }
-    }
 
     /// <summary>Ends the request stream. No write may be under way.</summary>
     public async Task CompleteAsync()
     {
         try
         {
-            await complete().ConfigureAwait(false);
+            await call.RequestStream.CompleteAsync().ConfigureAwait(false);
         }
         catch (ObjectDisposedException)
         {
@@ -54,15 +31,17 @@ internal sealed class PipelineStream(
     /// <summary>Resets the stream if it is still open.</summary>
     public void Dispose() => call.Dispose();
 
-    private static async Task<PipelineStream> OpenAsync<TRequest, TResponse>(
-        Func<AsyncDuplexStreamingCall<TRequest, TResponse>> start,
-        Func<AsyncDuplexStreamingCall<TRequest, TResponse>, IBatchStream<PipelinedAnswer, PipelinedCall>> itemsOf)
+    /// <summary>Opens a <c>PipelineMany</c> call.</summary>
+    /// <param name="channel">The channel to the node.</param>
+    /// <param name="lifetime">Resets the stream, also after it has opened.</param>
+    /// <exception cref="CallException">The stream did not open. No call was sent.</exception>
+    public static async Task<PipelineStream> OpenAsync(NodeChannel channel, CancellationToken lifetime)
     {
         CallAttempt opening = CallAttempt.Begin(isUnary: false);
-        AsyncDuplexStreamingCall<TRequest, TResponse>? duplex = null;
+        AsyncDuplexStreamingCall<PipelinedCalls, PipelinedAnswers>? duplex = null;
         try
         {
-            duplex = start();
+            duplex = channel.KeyValue.PipelineMany(cancellationToken: lifetime);
             await duplex.ResponseHeadersAsync.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
 
             // After a resend, the gRPC client would still write to the connection that refused the request.
@@ -73,7 +52,7 @@ internal sealed class PipelineStream(
                 throw new IOException("The stream ended while it was being opened.");
             }
 
-            return new PipelineStream(itemsOf(duplex), opening, duplex.RequestStream.CompleteAsync, duplex);
+            return new PipelineStream(duplex, opening);
         }
         catch (Exception e)
         {

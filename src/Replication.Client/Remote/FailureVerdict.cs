@@ -26,16 +26,6 @@ internal readonly record struct FailureVerdict(AttemptFailure Failure, bool IsUn
         _ => new(failure.WasNeverSent ? AttemptFailure.Transient : AttemptFailure.Unknown, IsUnreachable: true),
     };
 
-    /// <summary>Classifies an attempt with a stamp. Older nodes reject its session id, or lack its method.</summary>
-    public static FailureVerdict OfStamped(CallException failure, ReplicationError? error)
-    {
-        FailureVerdict verdict = Of(failure, error);
-        bool isStampRefused = verdict.Failure == AttemptFailure.Permanent
-            && (error?.Reason is RejectReason.StampRefused or RejectReason.InvalidArgument
-                || failure.StatusCode == StatusCode.Unimplemented);
-        return isStampRefused ? new(AttemptFailure.StampRefused) : verdict;
-    }
-
     /// <summary>Codes that the service gives, without details of ours, only before a handler runs.</summary>
     private static bool IsRefusedUnseen(StatusCode code) => code is
         StatusCode.Unimplemented or StatusCode.Unauthenticated or StatusCode.PermissionDenied

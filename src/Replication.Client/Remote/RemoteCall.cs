@@ -40,7 +40,7 @@ internal readonly record struct RemoteResult<TResponse>
     /// <summary>Gets what the cluster said about the last failure; null if it said nothing.</summary>
     public ReplicationError? Error { get; init; }
 
-    /// <summary>Gets why the server lacks the service, if it said so. An older node does not.</summary>
+    /// <summary>Gets why a gateway lacks the service; null after any other failure.</summary>
     public string? LackReason =>
         Error is not null && Failure is { StatusCode: StatusCode.Unimplemented } ? Failure.Status.Detail : null;
 

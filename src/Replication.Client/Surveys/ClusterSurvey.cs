@@ -157,7 +157,7 @@ internal sealed class ClusterSurvey(
         try
         {
             DateTimeOffset sentAt = Now;
-            (NodeReport report, NodeState state) = await ReadAsync(channel, limits).ConfigureAwait(false);
+            NodeReport report = await ReadAsync(channel, limits).ConfigureAwait(false);
             DateTimeOffset now = Now;
             if (report.NodeId == 0)
             {
@@ -171,7 +171,7 @@ internal sealed class ClusterSurvey(
             return node with
             {
                 Id = target.NodeId == 0 ? report.NodeId : target.NodeId,
-                State = state,
+                State = NodeState.Reported,
                 Report = report,
                 ReceivedAt = now,
                 RoundTrip = now - sentAt,
@@ -188,55 +188,20 @@ internal sealed class ClusterSurvey(
         }
     }
 
-    private async Task<(NodeReport, NodeState)> ReadAsync(NodeChannel channel, CallLimits limits)
+    // A gateway says that it lacks the service. Its report has only its uptime.
+    private async Task<NodeReport> ReadAsync(NodeChannel channel, CallLimits limits)
     {
         try
         {
-            NodeReport report = await channel.UnaryAsync<NodeReportRequest, NodeReport>(
+            return await channel.UnaryAsync<NodeReportRequest, NodeReport>(
                 static (node, request, options) => node.Diagnostics.GetReportAsync(request, options), Request, limits)
                 .ConfigureAwait(false);
-            return (report, NodeState.Reported);
         }
-        catch (CallException e) when (e.StatusCode == StatusCode.Unimplemented)
+        catch (CallException e) when (e.StatusCode == StatusCode.Unimplemented && ErrorDetails.Find(e) is not null)
         {
-            return (await ReadLegacyAsync(channel, limits).ConfigureAwait(false), NodeState.Legacy);
-        }
-    }
-
-    private static async Task<NodeReport> ReadLegacyAsync(NodeChannel channel, CallLimits limits)
-    {
-        StatusResponse status = await channel.UnaryAsync(KeyValueMethods.Status, new(), limits).ConfigureAwait(false);
-        if (status.NodeId == 0)
-        {
+            StatusResponse status =
+                await channel.UnaryAsync(KeyValueMethods.Status, new(), limits).ConfigureAwait(false);
             return new() { UptimeMs = status.UptimeMs };
         }
-
-        GetMembersResponse members =
-            await channel.UnaryAsync(MembershipMethods.GetMembers, new(), limits).ConfigureAwait(false);
-        ILookup<int, Member> byId = members.Groups.SelectMany(group => group.Members).ToLookup(member => member.NodeId);
-        return new()
-        {
-            NodeId = status.NodeId,
-            Version = "0.1",
-            Protocol = 1,
-            UptimeMs = status.UptimeMs,
-            Fault = status.Fault,
-            Members =
-            {
-                status.Members.Select(hint => new MemberReport
-                {
-                    NodeId = hint.NodeId,
-                    Address = hint.Address,
-                    PeerAddress = byId[hint.NodeId].FirstOrDefault()?.Address ?? hint.Address,
-                    Region = byId[hint.NodeId].FirstOrDefault()?.Region ?? "",
-                }),
-            },
-            Groups =
-            {
-                status.Groups.Join(
-                    members.Groups, group => group.Group, group => group.Group,
-                    (group, membership) => new GroupReport { Status = group, Members = membership }),
-            },
-        };
     }
 }

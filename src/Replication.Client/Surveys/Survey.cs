@@ -129,11 +129,6 @@ internal sealed record SurveyedNode(int Id, string Address, NodeState State)
 internal enum NodeState
 {
     Reported,
-
-    /// <summary>It runs release 0.1. Its report has only the id, version, protocol, uptime, fault and members, and each
-    /// group's status and members.</summary>
-    Legacy,
-
     Unreachable,
 
     /// <summary>Its access policy refused the caller.</summary>

@@ -43,8 +43,6 @@ internal interface IServedHost
     /// <summary>Gets the host that serves a standby cluster's messages; null if it cannot.</summary>
     ReplicaHost? StandbyHost => null;
 
-    bool AcceptsStamps => false;
-
     /// <summary>Gets a basis for stamps; null if this host does not hold the group's data.</summary>
     WriteBasis? BasisOf(string group) => null;
 

@@ -10,8 +10,8 @@ internal static class RejectionAdvice
     public static string AppendTo(string message, RejectReason reason) => message + reason switch
     {
         RejectReason.MemoryFull =>
-            " The keys have reached the memory quota of a member with a custom engine or a release before 0.3 "
-            + "(option MemoryLimitBytes). Delete keys, give that member more memory, or upgrade it.",
+            " The keys have reached the memory quota of a member with a custom engine (option MemoryLimitBytes). "
+            + "Delete keys, or give that member more memory.",
         RejectReason.DiskFull =>
             " Free disk space is below DiskReserveBytes. Delete keys or add space; reads and deletes still work.",
         RejectReason.LogFull =>

@@ -62,8 +62,6 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
 
     public IEnumerable<GroupStatus> Statuses => StatusesOf(host);
 
-    public bool AcceptsStamps => true;
-
     public WriteBasis? BasisOf(string group) =>
         host.FindGroup(group)?.Client is { IsWitness: false } replica ? replica.WriteBasis : null;
 

@@ -31,8 +31,7 @@ internal sealed class RouteRules(Func<IEnumerable<string>?> groups, LinkAuthoriz
     public static bool IsPublic(string route) => HealthMethods.HasRoute(route);
 
     /// <summary>Tells whether a stream checks each of its calls. Ending it would lose the results of writes.</summary>
-    public static bool IsPipeline(string route) =>
-        route is Package + "KeyValue/Pipeline" or Package + "KeyValue/PipelineMany";
+    public static bool IsPipeline(string route) => route is Package + "KeyValue/PipelineMany";
 
     /// <summary>Finds the check of a route; null if it has none, and must be denied.</summary>
     public Rule? Find(string route) => _rules.TryGetValue(route, out Rule? known) ? known

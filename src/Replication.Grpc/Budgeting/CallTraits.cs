@@ -14,7 +14,7 @@ internal static class CallTraits
 
     /// <summary>Tells whether the client sends any number of messages.</summary>
     public static bool IsDuplex(string path) => IsEtcdWatch(path) || MethodOf(path)
-        is "PipelineMany" or "Pipeline" or "WatchMany" or "HashData" or "ServerReflectionInfo" or "LeaseKeepAlive";
+        is "PipelineMany" or "WatchMany" or "HashData" or "ServerReflectionInfo" or "LeaseKeepAlive";
 
     /// <summary>Tells whether a stream only reads, and its client can continue it with another call.</summary>
     public static bool IsResumable(string path) => MethodOf(path)

@@ -59,7 +59,6 @@ internal sealed class Examination(ClusterSurvey cluster, DoctorOptions options, 
     private static string? ObstacleOf(SurveyedNode? node, GroupHealth group, Member member) => node switch
     {
         null or { Report: null } => "The node sent no report.",
-        { State: NodeState.Legacy } => "Release 0.1 cannot hash its data.",
         _ when group.IsDormantOn(member.NodeId) => "The replica is dormant.",
         _ when group.DamageOf(member.NodeId) is not null => "The replica is damaged.",
         _ => group.LagOf(member) is null ? null : "The replica is behind.",

@@ -31,9 +31,6 @@ internal static class GeoRules
                where view.Status.Role == GroupStatus.Types.Role.Leader && isExamined(view.Status.Group)
                    && !IsProtected(view) && view.GeoRole is LinkRole.Primary or LinkRole.Unspecified
                    && !protection.Excluded.Contains(Survey.StoreOf(view))
-
-                   // An older release does not say which of its links are whole.
-                   && view.Links.All(link => link.HasIsWhole)
                select view.Status.Group,
         ];
         return unlinked is [] ? [] :

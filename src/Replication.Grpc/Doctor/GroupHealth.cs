@@ -168,7 +168,7 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
         }
     }
 
-    // A leader of release 0.1 does not report its peers.
+    // Only a leader reports its peers.
     private bool IsApart(Survey survey, GroupReport newest, int node) => PeerOf(newest, node) is { } peer
         ? !peer.IsActive
         : survey.Find(node)?.Group(Name) is { } own && !KnowsLeader(own);

@@ -27,11 +27,9 @@ internal static class NodeRules
     /// <summary>Lists the nodes that run but do not tell enough to be checked.</summary>
     public static IEnumerable<SkippedCheck> Skipped(Survey survey) =>
         from node in survey.Nodes
-        where node.State is NodeState.Legacy or NodeState.Denied || (!node.WasAsked && !survey.IsDown(node.Id))
+        where node.State is NodeState.Denied || (!node.WasAsked && !survey.IsDown(node.Id))
         select new SkippedCheck(
-            node.State == NodeState.Legacy
-                ? "Release 0.1 does not report its disk, quotas, clock or certificates."
-                : node.WasAsked ? $"The node refused the report: {node.Error}"
+            node.WasAsked ? $"The node refused the report: {node.Error}"
                 : $"The node could not be asked. {node.Error} Give each node's own address in --endpoints.",
             IsExpected: false)
         { Nodes = [node.Id] };

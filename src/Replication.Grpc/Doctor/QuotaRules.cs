@@ -59,7 +59,7 @@ internal static class QuotaRules
             $"Keys take {Amounts.Bytes(node.IndexBytes)} of the {Amounts.Bytes(node.MaxIndexBytes)} quota of node "
                 + $"{node.NodeId}.{forecast}",
             "Delete keys or trim logs, or raise --memory-limit-bytes on that node. The quota is a third of it. "
-                + "From release 0.3 on, only custom engines have this quota.")
+                + "Only custom engines have this quota.")
         { Stops = [node.NodeId], Meanwhile = "Delete keys or trim logs." };
     }
 

@@ -11,7 +11,7 @@ using Replication.Grpc.Wire;
 namespace Replication.Grpc.Gateways;
 
 /// <summary>Binds <c>replication.v1.KeyValue</c> to a <see cref="GatewayApi"/>.</summary>
-/// <remarks>Writes are refused explicitly, because clients take UNIMPLEMENTED for an outdated node.</remarks>
+/// <remarks>Writes are refused explicitly, so that the error says where to send them.</remarks>
 internal sealed class GatewayKeyValueService(GatewayApi api, TimeProvider time, ILogger logger) : KeyValue.KeyValueBase
 {
     private readonly long _startedAt = time.GetTimestamp();
@@ -46,18 +46,15 @@ internal sealed class GatewayKeyValueService(GatewayApi api, TimeProvider time, 
     public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context) =>
         Task.FromResult(new StatusResponse { UptimeMs = (long)time.GetElapsedTime(_startedAt).TotalMilliseconds });
 
-    public override Task Pipeline(
-        IAsyncStreamReader<PipelinedCall> requestStream, IServerStreamWriter<PipelinedAnswer> responseStream,
-        ServerCallContext context) =>
-        ServeAsync(new SingleItemStream<PipelinedCall, PipelinedAnswer>(requestStream, responseStream), context);
-
     public override Task PipelineMany(
         IAsyncStreamReader<PipelinedCalls> requestStream, IServerStreamWriter<PipelinedAnswers> responseStream,
         ServerCallContext context)
     {
         MultiItemStream<PipelinedCall, PipelinedAnswer, PipelinedCalls, PipelinedAnswers> stream =
             new(requestStream, responseStream, message => message.Calls, answers => new() { Answers = { answers } });
-        return ServeAsync(stream, context);
+        Caller? caller = Caller.Of(context);
+        return new ServedPipeline(api, time, logger, stream, new(CallMemory.Of(context))) { Caller = caller }
+            .ServeAsync(context.WorkToken());
     }
 
     public override Task<WriteResponse> Put(PutRequest request, ServerCallContext context) =>
@@ -92,10 +89,6 @@ internal sealed class GatewayKeyValueService(GatewayApi api, TimeProvider time, 
 
     public override Task<GetOutcomeResponse> GetOutcome(GetOutcomeRequest request, ServerCallContext context) =>
         throw GatewayApi.Lacks();
-
-    private Task ServeAsync(IBatchStream<PipelinedCall, PipelinedAnswer> stream, ServerCallContext context) =>
-        new ServedPipeline(api, time, logger, stream, new(CallMemory.Of(context))) { Caller = Caller.Of(context) }
-            .ServeAsync(context.WorkToken());
 }
 
 /// <summary>Lists the gateway's store, which has no members.</summary>

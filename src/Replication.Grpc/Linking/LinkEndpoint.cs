@@ -28,8 +28,6 @@ internal sealed class LinkEndpoint : IDisposable
     // Registering a link makes the other node call back, and call the arbiter.
     private const int SilencesPerCall = 4;
 
-    private static readonly Metadata Compressed = new() { { "grpc-internal-encoding-request", BoundedGzip.Name } };
-
     private readonly Lock _lock = new();
     private readonly Uri _address;
     private readonly TimeSpan _silence;
@@ -101,10 +99,10 @@ internal sealed class LinkEndpoint : IDisposable
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(token);
         CallAttempt attempt = CallAttempt.Begin(isUnary: true);
 
-        // Releases before 0.5 ignore this, and answer the compressed request with gzip.
+        // Release 0.5 compresses only on request.
         request.AcceptsBrotli = true;
         using AsyncServerStreamingCall<LinkFragment> call =
-            use.Connection.Channel.Links.Pull(request, new CallOptions(Compressed, null, end.Token));
+            use.Connection.Channel.Links.Pull(request, cancellationToken: end.Token);
         LinkFragments fragments = new();
         while (await ReceiveAsync().ConfigureAwait(false))
         {
@@ -231,7 +229,7 @@ internal sealed class LinkEndpoint : IDisposable
             _ when ErrorDetails.Find(failure)?.Reason is RejectReason.AccessDenied or RejectReason.Unauthenticated =>
                 new(LinkError.Denied, $"{_address.Authority}: {failure.Status.Detail}"),
             { StatusCode: StatusCode.Unimplemented } => new(
-                LinkError.Incompatible, $"The node at {_address.Authority} does not support links. Upgrade it."),
+                LinkError.Incompatible, $"The server at {_address.Authority} is not a node of release 0.5 or later."),
             _ when ErrorDetails.Find(failure) is { Partitions: > 0 and var count } => new(
                 LinkError.Incompatible,
                 $"The store or log at {_address.Authority} has {count} partitions. It supports only active-passive "

@@ -38,7 +38,7 @@ internal sealed class LinkService(GroupCalls calls, Func<ServerCallContext, (str
         RunAsync(request, async server =>
         {
             CancellationToken token = context.WorkToken();
-            FragmentCompressor? brotli = request.AcceptsBrotli ? new() : null;
+            FragmentCompressor brotli = new();
             try
             {
                 await foreach (ReadOnlyMemory<byte> message in server
@@ -78,15 +78,14 @@ internal sealed class LinkService(GroupCalls calls, Func<ServerCallContext, (str
     };
 
     private static async Task SendAsync(
-        ReadOnlyMemory<byte> message, FragmentCompressor? brotli, IServerStreamWriter<LinkFragment> stream,
+        ReadOnlyMemory<byte> message, FragmentCompressor brotli, IServerStreamWriter<LinkFragment> stream,
         CancellationToken token)
     {
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        stream.WriteOptions = Uncompressed;
         foreach (LinkFragment fragment in LinkFragments.Split(message))
         {
-            bool usesGzip = brotli is null && fragment.Data.Length >= FragmentCompressor.MinBytes;
-            stream.WriteOptions = usesGzip ? WriteOptions.Default : Uncompressed;
-            await stream.WriteAsync(brotli?.Compress(fragment) ?? fragment, token)
+            await stream.WriteAsync(brotli.Compress(fragment), token)
                 .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
     }

@@ -6,7 +6,7 @@ using Replication.Grpc.Remote;
 
 namespace Replication.Grpc.Linking;
 
-/// <summary>Lists another cluster's nodes with status calls, which earlier releases serve too.</summary>
+/// <summary>Lists another cluster's nodes with status calls.</summary>
 internal static class NodeLookup
 {
     /// <returns>Null if a call fails.</returns>

@@ -25,8 +25,7 @@ public interface IKeyValueHistory : IKeyValueReader
     /// </summary>
     /// <param name="holdId">A random number that the caller picks. Using it again replaces the hold.</param>
     /// <param name="revision">The revision.</param>
-    /// <param name="duration">How long, at most 30 days; 1 day until the store is upgraded to release 0.3.
-    /// Zero releases the hold.</param>
+    /// <param name="duration">How long, at most 30 days. Zero releases the hold.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="WriteFailedException">The hold may not be committed. Retrying is harmless.</exception>
     ValueTask HoldHistoryAsync(

@@ -122,7 +122,7 @@ public sealed class GroupLinks
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>The lowest epoch of later tokens, which is higher if the cluster knows of a higher one.</returns>
     public async Task<int> RaiseEpochAsync(int epoch, CancellationToken cancellationToken = default) =>
-        (int)(await CallAsync(new(LinkCall.RaiseEpoch, "") { Epoch = epoch, NeedsUpgrade = true }, cancellationToken)
+        (int)(await CallAsync(new(LinkCall.RaiseEpoch, "") { Epoch = epoch }, cancellationToken)
             .ConfigureAwait(false)).Epoch;
 
     /// <summary>Makes this former primary a standby, and waits until it is one. Its lost writes are saved in a report
@@ -194,7 +194,7 @@ public sealed class GroupLinks
 
     /// <summary>Fails if this group or the source's is unfit for a link, and changes nothing.</summary>
     internal Task CheckCreateAsync(LinkDefinition link, CancellationToken cancellationToken) =>
-        CallAsync(new(LinkCall.CheckCreate, link.Name) { Definition = link, NeedsUpgrade = true }, cancellationToken);
+        CallAsync(new(LinkCall.CheckCreate, link.Name) { Definition = link }, cancellationToken);
 
     internal async Task<string?> DeleteWithWarningAsync(string link, CancellationToken cancellationToken = default) =>
         (await CallAsync(new(LinkCall.Delete, link), cancellationToken).ConfigureAwait(false)).Warning;
@@ -204,7 +204,7 @@ public sealed class GroupLinks
     {
         ArgumentNullException.ThrowIfNull(update);
         UpdateChecks.Validate(update);
-        LinkMessage request = new(LinkCall.Update, update.Name) { Update = update, NeedsUpgrade = true };
+        LinkMessage request = new(LinkCall.Update, update.Name) { Update = update };
         LinkMessage reply = await CallAsync(request, cancellationToken).ConfigureAwait(false);
         DivergenceReport? report = reply.IsDone ? null
             : await FailbackAsync(NameIn(reply, update.Name), cancellationToken).ConfigureAwait(false);
@@ -215,10 +215,7 @@ public sealed class GroupLinks
         LinkDefinition link, CancellationToken cancellationToken = default)
     {
         LinkChecks.Validate(link);
-        bool hasLimit = link.Arbiter?.MaxLag is not null;
-        await CallAsync(
-            new(LinkCall.Create, link.Name) { Definition = link, NeedsUpgrade = hasLimit }, cancellationToken)
-            .ConfigureAwait(false);
+        await CallAsync(new(LinkCall.Create, link.Name) { Definition = link }, cancellationToken).ConfigureAwait(false);
         return link.DiscardDivergentWrites
             ? await FailbackAsync(link.Name, cancellationToken).ConfigureAwait(false)
             : null;

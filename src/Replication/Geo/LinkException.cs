@@ -29,7 +29,7 @@ public enum LinkError
     /// <summary>The target already has data.</summary>
     NotEmpty = 3,
 
-    /// <summary>The groups differ in kind, the target has smaller limits, or a member cannot run links.</summary>
+    /// <summary>The groups differ in kind, the target has smaller limits, or the other cluster is too old.</summary>
     Incompatible = 4,
 
     /// <summary>There is no such link or report.</summary>

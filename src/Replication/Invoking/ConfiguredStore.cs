@@ -124,32 +124,9 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
     // that a policy might deny.
     private async Task<StorePosition> FindPositionAsync(CancellationToken cancellationToken)
     {
-        try
-        {
-            CommitOptions options = new() { Durability = Durability };
-            return (await base.TryCommitAsync(new() { AllowsEmpty = true }, options, cancellationToken)
-                .ConfigureAwait(false)).EnsureCommitted().Position;
-        }
-        catch (ArgumentException) when (Durability == WriteDurability.Quorum)
-        {
-            // Release 0.2 refuses it.
-            return await ReadPositionAsync(cancellationToken).ConfigureAwait(false);
-        }
-    }
-
-    private async Task<StorePosition> ReadPositionAsync(CancellationToken cancellationToken)
-    {
-        ReadConsistency level = ReadConsistency.Linearizable;
-        try
-        {
-            // A range read skips the keys that a policy hides.
-            RangeQuery first = new(KeyRange.All) { Limit = 1, KeysOnly = true };
-            return (await base.ReadRangeAsync(first, level, cancellationToken).ConfigureAwait(false)).Position;
-        }
-        catch (KeyValueStoreException error) when (error.Error == StoreError.NotMergeable)
-        {
-            return (await base.GetAsync(new byte[1], level, cancellationToken).ConfigureAwait(false)).Position;
-        }
+        CommitOptions options = new() { Durability = Durability };
+        return (await base.TryCommitAsync(new() { AllowsEmpty = true }, options, cancellationToken)
+            .ConfigureAwait(false)).EnsureCommitted().Position;
     }
 
     private ChangeBatch Observe(ChangeBatch batch)

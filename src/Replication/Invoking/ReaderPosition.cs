@@ -6,7 +6,7 @@ namespace Replication.Invoking;
 /// <summary>Where a reader of a log starts, or continues after its source has failed.</summary>
 /// <param name="Next">The position of the next record.</param>
 /// <param name="Cursor">The last record passed, by which a source detects that it was lost. It is null for a reader
-/// that has only a position, and with older servers.</param>
+/// that has only a position.</param>
 internal readonly record struct ReaderPosition(long Next, LogCursor? Cursor)
 {
     public static ReaderPosition At(long from)

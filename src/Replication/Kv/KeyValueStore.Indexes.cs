@@ -1,6 +1,8 @@
 using Replication.Cluster.Levels;
+using Replication.Kv.History;
 using Replication.Kv.Indexes;
 using Replication.Kv.Machine;
+using Replication.Storage.Engine;
 
 namespace Replication.Kv;
 
@@ -21,7 +23,7 @@ public sealed partial class KeyValueStore
             return await routed.CreateIndexAsync(index, cancellationToken).ConfigureAwait(false);
         }
 
-        await _replica.RequireAsync(FeatureOf(index), "an index", cancellationToken).ConfigureAwait(false);
+        await RequireFormatAsync(index, cancellationToken).ConfigureAwait(false);
         StoreCommand command = new(StoreCommandKind.CreateIndex, index.Encoded);
         await ExecuteAsync("index", command, "the index", cancellationToken).ConfigureAwait(false);
 
@@ -41,8 +43,11 @@ public sealed partial class KeyValueStore
         }
 
         // A restored store can have an index of a format that it has not reached again.
-        Feature needed = _replica.Head?.FindIndex(index) is null ? FeatureOf(index) : Feature.Indexes;
-        await _replica.RequireAsync(needed, "dropping an index", cancellationToken).ConfigureAwait(false);
+        if (_replica.Head?.FindIndex(index) is null)
+        {
+            await RequireFormatAsync(index, cancellationToken).ConfigureAwait(false);
+        }
+
         StoreCommand command = new(StoreCommandKind.DropIndex, index.Encoded);
         return await ExecuteAsync("index", command, "the index", cancellationToken).ConfigureAwait(false) > 0;
     }
@@ -70,6 +75,22 @@ public sealed partial class KeyValueStore
             static call => call.store.ReadAsync(call.read, call.consistency, call.cancellationToken));
     }
 
-    private static Feature FeatureOf(IndexDefinition index) =>
-        index.Version == 1 ? Feature.Indexes : Feature.IndexRules;
+    // A member of release 0.5 cannot read a definition of version 2, and would apply its command differently.
+    private async ValueTask RequireFormatAsync(IndexDefinition index, CancellationToken cancellationToken)
+    {
+        StoreHead head = await _replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
+        if (index.Version == 1 || head.Has(Feature.IndexRules))
+        {
+            return;
+        }
+
+        await _replica.CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
+        if (!_replica.Head.Has(Feature.IndexRules))
+        {
+            throw new KeyValueStoreException(
+                StoreError.UpgradePending,
+                $"Store '{Name}' has not finished its upgrade to release 0.6, which this index needs. Start and "
+                + "upgrade every node, and remove HoldUpgrade.");
+        }
+    }
 }

@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo.Shell;
 using Replication.Groups.Shell;
@@ -135,12 +134,6 @@ public sealed partial class KeyValueStore
         ArgumentOutOfRangeException.ThrowIfGreaterThan(
             duration, TimeSpan.FromMilliseconds(RevisionMachine.MaxUpgradedHoldMilliseconds));
         long milliseconds = (long)Math.Ceiling(duration.TotalMilliseconds);
-        if (milliseconds > RevisionMachine.MaxHoldMilliseconds)
-        {
-            await _replica.RequireAsync(Feature.LongHolds, "a hold of more than 1 day", cancellationToken)
-                .ConfigureAwait(false);
-        }
-
         var command = StoreCommand.Of(StoreCommandKind.Hold, holdId, revision, milliseconds);
         await _writer.ExecuteAsync(command, $"revision {revision}", cancellationToken).ConfigureAwait(false);
     }
@@ -204,7 +197,6 @@ public sealed partial class KeyValueStore
         TimeSpan ttl, OwnerId owner, CancellationToken cancellationToken)
     {
         long milliseconds = LeaseRow.CheckTtl(ttl);
-        await _replica.RequireAsync(Feature.LeaseOwners, OwnerId.Feature, cancellationToken).ConfigureAwait(false);
         var command = StoreCommand.Of(StoreCommandKind.Grant, milliseconds, owner.High, owner.Low);
         long id = await ExecuteAsync("lease", command, "the lease", cancellationToken).ConfigureAwait(false);
         return Renewed(id, milliseconds);

@@ -48,12 +48,9 @@ internal static class StoreErrors
                 $"this node already serves {number} watches. Close some, use another node, or raise MaxWatchers.",
             StoreError.TooManyHolds => $"the limit of {HistoryWriter.MaxHolds} history holds is reached. Release some.",
             StoreError.NotMergeable => MergeRefusals.Explain((MergeRefusal)number),
-            StoreError.UpgradePending => number switch
-            {
-                ForIndexes => "an index needs release 0.5",
-                ForIndexRules => "this index needs release 0.6",
-                _ => "this operation needs release 0.3",
-            } + " here and in every linked cluster. Finish their upgrades, or delete the link to the older cluster.",
+            StoreError.UpgradePending =>
+                (number == ForIndexRules ? "this index needs release 0.6" : "this operation needs release 0.5")
+                + " here and in every linked cluster. Upgrade and connect them, or delete the link to the older one.",
             StoreError.TooManyIndexes => $"the limit of {number} indexes, or of 64 KiB for their definitions, is "
                 + "reached. Drop one that is unused with 'replication index drop'.",
             _ => $"{subject} was refused ({error}).",

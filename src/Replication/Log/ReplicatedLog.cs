@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels.Gates;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Geo.Shell;
@@ -39,10 +38,9 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     /// <param name="recordBytesMax">The largest record that this node lets through.</param>
     /// <param name="sessionTimeout">The timeout of sessions that are opened without one.</param>
     /// <param name="links">Its links; null if it cannot have any.</param>
-    /// <param name="gate">Its format gate.</param>
     internal ReplicatedLog(
         GroupClient group, LogStateMachine machine, int recordBytesMax, TimeSpan sessionTimeout,
-        LinkedGroup? links = null, FormatGate? gate = null)
+        LinkedGroup? links = null)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(recordBytesMax);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(recordBytesMax, LogCommandCodec.RecordBytesMax);
@@ -50,7 +48,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         _pages = new LogPages(group.Name, machine.Engine);
         _recordBytesMax = recordBytesMax;
         _sessionTimeout = GroupSessions.CheckedTimeout(sessionTimeout);
-        _writer = new LogWriter(group, machine, links, gate);
+        _writer = new LogWriter(group, machine, links);
         _inspector = new LogInspector(group, machine, links);
         _links = links;
         Barrier = new LogReadBarrier(group, machine, links);
@@ -68,7 +66,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
 
     internal LogReadBarrier Barrier { get; }
 
-    /// <summary>Gets this node's state without blocking; null before format 4 and during a standby's first copy. Just
+    /// <summary>Gets this node's state without blocking; null without a head and during a standby's first copy. Just
     /// after an upgrade, the size may omit older records.</summary>
     internal LogInfo? LocalInfo => _inspector.Local;
 
@@ -78,9 +76,6 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     internal ProducerSet? Producers { get; init; }
 
     ProducerSet? IOwnedLog.Producers => Producers;
-
-    private static LogAppendResult OutOfTurn =>
-        new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.SequenceOutOfWindow };
 
     private LogStreams Streams => field ??= new(this, _group, _pages, _published);
 
@@ -229,10 +224,10 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         }
 
         bool isChained = condition.IsChained && !request.IsNone;
-        var envelope = GroupSessions.EnvelopeOf(request) with { IsChained = isChained && _writer.SupportsChains };
+        var envelope = GroupSessions.EnvelopeOf(request) with { IsChained = isChained };
         byte[] payload = LogBatch.ToPayload(envelope, records, condition, _recordBytesMax, _buffer ??= new());
-        return envelope.IsChained ? WriteChainedAsync(payload, request, cancellationToken)
-            : isChained && request.AcknowledgedBelow < request.Sequence ? new(OutOfTurn)
+        return isChained
+            ? WriteChainedAsync(payload, request, cancellationToken)
             : WriteAsync("append", payload, request.Stamp, isBatch: true, cancellationToken);
     }
 
@@ -243,12 +238,6 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         if (Routed is { } routed)
         {
             return await routed.GetInfoAsync(consistency, cancellationToken).ConfigureAwait(false);
-        }
-
-        if (consistency.Level == ReadLevel.Linearizable)
-        {
-            // A new log gets its history id with format 4.
-            await _writer.TryUpgradeAsync(cancellationToken).ConfigureAwait(false);
         }
 
         await GetEndAsync(consistency, needsData: true, cancellationToken).ConfigureAwait(false);

@@ -82,7 +82,7 @@ public enum RejectReason
 
     /// <summary>The write adds keys or log records, and those have reached the memory quota of a data member. Delete
     /// keys, trim logs, or give the members more memory (ReplicaHostOptions.MemoryLimitBytes).</summary>
-    /// <remarks>Only members with a custom engine or a release before 0.3 have this quota.</remarks>
+    /// <remarks>Only members with a custom engine have this quota.</remarks>
     MemoryFull = 17,
 
     /// <summary>The cluster is not the primary of a linked group. .NET callers get a NotPrimaryException.</summary>

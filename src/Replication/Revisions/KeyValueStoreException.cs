@@ -35,7 +35,7 @@ public enum StoreError
     /// <summary>No error, or one that this version does not know.</summary>
     None = 0,
 
-    /// <summary>The store has no revisions yet, because a member does not support them.</summary>
+    /// <summary>The store has no revisions, because it has a custom engine or a gateway serves it.</summary>
     RevisionsUnavailable = 1,
 
     /// <summary>The revision or timestamp is no longer retained.</summary>
@@ -87,8 +87,8 @@ public enum StoreError
     /// <summary>An active-active link merges the keys, and does not allow this operation or read level.</summary>
     NotMergeable = 17,
 
-    /// <summary>The operation needs release 0.3, and the store or a linked cluster has not finished that upgrade.
-    /// </summary>
+    /// <summary>The operation needs an upgrade that this or a linked cluster has not finished, or a log with the
+    /// built-in engine.</summary>
     UpgradePending = 18,
 
     /// <summary>The log has reached its limit of named consumers.</summary>

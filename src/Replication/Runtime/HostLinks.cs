@@ -1,13 +1,11 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
-using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes;
 using Replication.Diagnostics;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Runtime;
 
@@ -39,7 +37,6 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
     public LinkEnvironment NewEnvironment() =>
         new(parts.Options.ClusterId, parts.LinkTransport, Random.Shared.NextInt64(), logger)
         {
-            SupportsLinks = node => parts.Transport.Supports(node, Feature.Links),
             ClusterNodes = () => groups().FirstOrDefault(each => each.Record.IsCatalog)?.Client.Status.Raft.Membership,
             EarlierNodes = () => parts.Directory.Members.Select(member => member.Address).Union(RemovedNodes()),
             Cluster = Guard,

@@ -173,7 +173,7 @@ public sealed class PartitionedServiceTests : Applications
     public async Task A_cluster_that_keeps_the_formats_of_the_previous_release_creates_what_is_declared()
     {
         await FoundAsync(Embedded(node => node.AddPartitionedStore("shop", 2).Services.AddSingletonJob<Job>(null, "Job")
-            .Configure<ReplicationNodeOptions>(options => options.Host.MaxLevel = Cluster.Levels.ClusterLevel.Record)));
+            .Configure<ReplicationNodeOptions>(options => options.Host.HoldUpgrade = true)));
 
         await UntilAsync(() => _seen.Contains("job"));
     }

@@ -3,7 +3,6 @@ using Grpc.Core;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Tests.Peers;
-using Replication.Grpc.Wire;
 using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Api;
@@ -15,16 +14,14 @@ public class PipelineTests
     private readonly ClusterMember[] _members = TestCluster.OnLoopback(3);
     private readonly List<PipelinedAnswer> _answers = [];
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Calls_are_answered_as_they_end_each_by_its_number(bool isMany)
+    [Fact]
+    public async Task Calls_are_answered_as_they_end_each_by_its_number()
     {
         await using ServedNode node = await new ServedNode(1, _members).StartAsync();
         TaskCompletionSource first = new(TaskCreationOptions.RunContinuationsAsynchronously);
         int writes = 0;
         node.Host.AfterWrite = _ => Interlocked.Increment(ref writes) == 1 ? first.Task : Task.CompletedTask;
-        using PipelineStream stream = await OpenAsync(node, isMany);
+        using PipelineStream stream = await OpenAsync(node);
 
         await SendAsync(stream, Put(7), Put(8), new PipelinedCall { Id = 9 }, Put(10, group: "nope"));
         await ReadAsync(stream, 3);
@@ -74,10 +71,8 @@ public class PipelineTests
         Assert.Equal(WriteOutcome.Committed, AnswerTo(1).Write.Outcome);
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_node_that_stops_answers_what_it_has_begun_and_says_how_much_that_was(bool isMany)
+    [Fact]
+    public async Task A_node_that_stops_answers_what_it_has_begun_and_says_how_much_that_was()
     {
         await using ServedNode node =
             await new ServedNode(1, _members, configure: o => o.StopGrace = TimeSpan.FromSeconds(10)).StartAsync();
@@ -87,7 +82,7 @@ public class PipelineTests
             executed.TrySetResult();
             return Task.Delay(Timeout.Infinite, token);
         };
-        using PipelineStream stream = await OpenAsync(node, isMany);
+        using PipelineStream stream = await OpenAsync(node);
         await SendAsync(stream, Put(1));
         await executed.Task.WaitAsync(Patience);
 
@@ -155,21 +150,8 @@ public class PipelineTests
         Id = id, Put = new PutRequest { Group = group, Key = Key, Value = ByteString.CopyFromUtf8("v") },
     };
 
-    private static async Task<PipelineStream> OpenAsync(ServedNode node, bool isMany = true)
-    {
-        if (isMany)
-        {
-            PipelineStream stream = await PipelineStream.OpenAsync(node.Channel, default).WaitAsync(Patience);
-            Assert.IsNotType<SingleItemStream<PipelinedAnswer, PipelinedCall>>(stream.Items);
-            return stream;
-        }
-
-        CallAttempt attempt = CallAttempt.Begin(isUnary: false);
-        AsyncDuplexStreamingCall<PipelinedCall, PipelinedAnswer> call = node.Channel.KeyValue.Pipeline();
-        await call.ResponseHeadersAsync.WaitAsync(Patience);
-        SingleItemStream<PipelinedAnswer, PipelinedCall> items = new(call.ResponseStream, call.RequestStream);
-        return new PipelineStream(items, attempt, call.RequestStream.CompleteAsync, call);
-    }
+    private static Task<PipelineStream> OpenAsync(ServedNode node) =>
+        PipelineStream.OpenAsync(node.Channel, default).WaitAsync(Patience);
 
     private static Task SendAsync(PipelineStream stream, params List<PipelinedCall> calls) =>
         stream.Items.WriteAsync(calls);

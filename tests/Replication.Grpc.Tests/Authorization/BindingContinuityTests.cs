@@ -1,6 +1,5 @@
 using Replication.Access;
 using Replication.Backup;
-using Replication.Coordination;
 using Replication.Grpc.Tests.Linking;
 using Replication.Grpc.Tests.Security;
 using Replication.Hosting;
@@ -82,24 +81,6 @@ public sealed class BindingContinuityTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Before_the_upgrade_nothing_is_handed_out_unbound_and_no_key_is_stamped()
-    {
-        await using ReplicaHost host = await StartAsync(new(), holdsUpgrade: true);
-        Func<Task>[] calls =
-        [
-            () => GrantAsync(host),
-            () => As("ana", host).OpenSessionAsync().AsTask(),
-            () => host.StateMachine<Recipes.Counter>("counter").OpenBoundSessionAsync(long.MaxValue, null, default)
-                .AsTask(),
-        ];
-        await Assert.AllAsync(calls, async call =>
-            Assert.Equal(StoreError.UpgradePending, (await Assert.ThrowsAsync<KeyValueStoreException>(call)).Error));
-
-        await using LockHandle held = await host.KeyValueStore("kv").AcquireLockAsync("a", Hour);
-        Assert.Matches("^_locks/a/[0-9a-f]{32}$", held.Key);
-    }
-
-    [Fact]
     public async Task A_cluster_without_stores_or_logs_opens_sessions_with_owners()
     {
         await using ReplicaHost host = await new TestCluster(TestCluster.InMemory(1))
@@ -115,7 +96,7 @@ public sealed class BindingContinuityTests : IAsyncLifetime
         Assert.Equal(Hour, await counter.OpenBoundSessionAsync(long.MaxValue, Hour, default));
     }
 
-    private static Task<ReplicaHost> StartAsync(InMemoryFileSystem disk, bool holdsUpgrade = false) =>
+    private static Task<ReplicaHost> StartAsync(InMemoryFileSystem disk) =>
         new TestCluster(TestCluster.InMemory(1))
         {
             Id = Cluster,
@@ -125,7 +106,7 @@ public sealed class BindingContinuityTests : IAsyncLifetime
                 TestCluster.DefineNothing(node);
                 node.KeyValueStores.Add("kv");
                 node.StateMachines["counter"] = new Recipes.Counter();
-                (node.Options.HoldUpgrade, node.Options.CheckpointLogBytes) = (holdsUpgrade, 64 << 10);
+                node.Options.CheckpointLogBytes = 64 << 10;
                 node.Options.ReadTimeout = node.Options.WriteTimeout = Patience;
             },
         }.StartNodeAsync(1);

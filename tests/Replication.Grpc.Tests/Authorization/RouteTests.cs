@@ -69,7 +69,7 @@ public sealed class RouteTests : GuardedNodeTest
             "Catalog/ListStores ClusterNodes/GetPlacement "
             + "GeoLinks/Locate History/Hold History/WatchMany Indexes/List KeyValue/CloseSession "
             + "KeyValue/GetOutcome "
-            + "KeyValue/OpenSession KeyValue/Pipeline KeyValue/PipelineMany KeyValue/Status Leases/Get Leases/Grant "
+            + "KeyValue/OpenSession KeyValue/PipelineMany KeyValue/Status Leases/Get Leases/Grant "
             + "Leases/KeepAlive Leases/Revoke LinkAdmin/GetStatus Log/GetInfo Membership/GetMembers "
             + "NodeDiagnostics/GetReport Routing/Locate StampedWrites/GetBasis StampedWrites/RevokeLease",
             string.Join(' ', open.Order(StringComparer.Ordinal)));

@@ -17,7 +17,7 @@ namespace Replication.Grpc.Tests.Calls;
 public sealed class LargeResponseTests
 {
     private const string Unary = "/replication.v1.KeyValue/Get";
-    private const string Streaming = "/replication.v1.KeyValue/Pipeline";
+    private const string Streaming = "/replication.v1.KeyValue/PipelineMany";
     private const int Window = RawHttp2Client.Window;
 
     private ConnectionContext? _connection;
@@ -119,15 +119,18 @@ public sealed class LargeResponseTests
 
         private GetResponse Whole => new() { Value = ByteString.CopyFrom(new byte[bytes]) };
 
-        private PipelinedAnswer Part => new() { Get = new() { Value = ByteString.CopyFrom(new byte[bytes / Parts]) } };
+        private PipelinedAnswers Part => new()
+        {
+            Answers = { new PipelinedAnswer { Get = new() { Value = ByteString.CopyFrom(new byte[bytes / Parts]) } } },
+        };
 
         public int ResponseBytes(string path) =>
             path == Unary ? PrefixBytes + Whole.CalculateSize() : Parts * (PrefixBytes + Part.CalculateSize());
 
         public override Task<GetResponse> Get(GetRequest request, ServerCallContext context) => Task.FromResult(Whole);
 
-        public override async Task Pipeline(
-            IAsyncStreamReader<PipelinedCall> requestStream, IServerStreamWriter<PipelinedAnswer> responseStream,
+        public override async Task PipelineMany(
+            IAsyncStreamReader<PipelinedCalls> requestStream, IServerStreamWriter<PipelinedAnswers> responseStream,
             ServerCallContext context)
         {
             for (int i = 0; i < Parts; i++)

@@ -1,7 +1,5 @@
 using System.Text;
-using Grpc.Core;
 using Replication.Geo;
-using Replication.Geo.State;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Linking;
@@ -58,33 +56,8 @@ public sealed class LinkCompressionTests : TwoSiteTest
             LinkError.Invalid, Assert.Throws<LinkException>(() => new LinkFragments().TryJoin(fragment, out _)).Error);
     }
 
-    // Release 0.4 compresses its request with gzip, and takes the data of each fragment as it is.
-    [Theory, InlineData(false), InlineData(true)]
-    public async Task A_source_uses_brotli_only_if_asked_and_otherwise_gzip(bool acceptsBrotli)
-    {
-        byte[] value = Json(1 << 20);
-        await West.FollowAsync(East);
-        await West.Links.PauseAsync("dr");
-        await East.Store.PutAsync(Key, value);
-        long id = West.Nodes[1].FindLinks("kv")!.Replica.State.Source!.Id;
-        LinkMessage pull = new(LinkCall.StreamSnapshot, "dr") { From = West.Id, LinkId = id };
-        long before = East.Relays[0].ForwardedBytes;
-
-        using AsyncServerStreamingCall<LinkFragment> call = new GeoLinks.GeoLinksClient(East.Dial()).Pull(
-            new() { Group = "kv", Message = ApiConversions.Wrap(pull.Encode()), AcceptsBrotli = acceptsBrotli },
-            new Metadata { { "grpc-internal-encoding-request", "gzip" } });
-        List<LinkFragment> fragments = await call.ResponseStream.ReadAllAsync().ToListAsync();
-
-        (LinkFragments joiner, ReadOnlyMemory<byte> page) = (new(), default);
-        fragments.ForEach(part => joiner.TryJoin(part, out page));
-        Assert.Equal(value, ShippedChange.Decode(LinkMessage.DecodeReply(page).Payload)!.Single().Value.ToArray());
-        Assert.Equal(acceptsBrotli, fragments.Exists(part => part.PlainBytes > 0));
-        Assert.InRange(East.Relays[0].ForwardedBytes - before, 1, value.Length * 2 / 3);
-    }
-
-    // The fastest gzip does not shrink Base64.
     [Fact]
-    public async Task A_standby_asks_for_brotli()
+    public async Task A_stream_is_compressed()
     {
         byte[] value = Encoding.ASCII.GetBytes(Convert.ToBase64String(Noise(3 << 18)));
         await West.FollowAsync(East);

@@ -69,19 +69,14 @@ public sealed class LinkWireTests : SingleNodeTest
     }
 
     [Fact]
-    public async Task An_older_node_is_reported_as_incompatible()
+    public async Task A_source_without_the_service_is_reported_as_incompatible()
     {
-        await using GrpcListener old = await OlderNode.StartAsync((_, _, _) => Task.CompletedTask);
-        using ReplicationClient client =
-            new(new() { Endpoints = { old.Address }, CallTimeout = Wait.Patience });
+        await using GrpcListener other = await ScriptedNode.StartAsync((_, _, _) => Task.CompletedTask);
 
-        Task[] calls =
-            [client.Links("kv").GetStatusAsync(), Client.Links("kv").CreateAsync(new("dr", new([old.Address])))];
+        LinkException refusal = await Assert.ThrowsAsync<LinkException>(
+            () => Client.Links("kv").CreateAsync(new("dr", new([other.Address]))));
 
-        foreach (Task call in calls)
-        {
-            Assert.Equal(LinkError.Incompatible, (await Assert.ThrowsAsync<LinkException>(() => call)).Error);
-        }
+        Assert.Equal(LinkError.Incompatible, refusal.Error);
     }
 
     [Fact]

@@ -15,7 +15,7 @@ public sealed class CallPipelineTests
     [Fact]
     public async Task Behind_the_last_message_of_a_node_each_call_knows_its_fate_and_the_client_hangs_up()
     {
-        await using GrpcListener node = await OlderNode.StartAsync(AnswerOneOfTwoAsync);
+        await using GrpcListener node = await ScriptedNode.StartAsync(AnswerOneOfTwoAsync);
         using NodeChannel channel = new(new DnsEndPoint("127.0.0.1", node.Address.Port), new NodeChannelOptions());
         using CallPipeline pipeline = new(channel, TimeProvider.System);
 
@@ -46,10 +46,10 @@ public sealed class CallPipelineTests
     }
 
     [Fact]
-    public async Task The_client_falls_back_to_Pipeline_and_sends_each_write_once_with_its_original_bytes()
+    public async Task The_client_sends_each_write_once_with_its_original_bytes()
     {
         List<int> received = [];
-        await using GrpcListener node = await OlderNode.StartAsync(async (calls, answers, _) =>
+        await using GrpcListener node = await ScriptedNode.StartAsync(async (calls, answers, _) =>
         {
             await foreach (PipelinedCall call in calls.ReadAllAsync())
             {
@@ -78,7 +78,7 @@ public sealed class CallPipelineTests
     public async Task An_abandoned_call_is_not_sent_and_later_calls_still_know_whether_they_began()
     {
         List<ulong> received = [];
-        await using GrpcListener node = await OlderNode.StartAsync(async (calls, answers, _) =>
+        await using GrpcListener node = await ScriptedNode.StartAsync(async (calls, answers, _) =>
         {
             while (received.Count < 2 && await calls.MoveNext())
             {
@@ -109,7 +109,7 @@ public sealed class CallPipelineTests
     public async Task The_response_to_a_canceled_call_does_not_reach_the_next_one()
     {
         TaskCompletionSource received = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using GrpcListener node = await OlderNode.StartAsync(async (calls, answers, _) =>
+        await using GrpcListener node = await ScriptedNode.StartAsync(async (calls, answers, _) =>
         {
             await calls.MoveNext();
             ulong first = calls.Current.Id;
@@ -135,7 +135,7 @@ public sealed class CallPipelineTests
     public async Task A_first_attempt_with_an_unknown_outcome_is_resent_under_its_stamp()
     {
         List<RequestId> stamps = [];
-        await using GrpcListener node = await OlderNode.StartAsync(async (calls, answers, _) =>
+        await using GrpcListener node = await ScriptedNode.StartAsync(async (calls, answers, _) =>
         {
             await foreach (PipelinedCall call in calls.ReadAllAsync())
             {
@@ -148,7 +148,7 @@ public sealed class CallPipelineTests
         });
         using LossyClient client = new(node.Address, new FrozenTimestamps());
         await client.Caller.CallAsync(KeyValueMethods.Put, new() { Group = "kv" }, default).WaitAsync(Patience);
-        client.Stamps.Learn(new() { AcceptsStamps = true, Bases = { ["kv"] = new() { History = 7, Position = 1 } } });
+        client.Stamps.Learn(new() { Bases = { ["kv"] = new() { History = 7, Position = 1 } } });
 
         RemoteResult<WriteResponse> result =
             await client.Caller.CallAsync(KeyValueMethods.Put, new() { Group = "kv" }, default).WaitAsync(Patience);

@@ -17,7 +17,7 @@ public sealed class EndpointTests
     public async Task A_connection_keeps_its_turn_for_one_write_of_the_stream_and_for_no_call_that_goes_alone()
     {
         await using GrpcListener node =
-            await OlderNode.StartAsync((_, _, call) => Task.Delay(Timeout.Infinite, call.WorkToken()));
+            await ScriptedNode.StartAsync((_, _, call) => Task.Delay(Timeout.Infinite, call.WorkToken()));
         using Endpoint endpoint = new(new Uri($"http://127.0.0.1:{node.Address.Port}"),
             new ReplicationClientOptions { ConnectionsPerNode = 2, ConnectTimeout = Patience }, TimeProvider.System,
             new ClientTls(new(), TimeProvider.System, NullLogger.Instance), HostResolver.Default);

@@ -84,7 +84,7 @@ public sealed class PlacedRouteTests
 
     private async Task RunAsync(Func<EndpointSet, RemoteCaller, Task> test)
     {
-        await using GrpcListener server = await OlderNode.StartAsync((_, _, _) => Task.CompletedTask);
+        await using GrpcListener server = await ScriptedNode.StartAsync((_, _, _) => Task.CompletedTask);
         TimeSpan patience = Wait.Patience;
         ReplicationClientOptions options = new()
         {

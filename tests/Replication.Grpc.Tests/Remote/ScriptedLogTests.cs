@@ -3,7 +3,6 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
-using Replication.Kv;
 using WriteOutcome = Replication.Primitives.WriteOutcome;
 
 namespace Replication.Grpc.Tests.Remote;
@@ -12,25 +11,16 @@ public sealed class ScriptedLogTests
 {
     private readonly ScriptedLog _node = new();
 
-    [Theory]
-    [InlineData(true, 1)]
-    [InlineData(false, 9)]
-    public Task A_reader_streams_or_else_polls_an_older_node(bool hasStreams, int reads) => RunAsync(async log =>
+    [Fact]
+    public Task A_reader_streams_after_its_first_page() => RunAsync(async log =>
     {
-        _node.HasStreams = hasStreams;
         foreach (var records in new[] { log.ReadAsync(1), log.SubscribeAsync(1).Take(9) })
         {
             (_node.Reads, _node.Streams) = (0, 0);
             Assert.Equal(Enumerable.Sequence(1L, 9, 1), await records.Select(each => each.Position).ToArrayAsync());
-            Assert.Equal((reads, 1), (_node.Reads, _node.Streams));
+            Assert.Equal((1, 1), (_node.Reads, _node.Streams));
         }
     });
-
-    [Fact]
-    public Task An_older_node_refuses_new_calls_as_a_pending_upgrade() => RunAsync(log => Assert.AllAsync(
-        new Task[] { log.GetInfoAsync().AsTask(), log.SetRetentionAsync(default).AsTask() },
-        async call => Assert.Equal(
-            StoreError.UpgradePending, (await Assert.ThrowsAsync<KeyValueStoreException>(() => call)).Error)));
 
     [Theory]
     [InlineData(1, WriteOutcome.Indeterminate)]
@@ -67,8 +57,6 @@ public sealed class ScriptedLogTests
         private const int End = 10;
         private int _batches;
 
-        public bool HasStreams { get; set; }
-
         public int Reads { get; set; }
 
         public int Streams { get; set; }
@@ -83,7 +71,6 @@ public sealed class ScriptedLogTests
             LogStreamRequest request, IServerStreamWriter<LogReadResponse> responseStream, ServerCallContext context)
         {
             Streams++;
-            await (HasStreams ? Task.CompletedTask : base.ReadStream(request, responseStream, context));
             for (long position = request.From; position < End; position++)
             {
                 await responseStream.WriteAsync(PageAt(position));

@@ -14,17 +14,6 @@ namespace Replication.Grpc.Tests.Remote;
 
 public sealed class ScriptedWatchTests
 {
-    [Fact]
-    public Task Each_response_of_an_older_node_is_confirmed()
-    {
-        long revision = 1;
-        return RunAsync(
-            command => command.Next || command.Start is { ProgressIntervalMs: > 0 }
-                ? [new() { Id = command.Id, Response = Batch(revision++, hasChange: command.Next) }]
-                : [],
-            async store => Assert.Equal([2L, 3, 4], await RevisionsAsync(store, 3)));
-    }
-
     [Theory]
     [InlineData(false, new long[] { 2, 8 })]
     [InlineData(true, new long[] { 2, 9, 10 })]

@@ -201,11 +201,8 @@ public sealed class StampedWriteTests
     {
         FakeTimeProvider time = new();
         StampSource stamps = new(isNode: false, time);
-        stamps.Learn(new());
-        Assert.Null(stamps.Of("a"));
-
         stamps.Learn(StatusAt(5));
-        (StampSource.Group near, StampSource.Group far) = (stamps.Of("a")!, stamps.Of("b")!);
+        (StampSource.Group near, StampSource.Group far) = (stamps.Of("a"), stamps.Of("b"));
         Assert.Equal((5, false, false), (near.Next()!.BasisPosition, stamps.IsStale(near), stamps.IsStale(far)));
         Assert.Equal(["a"], stamps.Wanted);
 
@@ -215,11 +212,8 @@ public sealed class StampedWriteTests
         stamps.Learn(StatusAt(9));
         Assert.Equal((9, false), (near.Next()!.BasisPosition, stamps.IsStale(near)));
 
-        // The first status was that of an older node.
-        Assert.Equal((9, null), (stamps.Next(near)!.BasisPosition, stamps.Next(far)));
-
         static StatusResponse StatusAt(long position) =>
-            new() { AcceptsStamps = true, Bases = { ["a"] = new() { History = 7, Position = position } } };
+            new() { Bases = { ["a"] = new() { History = 7, Position = position } } };
     }
 
     private static AppendRequest Append(string group, int bytes = 1) =>

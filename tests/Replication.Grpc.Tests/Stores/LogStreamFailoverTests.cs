@@ -51,15 +51,8 @@ public sealed class LogStreamFailoverTests : ThreeNodeTest
 
     private Task AppendAsync(long position) => UntilAsync(async () =>
     {
-        try
-        {
-            LogAppendResult result = await Cluster[1].ReplicatedLog("log").TryAppendBatchAsync(
-                [.. Enumerable.Repeat(new LogMessage(new byte[1]), 500)], new() { ExpectedPosition = position });
-            return result.Outcome is WriteOutcome.Committed or WriteOutcome.ConditionFailed;
-        }
-        catch (Kv.KeyValueStoreException e) when (e.Error == Kv.StoreError.UpgradePending)
-        {
-            return false;
-        }
+        LogAppendResult result = await Cluster[1].ReplicatedLog("log").TryAppendBatchAsync(
+            [.. Enumerable.Repeat(new LogMessage(new byte[1]), 500)], new() { ExpectedPosition = position });
+        return result.Outcome is WriteOutcome.Committed or WriteOutcome.ConditionFailed;
     });
 }

@@ -60,7 +60,7 @@ internal sealed class LogSubject : SimulationSubject
         LogLinkData data = new(client, machine);
         LinkedGroup links = new(
             new LinkedReplica(client, machine.LinkEngine!, data, machine.Guard!, environment), CancellationToken.None);
-        ReplicatedLog log = new(client, machine, LogCommandCodec.RecordBytesMax, sessionTimeout, links, duties);
+        ReplicatedLog log = new(client, machine, LogCommandCodec.RecordBytesMax, sessionTimeout, links);
         Opened?.Invoke(replica, log, machine, links);
         return new Replica(replica, machine, log, duties);
     }

@@ -2,6 +2,7 @@ using Replication.Backup;
 using Replication.Encryption;
 using Replication.Hosting;
 using Replication.Kv;
+using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Hosting;
@@ -42,11 +43,12 @@ public abstract class BackupTestBase : IAsyncLifetime
         Assert.Equal(expected, error.Error);
     }
 
-    protected Task<ReplicaHost> StartNewAsync(Action<KeyValueStoreOptions>? configure = null)
+    protected Task<ReplicaHost> StartNewAsync(
+        Action<KeyValueStoreOptions>? configure = null, IKeyValueEngineFactory? engines = null)
     {
         InMemoryFileSystem disk = new();
         DataDirectory.Initialize(disk, TestCluster.ClusterId, new(1), [TestCluster.Member(1)], Guid.NewGuid());
-        return StartAsync(disk, configure);
+        return StartAsync(disk, configure, engines: engines);
     }
 
     protected Task<BackupInfo> BackUpAsync(bool incremental = false) =>
@@ -77,11 +79,12 @@ public abstract class BackupTestBase : IAsyncLifetime
 
     protected async Task<ReplicaHost> StartAsync(
         IFileSystem disk, Action<KeyValueStoreOptions>? configure = null, IKeyWrapper? keys = null,
-        TimeProvider? time = null)
+        TimeProvider? time = null, IKeyValueEngineFactory? engines = null)
     {
         _hosts.Add(await new TestCluster
         {
             Time = time ?? TimeProvider.System,
+            Engines = engines ?? ReplicaHostDefinition.DefaultEngines,
             Configure = options =>
             {
                 SingleNode.Configure(options);

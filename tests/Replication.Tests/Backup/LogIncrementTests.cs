@@ -3,7 +3,10 @@ using Replication.Backup.Format;
 using Replication.Hosting;
 using Replication.Log;
 using Replication.Primitives;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
 using Replication.Tests.Geo;
+using Replication.Tests.Kv.Revisions;
 using Replication.Tests.Log;
 using static Replication.Tests.Log.LogStreams;
 
@@ -122,26 +125,23 @@ public sealed class LogIncrementTests : BackupTestBase
     }
 
     [Fact]
-    public async Task Records_from_before_the_upgrade_are_part_of_a_later_chain()
+    public async Task Records_from_before_the_log_had_a_history_are_part_of_a_later_chain()
     {
-        bool isHeldBack = true;
-        await using TestCluster cluster = await TestCluster.StartAsync(
-            options => options.HoldUpgrade = isHeldBack, founders: [TestCluster.Member(1)]);
-        Source = await cluster.LeaderAsync(LogSites.Name);
-        await Source.ReplicatedLog(LogSites.Name).AppendStringAsync("old");
-        await IncrementAsync(Source, LogSites.Name);
-        Assert.False((await IncrementAsync(Source, LogSites.Name)).IsIncremental);
+        InMemoryFileSystem disk = new();
+        DataDirectory.Initialize(disk, TestCluster.ClusterId, new(1), [TestCluster.Member(1)], Guid.NewGuid());
+        Source = await StartAsync(disk, engines: new RevisionGateTests.CustomEngines());
+        await Source.ReplicatedLog("log").AppendStringAsync("old");
+        await IncrementAsync(Source, "log");
+        Assert.False((await IncrementAsync(Source, "log")).IsIncremental);
 
-        isHeldBack = false;
-        await cluster.StopNodeAsync(Source);
-        Source = await cluster.StartNodeAsync(1);
-        ReplicatedLog log = Source.ReplicatedLog(LogSites.Name);
-        await Wait.UntilAsync(async () => (await IncrementAsync(Source, LogSites.Name)).IsIncremental);
+        await Source.DisposeAsync();
+        Source = await StartAsync(disk);
+        ReplicatedLog log = Source.ReplicatedLog("log");
+        await Wait.UntilAsync(async () => (await IncrementAsync(Source, "log")).IsIncremental);
         await log.AppendBatchAsync(Batch(2, header: "new"));
-        await IncrementAsync(Source, LogSites.Name);
+        await IncrementAsync(Source, "log");
 
-        Assert.Equal(
-            await DescribeAsync(log), await DescribeAsync((await RestoreAsync()).ReplicatedLog(LogSites.Name)));
+        Assert.Equal(await DescribeAsync(log), await DescribeAsync((await RestoreAsync()).ReplicatedLog("log")));
     }
 
     private static async Task<string[]> DescribeAsync(ReplicatedLog log)

@@ -1,7 +1,6 @@
 using System.IO.Compression;
 using System.Text.Json.Nodes;
 using Replication.Backup;
-using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Encryption;
 using Replication.Hosting;
@@ -238,22 +237,6 @@ public sealed class OmittedHistoryTests : ScheduleTestBase
     }
 
     [Fact]
-    public async Task A_node_that_ignores_the_option_gives_a_backup_with_history_and_a_warning()
-    {
-        long early = (await Store.PutAsync("k", "early")).Revision;
-        await Store.PutAsync("k", "last");
-
-        BackupInfo backup = await BackupWriter.CreateAsync(
-            new OlderNode(Source.BackupSource), Location, new() { OmitHistory = true }, TimeProvider.System, default);
-
-        Assert.False(backup.OmitsHistory);
-        Assert.Matches("'kv' was copied with its history", Assert.Single(backup.Warnings));
-        Assert.InRange((int)(await ReadManifestAsync(1))["format"]!, 1, 2);
-        Assert.Equal("early", await (await RestoreAsync(new() { Revision = early })).KeyValueStore("kv")
-            .GetStringAsync("k"));
-    }
-
-    [Fact]
     public async Task The_fixture_of_format_4_has_no_history()
     {
         string fixture = Path.Combine(AppContext.BaseDirectory, "Backup", "format4.zip");
@@ -268,18 +251,4 @@ public sealed class OmittedHistoryTests : ScheduleTestBase
 
     private async Task<JsonNode> ReadManifestAsync(int number) =>
         JsonNode.Parse(await File.ReadAllTextAsync(Path.Combine(Folder, BackupLocation.ManifestName(number))))!;
-
-    private sealed class OlderNode(IBackupSource node) : IBackupSource
-    {
-        public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken token) => node.GetGroupsAsync(token);
-
-        public Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken token) => node.GetCatalogAsync(token);
-
-        public ValueTask ReleaseAsync(string store, long holdId, CancellationToken token) =>
-            node.ReleaseAsync(store, holdId, token);
-
-        public Task<GroupState> ExportAsync(
-            ExportRequest request, Func<ReadOnlyMemory<byte>, Task> write, CancellationToken token) =>
-            node.ExportAsync(request with { OmitsHistory = false }, write, token);
-    }
 }

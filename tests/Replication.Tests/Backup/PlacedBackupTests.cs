@@ -94,8 +94,6 @@ public sealed class PlacedBackupTests
         await FailsAsync("its own revisions", RestoreAsync(new() { Revision = 2 }));
         await FailsAsync("groups are: items.", RestoreAsync(new() { Groups = ["items#0/12"] }));
         await FailsAsync("one partition", BackUpAsync(host, new() { Groups = ["items#0/12"] }));
-        ExportRequest released = new("items#0/12", 1, default, 0, 0) { RecordsLayout = false };
-        await FailsAsync("release 0.3", host.BackupSource.ExportAsync(released, _ => Task.CompletedTask, default));
 
         BackupLocation location = await BackupLocation.OpenAsync(_storage, default);
         Manifest whole = await location.ReadManifestAsync(2);

@@ -9,6 +9,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Geo;
 using Replication.Tests.Geo.Merging;
+using Replication.Tests.Kv.Revisions;
 using Replication.Tests.StateMachines;
 
 namespace Replication.Tests.Backup;
@@ -133,7 +134,7 @@ public sealed class RestoreTests : BackupTestBase
     [Fact]
     public async Task Groups_created_at_run_time_and_stores_without_revisions_are_restored()
     {
-        Source = await StartNewAsync(store => store.EnableRevisions = false);
+        Source = await StartNewAsync(engines: new RevisionGateTests.CustomEngines());
         await Source.CreateGroupAsync(
             new("late", GroupKind.StateMachine) { StateMachineType = "counter", Members = [TestCluster.Member(1)] });
         await Source.StateMachine<CountingMachine>("late").ProposeAsync(TestCluster.Bytes("x"));

@@ -14,14 +14,11 @@ public sealed class CursorTests
 {
     private static readonly RangeQuery Orders = new(KeyRange.Prefix("orders/")) { Limit = 2 };
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_recovery_that_keeps_another_write_in_the_same_place_fails_the_readers(bool holdsUpgrade)
+    [Fact]
+    public async Task A_recovery_that_keeps_another_write_in_the_same_place_fails_the_readers()
     {
         SkippingClock clock = new();
-        await using TestCluster cluster = await StartAsync(
-            options => (options.HoldUpgrade, options.ReadTimeout) = (holdsUpgrade, Patience), time: clock);
+        await using TestCluster cluster = await StartAsync(options => options.ReadTimeout = Patience, time: clock);
         ReplicaHost old = await cluster.LeaderAsync();
         await (await cluster.LeaderAsync("audit")).TransferLeadershipAsync("audit", old.NodeId);
         await cluster.LeaderAsync("audit", old.NodeId.Value);

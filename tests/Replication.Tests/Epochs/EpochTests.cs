@@ -150,21 +150,6 @@ public sealed class EpochTests
     }
 
     [Fact]
-    public async Task A_held_upgrade_records_no_epochs()
-    {
-        await using TestCluster cluster = await StoreClusters.StartAsync(1, options => options.HoldUpgrade = true);
-        ReplicaHost host = cluster.Node(1);
-        await CatalogCluster.CreateAsync(host, "locks");
-        await CatalogCluster.DeleteAsync(host, "locks");
-        await CatalogCluster.CreateAsync(host, "locks");
-
-        var error = await Assert.ThrowsAsync<LinkException>(() => host.Links("locks").RaiseEpochAsync(5));
-
-        Assert.Equal(LinkError.Incompatible, error.Error);
-        Assert.Equal(1, CatalogCodec.WriteChanges(((CatalogMachine)host.CatalogGroup!.Own!).State.Changes)[0]);
-    }
-
-    [Fact]
     public void A_delayed_creation_cannot_reuse_an_epoch()
     {
         GroupRecord store = new(new(1), "s", GroupKind.KeyValueStore) { IsFromCatalog = true };
@@ -191,24 +176,6 @@ public sealed class EpochTests
         Assert.Equal(30, (await host.Kv().PutAsync(Bytes("k"), Bytes("v"))).Position.Epoch);
         await CatalogCluster.CreateAsync(host, "later");
         Assert.Equal(30, (await IssueAsync(host.KeyValueStore("later"))).Token.Epoch);
-        Assert.Equal(30, (await IssueAsync(await cluster.RestartAllAsync())).Token.Epoch);
-    }
-
-    [Fact]
-    public async Task A_held_upgrade_accepts_no_write_below_the_chosen_epoch()
-    {
-        bool holds = true;
-        await using TestCluster cluster = await StoreClusters.StartAsync(1, options => options.HoldUpgrade = holds);
-        await IssueAsync(await cluster.KvAsync());
-        await cluster.StopAllAsync();
-        QuorumRecovery.Execute(cluster.DiskOf(1), ClusterId, "test", epoch: 30, Store);
-        KeyValueStore store = (await cluster.StartNodeAsync(1)).Kv();
-        await UntilAsync(async () => (await store.GetAsync(Bytes("k"))).Position.Epoch == 2);
-
-        Task write = store.TryPutAsync(Bytes("k"), Bytes("v")).AsTask();
-
-        await Assert.ThrowsAsync<TimeoutException>(() => write.WaitAsync(TimeSpan.FromSeconds(1)));
-        holds = false;
         Assert.Equal(30, (await IssueAsync(await cluster.RestartAllAsync())).Token.Epoch);
     }
 

@@ -3,6 +3,7 @@ using Replication.Log;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Backup;
+using Replication.Tests.Kv.Revisions;
 using static Replication.Tests.Epochs.CursorTests;
 
 namespace Replication.Tests.Epochs;
@@ -36,7 +37,7 @@ public sealed class RestoredHistoryTests : BackupTestBase
     {
         InMemoryFileSystem disk = new();
         DataDirectory.Initialize(disk, TestCluster.ClusterId, new(1), [TestCluster.Member(1)], Guid.NewGuid());
-        Source = await StartAsync(disk, options => options.EnableRevisions = false);
+        Source = await StartAsync(disk, engines: new RevisionGateTests.CustomEngines());
         LogCursor kept = await AppendAsync(Source.ReplicatedLog("log"), "kept");
         await BackUpAsync();
         LogCursor lostBefore = await AppendAsync(Source.ReplicatedLog("log"), "lost");

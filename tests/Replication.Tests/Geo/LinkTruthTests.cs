@@ -125,7 +125,7 @@ public sealed class LinkTruthTests : IAsyncLifetime
     public async Task A_cluster_that_holds_the_upgrade_is_linked_in_both_directions()
     {
         Site east = await _sites.AddAsync("east");
-        Site west = await _sites.AddAsync("west", configure: at => at.MaxLevel = Cluster.Levels.ClusterLevel.Record);
+        Site west = await _sites.AddAsync("west", configure: at => at.MaxLevel = Cluster.Levels.ClusterLevel.Standby);
         await west.FollowAsync(east);
 
         foreach ((Site from, Site to) in ((Site, Site)[])[(east, west), (west, east), (east, west)])
@@ -136,8 +136,6 @@ public sealed class LinkTruthTests : IAsyncLifetime
         }
 
         Assert.Equal(3, (await east.DumpAsync()).Length);
-        Assert.True(west.Host.FindGroup(TestCluster.Store)!.Duties!.Machine.PublishedHead is
-        { Segments: [], Geo.Predecessors: null });
     }
 
     [Fact]
@@ -151,21 +149,6 @@ public sealed class LinkTruthTests : IAsyncLifetime
             () => Import.RetryAsync(() => west.Store.PutAsync($"{++attempts}", ""), default));
 
         Assert.Equal(1, attempts);
-    }
-
-    [Fact]
-    public async Task An_arbiter_that_cannot_record_an_abandonment_is_not_asked_to()
-    {
-        (Site east, Site west) = (await _sites.AddAsync("east"), await _sites.AddAsync("west"));
-        Site third = await _sites.AddAsync("third", configure: at => at.MaxLevel = Cluster.Levels.ClusterLevel.Record);
-        LinkArbiter arbiter = new(third.Address, TestCluster.Store, TimeSpan.FromMinutes(1));
-        await west.FollowAsync(east, west.From(east) with { Arbiter = arbiter });
-        long? attempt = null;
-        west.OnCall = call => Task.FromResult(attempt = call.Call == LinkCall.Drain ? call.Attempt : attempt);
-
-        await west.Links.SwitchoverAsync(Site.Link);
-
-        Assert.Equal(0, attempt);
     }
 
     [Fact]

@@ -206,19 +206,6 @@ public sealed class LinkUpdateTests
     }
 
     [Fact]
-    public async Task An_update_and_a_lag_limit_wait_for_the_upgrade_of_the_source()
-    {
-        await using Sites sites = new();
-        Site east = await sites.AddAsync("east", configure: options => options.HoldUpgrade = true);
-        Site west = await sites.AddAsync("west");
-        LinkArbiter arbiter = new(west.Address, "kv", TimeSpan.FromSeconds(1)) { MaxLag = TimeSpan.FromHours(1) };
-
-        await RefusedAsync(LinkError.Incompatible, west.Links.CreateAsync(west.From(east) with { Arbiter = arbiter }));
-        await west.FollowAsync(east, west.From(east, Second));
-        await RefusedAsync(LinkError.Incompatible, west.Links.UpdateAsync(To(east)));
-    }
-
-    [Fact]
     public async Task A_line_that_cannot_carry_a_full_batch_still_copies_and_merges()
     {
         await using Sites sites = new();

@@ -3,10 +3,6 @@ using Replication.Geo;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Primitives;
-using Replication.Storage.Engine;
-using Replication.Storage.Identity;
-using Replication.Storage.Manifests;
 using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Geo;
@@ -42,11 +38,10 @@ public sealed class LogLinkTests
     }
 
     [Fact]
-    public async Task A_refused_link_leaves_both_logs_in_format_1()
+    public async Task A_refused_link_changes_neither_log()
     {
         await using Sites sites = new();
-        Site east = await sites.AddAsync("east", configure: Configure);
-        Site west = await sites.AddAsync("west", configure: Configure);
+        (Site east, Site west) = (await sites.AddAsync("east"), await sites.AddAsync("west"));
         LinkArbiter log = new((await sites.AddAsync("third")).Address, LogSites.Name, TimeSpan.FromSeconds(5));
         (GroupLinks links, LinkDefinition link) = (west.LogLinks(), west.From(east));
 
@@ -57,15 +52,8 @@ public sealed class LogLinkTests
         await Assert.ThrowsAsync<KeyValueStoreException>(() => east.GeoLog().AppendStringAsync("x"));
 
         Assert.Empty(await east.Log().RecordsAsync());
-        foreach (Site site in new[] { east, west })
-        {
-            LogAppendResult last = await site.Log().AppendAsync(new byte[100_000]);
-            await Wait.UntilAsync(() => site.Host.Status(LogSites.Name).CheckpointId.Index >= last.Id.Index);
-            Assert.Equal(1, FormatOf(site));
-        }
-
-        static void Configure(ReplicaHostOptions options) =>
-            (options.CheckpointLogBytes, options.HoldUpgrade) = (64 << 10, true);
+        Assert.Empty((await east.LogLinks().GetStatusAsync()).Links);
+        Assert.Empty((await links.GetStatusAsync()).Links);
     }
 
     [Fact]
@@ -142,7 +130,4 @@ public sealed class LogLinkTests
 
     private static Task<int> CountAsync(Site site, ReadConsistency level) =>
         site.Log().ReadAsync(1, level).CountAsync().AsTask();
-
-    private static int FormatOf(Site site) => ManifestStore.Read(new LsmEngineFactory().FolderOf(
-        site.Cluster.DiskOf(1), DirectoryLayout.StateOf(GroupId.FromName(LogSites.Name)), new()))!.Format;
 }

@@ -63,9 +63,10 @@ internal sealed class Sites : IAsyncDisposable
         {
             await Task.Yield();
             await sites._sites[from].OnCall(LinkMessage.Decode(request));
+            request = sites._sites[from].Disguise(request);
             ReadOnlyMemory<byte> reply = await Reach(cluster, group).CallAsync(request, Caller, cancellationToken);
             Reach(cluster, group);
-            return reply;
+            return sites._sites[cluster.Endpoints[0].Host].Disguise(reply);
         }
 
         public async IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
@@ -77,6 +78,7 @@ internal sealed class Sites : IAsyncDisposable
                 request = change(LinkMessage.Decode(request)).Encode();
             }
 
+            request = sites._sites[from].Disguise(request);
             await foreach (var message in Reach(cluster, group).StreamAsync(request, Caller, cancellationToken))
             {
                 await sites._sites[from].OnMessage(message);
@@ -86,7 +88,7 @@ internal sealed class Sites : IAsyncDisposable
                     yield break;
                 }
 
-                yield return message;
+                yield return sites._sites[cluster.Endpoints[0].Host].Disguise(message);
             }
         }
 
@@ -110,6 +112,9 @@ internal sealed class Site(string name, TestCluster cluster) : ILinkableCluster
     public ClusterAddress Address { get; private set; } = new([new Uri($"http://{name}")]);
 
     public bool IsCutOff { get; set; }
+
+    /// <summary>Gets or sets what changes the messages that this site sends.</summary>
+    public Func<LinkMessage, LinkMessage>? OnSend { get; set; }
 
     /// <summary>Gets or sets what runs before this site receives a message of a stream.</summary>
     public Func<ReadOnlyMemory<byte>, Task> OnMessage { get; set; } = _ => Task.CompletedTask;
@@ -135,6 +140,9 @@ internal sealed class Site(string name, TestCluster cluster) : ILinkableCluster
     public GroupLinks LinksOf(string group) => HostOf(group)!.Links(group);
 
     public ValueTask DisposeAsync() => cluster.DisposeAsync();
+
+    public ReadOnlyMemory<byte> Disguise(ReadOnlyMemory<byte> message) =>
+        OnSend is { } change ? change(LinkMessage.Decode(message)).Encode() : message;
 
     /// <summary>Gives this site a new address. The old one becomes unreachable.</summary>
     public ClusterAddress Move() => Address = new([new Uri($"http://{name}:{Address.Endpoints[0].Port + 1}")]);

@@ -1,10 +1,7 @@
-using System.Diagnostics;
 using Replication.Errors;
 using Replication.Geo;
-using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;
 using Replication.Tests.Log;
@@ -130,46 +127,6 @@ public sealed class StreamLinkTests
         await Wait.UntilAsync(() => west.Log().LocalInfo is { FirstPosition: 6, LastPosition: 10 });
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task An_older_standby_is_refused_what_it_cannot_copy(bool hasHeaders)
-    {
-        await using Sites sites = new();
-        Site east = await sites.AddAsync("east");
-        Site west = await sites.AddAsync("west", configure: options => options.HoldUpgrade = true);
-        await RefusedAsync(StoreError.UpgradePending, "HoldUpgrade", west.Log().TryAppendBatchAsync(Batch(1)).AsTask());
-        await (hasHeaders
-            ? east.Log().TryAppendBatchAsync(Batch(1, 1, "")).AsTask()
-            : (Task)east.Log().ConsumeAllAsync());
-
-        var refusal = await Assert.ThrowsAsync<LinkException>(() => west.LogLinks().CreateAsync(west.From(east)));
-
-        Assert.Contains("cannot copy", refusal.Message, StringComparison.Ordinal);
-        ReplicatedLog log = east.Log();
-        (await log.AppendBatchAsync(Batch(1, 1, ""))).EnsureCommitted();
-        await log.DeleteConsumerAsync("c");
-        await log.TryTrimAsync(3);
-        await west.LogLinks().CreateAsync(west.From(east));
-        await RefusedAsync(StoreError.UpgradePending, "linked", log.TryAppendBatchAsync(Batch(1, 1, "")).AsTask());
-        await RefusedAsync(StoreError.UpgradePending, "linked", log.ConsumeAllAsync("new"));
-        await RefusedAsync(
-            StoreError.UpgradePending, "linked", log.SetRetentionAsync(new() { MaxAge = Hour }).AsTask());
-        using (Activity request = new("request"))
-        {
-            request.Start();
-            await using LogProducer producer = log.CreateProducer();
-            Task refused = producer.TryAppendAsync(Batch(1, 1, "")[0]).AsTask();
-            (await producer.AppendAsync(new byte[1])).EnsureCommitted();
-            await RefusedAsync(StoreError.UpgradePending, "linked", refused);
-            await producer.EnqueueAsync(new byte[1]);
-        }
-
-        (await log.AppendBatchAsync(Batch(3))).EnsureCommitted();
-        await west.UntilLogAsync(status => !status.IsSeeding);
-        await west.AssertMirrorsAsync(east);
-    }
-
     [Fact]
     public async Task A_clock_jump_trims_nothing_on_the_primary_or_its_successor()
     {
@@ -185,16 +142,6 @@ public sealed class StreamLinkTests
         await east.Log().AssertOnlySizeTrimsAsync();
         await west.LogLinks().SwitchoverAsync(Site.Link);
         await west.Log().AssertOnlySizeTrimsAsync();
-    }
-
-    [Fact]
-    public void Headers_that_raced_with_a_new_link_are_not_shipped_to_an_older_standby()
-    {
-        LogShipment shipment = new("log", LinkMessage.Reply);
-        ShippedChange record = new(1, new(1), default, new byte[4], IsDelete: false) { HeaderBytes = 3 };
-
-        Assert.Throws<LinkException>(
-            () => shipment.Adapt(LinkMessage.Reply with { Payload = ShippedChange.Encode([record]) }));
     }
 
     [Fact]

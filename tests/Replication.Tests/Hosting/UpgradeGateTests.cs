@@ -1,7 +1,6 @@
 using Replication.Cluster.Levels;
 using Replication.Cluster.Levels.Gates;
 using Replication.Cluster.Record;
-using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
@@ -57,50 +56,6 @@ public sealed class UpgradeGateTests
         await log.AppendStringAsync("b");
         Assert.Equal((long[])[1, 2, 3], await read);
         Assert.Equal("v", await (await cluster.LeaderAsync()).KeyValueStore(Store).GetStringAsync("k"));
-    }
-
-    [Theory]
-    [InlineData("east")]
-    [InlineData("west")]
-    public async Task A_link_counts_as_upgraded_only_once_both_ends_are(string? held)
-    {
-        await using Sites sites = new();
-        Site east = await sites.AddAsync("east", configure: options => options.HoldUpgrade = held == "east");
-        Site west = await sites.AddAsync("west", configure: options => options.HoldUpgrade = held == "west");
-        Site older = held == "east" ? east : west;
-        await west.FollowAsync(east);
-        await west.FollowLogAsync(east);
-        await west.AssertMirrorsAsync(east);
-        Assert.Equal((3, 3), FormatsOf(older.Host));
-        Assert.All(Heads(), head => Assert.False(head.AreLinksUpgraded || head.Geo.Links[0].IsPeerUpgraded));
-
-        held = null;
-        await older.RestartLogAsync();
-
-        await UntilAsync(() => Heads().All(head => head.AreLinksUpgraded));
-        await west.AssertMirrorsAsync(east);
-
-        IEnumerable<GroupHead> Heads() => new[] { east.Host, west.Host }.SelectMany(host => new GroupHead[]
-        {
-            host.FindGroup(Store)!.Duties!.Machine.PublishedHead!,
-            host.FindGroup(LogSites.Name)!.LogMachine!.PublishedHead!,
-        });
-    }
-
-    [Fact]
-    public async Task A_link_that_moves_to_an_older_primary_stops_counting_as_upgraded()
-    {
-        await using Sites sites = new();
-        (Site east, Site south) = (await sites.AddAsync("east"), await sites.AddAsync("south"));
-        Site west = await sites.AddAsync("west", configure: options => options.HoldUpgrade = true);
-        await west.FollowAsync(east);
-        await south.FollowAsync(east, south.From(east, "second"));
-        await UntilAsync(() => south.Store.Replica.Head!.AreLinksUpgraded);
-
-        await west.Links.SwitchoverAsync(Site.Link);
-        await south.UntilAsync(status => status.Links[0].Peer.ClusterId == west.Cluster.Id);
-
-        Assert.All([west, south], site => Assert.False(site.Store.Replica.Head!.Geo.Find("second")!.IsPeerUpgraded));
     }
 
     [Fact]

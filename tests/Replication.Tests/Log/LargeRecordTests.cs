@@ -85,18 +85,6 @@ public sealed class LargeRecordTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_held_upgrade_writes_nothing_that_release_0_4_cannot_read()
-    {
-        _configure += options => options.HoldUpgrade = true;
-        _cluster = await TestCluster.StartAsync(_configure, founders: InMemory(1));
-        (await LogOf(1).AppendAsync(Marker.Value(Batch * RecordBytes))).EnsureCommitted();
-        await CheckpointAsync(1);
-
-        Assert.Empty(PayloadsOn(_cluster.Disks[1]));
-        Assert.Equal(ManifestForm.Version, ManifestForm.VersionOf(ManifestOf(1)));
-    }
-
-    [Fact]
     public async Task A_trim_frees_their_space_and_refused_batches_keep_none()
     {
         await StartAsync(nodes: 1);

@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Grpc.Doctor;
-using Replication.Kv;
 using Replication.Log;
 using Replication.Parsing;
 using Replication.Partitioning;
@@ -126,21 +125,12 @@ internal static class LogCommands
         long[] firsts = await PartitionCalls.EachAsync<LogPart, long>(
             parts, async (part, stop) => kept.Position ?? (await part.Log.SeekAsync(kept, default, stop)).Position + 1,
             default);
-        try
-        {
-            LogInfo[] infos = await context.GetInfosAsync(parts);
-            if (infos.Zip(firsts, CheckTrim).SelectMany(names => names).Distinct().ToArray() is [_, ..] behind)
-            {
-                Confirmation.Require(
-                    context.Arguments,
-                    $"These consumers will miss records, and stop until they are reset: {string.Join(", ", behind)}.");
-            }
-        }
-        catch (KeyValueStoreException e) when (e.Error == StoreError.UpgradePending)
+        LogInfo[] infos = await context.GetInfosAsync(parts);
+        if (infos.Zip(firsts, CheckTrim).SelectMany(names => names).Distinct().ToArray() is [_, ..] behind)
         {
             Confirmation.Require(
                 context.Arguments,
-                $"This removes all records before {firsts[0]}. The node is too old to show its end.");
+                $"These consumers will miss records, and stop until they are reset: {string.Join(", ", behind)}.");
         }
 
         foreach ((LogPart part, long before) in parts.Zip(firsts))

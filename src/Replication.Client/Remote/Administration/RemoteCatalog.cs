@@ -1,4 +1,3 @@
-using Grpc.Core;
 using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record.Shell;
 using Replication.Errors;
@@ -88,7 +87,7 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
             await caller.CallAsync(DeleteStore, request, token).ConfigureAwait(false);
 
         // After an attempt whose reply was lost, the next one finds nothing to delete.
-        return ResponseOf(result, request, name, token).Deleted || (result.MayHaveEntered && isListed);
+        return ResponseOf(result, name, token).Deleted || (result.MayHaveEntered && isListed);
     }
 
     private static StoreInfo Read(StoreDescription store) =>
@@ -106,11 +105,10 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
     {
         // A node that waits for new members must get the time to say why it gave up.
         RemoteCaller chosen = request is UpdateStoreRequest { All: true } ? caller.WithoutAttemptTimeout() : caller;
-        return ResponseOf(await chosen.CallAsync(method, request, token).ConfigureAwait(false), request, name, token);
+        return ResponseOf(await chosen.CallAsync(method, request, token).ConfigureAwait(false), name, token);
     }
 
-    private static TResponse ResponseOf<TRequest, TResponse>(
-        RemoteResult<TResponse> result, TRequest request, string name, CancellationToken token)
+    private static TResponse ResponseOf<TResponse>(RemoteResult<TResponse> result, string name, CancellationToken token)
         where TResponse : class
     {
         return result.Response ?? throw result switch
@@ -118,13 +116,7 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
             { Error.CatalogError: not CatalogErrorCode.Unspecified and var code } => new CatalogException(
                 Enum.IsDefined((CatalogError)code) ? (CatalogError)code : CatalogError.None,
                 RemoteOutcomes.DetailOf(result)),
-            { Failure.StatusCode: StatusCode.Unimplemented } => new CatalogException(
-                CatalogError.MembersNotReady,
-                result.LackReason ?? $"The server at {result.Endpoint?.Address.Authority} "
-                    + (request is CreatePlacedStoreRequest ? "cannot place or partition stores."
-                        : request is CreateRestoredStoreRequest ? "cannot restore into a running cluster."
-                        : request is UpdateStoreRequest ? "cannot change replica counts." : "has no catalog.")
-                    + " Upgrade all nodes, then retry."),
+            { LackReason: { } reason } => new CatalogException(CatalogError.MembersNotReady, reason),
             _ => RemoteOutcomes.OfFailedRead(result, name, token),
         };
     }

@@ -1,4 +1,3 @@
-using Grpc.Core;
 using Replication.Cluster.Nodes.Shell;
 using Replication.Errors;
 using Replication.Grpc.Api;
@@ -45,7 +44,7 @@ internal sealed class RemoteCluster(RemoteCaller caller) : IClusterCalls, INodeE
         RemoveNodeRequest request = new() { NodeId = node.Value };
         RemoteResult<RemoveNodeResponse> result =
             await caller.CallAsync(RemoveNode, request, token).ConfigureAwait(false);
-        return ResponseOf(result, request, token).Removed || (result.MayHaveEntered && isListed);
+        return ResponseOf(result, token).Removed || (result.MayHaveEntered && isListed);
     }
 
     public Task ChangeAsync(MembershipChange change, CancellationToken token) =>
@@ -63,11 +62,10 @@ internal sealed class RemoteCluster(RemoteCaller caller) : IClusterCalls, INodeE
     {
         // A node that waits for a new member must get the time to say why it gave up.
         RemoteCaller chosen = request is AddNodeRequest or EnrollNodeRequest ? caller.WithoutAttemptTimeout() : caller;
-        return ResponseOf(await chosen.CallAsync(method, request, token).ConfigureAwait(false), request, token);
+        return ResponseOf(await chosen.CallAsync(method, request, token).ConfigureAwait(false), token);
     }
 
-    private static TResponse ResponseOf<TRequest, TResponse>(
-        RemoteResult<TResponse> result, TRequest request, CancellationToken token)
+    private static TResponse ResponseOf<TResponse>(RemoteResult<TResponse> result, CancellationToken token)
         where TResponse : class
     {
         return result.Response ?? throw result switch
@@ -75,12 +73,7 @@ internal sealed class RemoteCluster(RemoteCaller caller) : IClusterCalls, INodeE
             { Error.CatalogError: not CatalogErrorCode.Unspecified and var code } => new CatalogException(
                 Enum.IsDefined((CatalogError)code) ? (CatalogError)code : CatalogError.None,
                 RemoteOutcomes.DetailOf(result)),
-            { Failure.StatusCode: StatusCode.Unimplemented } => new ClusterException(
-                ClusterError.Refused,
-                result.LackReason
-                ?? $"The server at {result.Endpoint?.Address.Authority} is a gateway or runs a release before "
-                    + (request is EnrollNodeRequest ? "0.4. " : "0.3. ")
-                    + "Upgrade all nodes, and send the request to one of them."),
+            { LackReason: { } reason } => new ClusterException(ClusterError.Refused, reason),
             _ => RemoteOutcomes.OfFailedRead(result, "the cluster", token),
         };
     }

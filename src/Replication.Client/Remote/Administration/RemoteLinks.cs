@@ -1,4 +1,3 @@
-using Grpc.Core;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
@@ -39,11 +38,8 @@ internal sealed class RemoteLinks(string group, RemoteCaller caller, TimeSpan ca
             return AfterLostReply(call, refusal).Encode();
         }
 
-        return result.Response?.Message.Memory ?? throw (result.Failure?.StatusCode == StatusCode.Unimplemented
-            ? new LinkException(
-                LinkError.Incompatible,
-                result.LackReason
-                    ?? $"The node at {result.Endpoint?.Address.Authority} does not support links. Upgrade all nodes.")
+        return result.Response?.Message.Memory ?? throw (result.LackReason is { } reason
+            ? new LinkException(LinkError.Incompatible, reason)
             : RemoteOutcomes.OfFailedRead(result, group, token));
     }
 

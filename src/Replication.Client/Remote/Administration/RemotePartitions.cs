@@ -8,7 +8,7 @@ namespace Replication.Grpc.Remote;
 /// <summary>Asks for the partitions of a store or log.</summary>
 internal static class RemotePartitions
 {
-    /// <summary>Learns their routes and returns their number. Gateways and older nodes have no partitions.</summary>
+    /// <summary>Learns their routes and returns their number. Gateways have no partitions.</summary>
     public static async Task<int?> CountAsync(
         RemoteCaller caller, RouteTable routes, string name, GroupKind? kind, CancellationToken token)
     {

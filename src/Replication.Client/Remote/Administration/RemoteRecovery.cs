@@ -1,4 +1,3 @@
-using Grpc.Core;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
 
@@ -14,8 +13,7 @@ internal sealed class RemoteRecovery(RemoteCaller caller)
             await caller.WithoutAttemptTimeout()
                 .CallAsync(ClusterMethods.Recover, request, token).ConfigureAwait(false);
         return result.Response ?? throw Failure(
-            result with { MayHaveEntered = result.MayHaveEntered && request.AcceptDataLoss.Length > 0 },
-            "0.4. Send the request to a node, or use 'replication recover-quorum' for an older cluster.", token);
+            result with { MayHaveEntered = result.MayHaveEntered && request.AcceptDataLoss.Length > 0 }, token);
     }
 
     public async Task<CancelRecoveryResponse> CancelAsync(CancellationToken token)
@@ -23,15 +21,11 @@ internal sealed class RemoteRecovery(RemoteCaller caller)
         RemoteResult<CancelRecoveryResponse> result =
             await caller.WithoutAttemptTimeout()
                 .CallAsync(ClusterMethods.CancelRecovery, new(), token).ConfigureAwait(false);
-        return result.Response
-            ?? throw Failure(result, "0.5. Upgrade the survivors, and send the request to one.", token);
+        return result.Response ?? throw Failure(result, token);
     }
 
-    private static Exception Failure<T>(RemoteResult<T> result, string needed, CancellationToken token)
-        where T : class => result.Failure?.StatusCode == StatusCode.Unimplemented
-        ? new ClusterException(
-            ClusterError.Refused,
-            result.LackReason
-                ?? $"The server at {result.Endpoint?.Address.Authority} is a gateway or runs a release before {needed}")
+    private static Exception Failure<T>(RemoteResult<T> result, CancellationToken token)
+        where T : class => result.LackReason is { } reason
+        ? new ClusterException(ClusterError.Refused, reason)
         : RemoteOutcomes.OfFailedRead(result, "the cluster", token);
 }

@@ -1,4 +1,3 @@
-using Grpc.Core;
 using Replication.Cluster.Standby;
 using Replication.Errors;
 using Replication.Geo;
@@ -17,14 +16,8 @@ internal sealed class RemoteStandby(RemoteCaller caller, TimeSpan callTimeout)
         CallKind kind = isStatus ? CallKind.Read : CallKind.RepeatableWrite;
         RemoteResult<LinkResponse> result = await caller
             .CallAsync(RemoteLinks.MethodOf(isStatus, callTimeout), request, kind, token).ConfigureAwait(false);
-        return result.Response?.Message.Memory ?? throw (
-            result.Failure is { } failure && (failure.StatusCode == StatusCode.Unimplemented
-                || ErrorDetails.Find(failure)?.Reason == RejectReason.UnknownGroup)
-                ? new LinkException(
-                    LinkError.Incompatible,
-                    result.LackReason
-                    ?? $"The node at {result.Endpoint?.Address.Authority} cannot have a standby cluster before release "
-                    + "0.5. Upgrade all nodes.")
-                : RemoteOutcomes.OfFailedRead(result, "the cluster", token));
+        return result.Response?.Message.Memory ?? throw (result.LackReason is { } reason
+            ? new LinkException(LinkError.Incompatible, reason)
+            : RemoteOutcomes.OfFailedRead(result, "the cluster", token));
     }
 }

@@ -7,15 +7,8 @@ namespace Replication.Grpc.Remote;
 /// <summary>Makes the calls for the indexes of one store.</summary>
 internal sealed class IndexCalls(string name, RemoteCaller caller)
 {
-    private readonly StoreCalls _calls = new(name, caller)
-    {
-        Outdated = (StoreError.UpgradePending, "Indexes need release 0.5. Upgrade all nodes."),
-    };
-
-    private readonly StoreCalls _version2 = new(name, caller)
-    {
-        Outdated = (StoreError.UpgradePending, "This index needs release 0.6. Upgrade all nodes."),
-    };
+    private readonly StoreCalls _calls = new(name, caller);
+    private readonly StoreCalls _version2 = new(name, caller) { NewFeature = "This index" };
 
     public ValueTask<IndexInfo> CreateAsync(IndexDefinition index, CancellationToken token) => index is { Version: 2 }
         ? _version2.WriteAsync(IndexMethods.CreateVersion2, RequestFor(index), IndexConversions.ToStore, token)

@@ -1,4 +1,3 @@
-using Grpc.Core;
 using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
@@ -95,11 +94,7 @@ internal sealed class LogCalls(string name, RemoteCaller caller, WriteDurability
             { MayHaveEntered: true } => null,
             { Error: { Reason: RejectReason.LogTrimmed } error } =>
                 new LogTrimmedException(name, start.Position.GetValueOrDefault(), error.FirstPosition),
-            { Failure: { IsFromServer: true, StatusCode: StatusCode.Unimplemented } } => new KeyValueStoreException(
-                StoreError.UpgradePending,
-                result.LackReason
-                ?? $"The node at {result.Endpoint?.Address.Authority} does not support this request to log '{name}'. "
-                + "Upgrade all nodes."),
+            { LackReason: { } reason } => new KeyValueStoreException(StoreError.UpgradePending, reason),
             _ => null,
         };
 }

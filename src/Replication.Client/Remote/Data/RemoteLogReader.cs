@@ -12,14 +12,11 @@ namespace Replication.Grpc.Remote;
 /// <summary>Reads a log page by page. Committed records are the same everywhere, so any node may serve the next page.
 /// </summary>
 /// <remarks>The first page is an ordinary read, which chooses a node and meets the consistency level. That node then
-/// streams the rest. If the stream ends for any reason, another ordinary read fails over or reports the error. A node
-/// without streams is thus polled.</remarks>
+/// streams the rest. If the stream ends for any reason, another ordinary read fails over or reports the error.
+/// </remarks>
 internal sealed class RemoteLogReader(string name, RemoteCaller caller, ReaderPosition start)
 {
     private const uint PollMs = 1000;
-    private static readonly TimeSpan StreamRetryInterval = TimeSpan.FromMinutes(1);
-
-    private readonly LastEvent _streamUnsupported = new(caller.Time);
 
     public IAsyncEnumerable<LogRecord> ReadAsync(ReadConsistency consistency, CancellationToken token) =>
         RecordsOfAsync(ReadPagesAsync(consistency, CancellationToken.None), token);
@@ -129,7 +126,7 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller, ReaderPo
     private async IAsyncEnumerable<LogReadResponse> StreamAsync(
         Endpoint node, ReaderPosition from, long end, [EnumeratorCancellation] CancellationToken token)
     {
-        if (from.Next >= end || _streamUnsupported.IsWithin(StreamRetryInterval))
+        if (from.Next >= end)
         {
             yield break;
         }
@@ -146,11 +143,7 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller, ReaderPo
             }
         }
 
-        if (stream.Failure is { StatusCode: StatusCode.Unimplemented })
-        {
-            _streamUnsupported.Record();
-        }
-        else if (stream.Failure is { StatusCode: not StatusCode.Unauthenticated } failure && !caller.IsDisposed
+        if (stream.Failure is { StatusCode: not StatusCode.Unauthenticated } failure && !caller.IsDisposed
             && FailureVerdict.Of(failure, ErrorDetails.Find(failure)).IsTemporary)
         {
             caller.StreamFailed(node, ErrorDetails.Find(failure));

@@ -17,34 +17,22 @@ internal sealed class StampSource(bool isNode, TimeProvider time)
 
     private readonly ConcurrentDictionary<string, Group> _groups = new(StringComparer.Ordinal);
     private readonly long _createdAt = time.GetTimestamp();
-    private volatile bool _isSupported;
-    private volatile bool _hasSeenOlderNode;
 
     /// <summary>Gets the groups whose basis the next health check should bring.</summary>
     public IEnumerable<string> Wanted => _groups.Where(pair => pair.Value.IsWritten)
         .OrderBy(pair => pair.Value.Learned.Timestamp).Take(MaxProbedGroups).Select(pair => pair.Key);
 
-    /// <summary>Gets a group's state; null until some node has shown that it knows stamps. A node does not ask
-    /// its peers for their status, so it assumes that they do.</summary>
-    public Group? Of(string name) =>
-        !_isSupported && !isNode ? null : _groups.TryGetValue(name, out Group? known) ? known : Add(name);
+    public Group Of(string name) => _groups.TryGetValue(name, out Group? known) ? known : Add(name);
 
     /// <summary>Tells whether a write should ask for a basis first. A new client saves that round trip.</summary>
     public bool IsStale(Group group) => !group.Learned.IsWithin(FreshFor)
         && (isNode || group.IsWritten || time.GetElapsedTime(_createdAt) >= FreshFor);
 
-    /// <summary>Stamps a write. Near older nodes that takes a basis, because their policy mistakes a stamp for a
-    /// session, and denies it to a reader.</summary>
-    public RequestId? Next(Group? group) =>
-        group?.Next() is { } stamp && (stamp.BasisHistory != 0 || !_hasSeenOlderNode) ? stamp : null;
-
     public void Learn(StatusResponse status)
     {
-        _hasSeenOlderNode = _hasSeenOlderNode || !status.AcceptsStamps;
-        _isSupported = _isSupported || status.AcceptsStamps;
         foreach ((string name, StampBasis basis) in status.Bases)
         {
-            Of(name)?.Learn(basis);
+            Of(name).Learn(basis);
         }
     }
 

@@ -7,8 +7,8 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Remote;
 
-/// <summary>Makes the calls of one store that older nodes may not support, and turns failures into the outcomes and
-/// exceptions of the embedded store.</summary>
+/// <summary>Makes the calls of one store, and turns failures into the outcomes and exceptions of the embedded store.
+/// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
 internal sealed class StoreCalls(string name, RemoteCaller caller)
 {
@@ -17,12 +17,11 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
     // Thousands of concurrent grants would all time out, and with them the renewals of the leases that exist.
     private readonly SemaphoreSlim _grants = new(128);
 
-    /// <summary>Gets when a node last turned out not to stream ranges.</summary>
+    /// <summary>Gets when a gateway last turned out not to stream ranges.</summary>
     public LastEvent StreamUnsupported { get; } = new(caller.Time);
 
-    /// <summary>Gets the error and the advice for a node that does not know a request.</summary>
-    public (StoreError Error, string Advice) Outdated { get; init; } =
-        (StoreError.RevisionsUnavailable, "Upgrade all nodes.");
+    /// <summary>Gets what the calls need, such as "This index", if nodes of release 0.5 lack them.</summary>
+    public string? NewFeature { get; init; }
 
     public async ValueTask<TResult> ReadAsync<TRequest, TResponse, TResult>(
         IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, Func<TResponse, TResult> convert,
@@ -166,15 +165,15 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
         where TResponse : class =>
         Unsupported(result) is { } error ? throw error : RemoteOutcomes.OfFailedWrite(result, name, token);
 
-    // Release 0.1 marks an unknown read level only by the text of its error, and 0.2 an unknown operation.
     private KeyValueStoreException? Unsupported<TResponse>(in RemoteResult<TResponse> result)
-        where TResponse : class =>
-        result is { MayHaveEntered: false, Failure: { IsFromServer: true, Status: var status } }
-        && (status.StatusCode == StatusCode.Unimplemented
-            || status.Detail.StartsWith("An operation is empty or unknown", StringComparison.Ordinal)
-            || status.Detail.StartsWith("Read level ", StringComparison.Ordinal))
-            ? new(Outdated.Error, result.LackReason
-                ?? $"The node at {result.Endpoint?.Address.Authority} does not support this request to store '{name}' "
-                + $"({status.Detail.TrimEnd('.')}). {Outdated.Advice}")
-            : null;
+        where TResponse : class => result switch
+        {
+            { MayHaveEntered: true } => null,
+            { LackReason: { } reason } => new(StoreError.RevisionsUnavailable, reason),
+            { Failure.StatusCode: StatusCode.Unimplemented } when NewFeature is not null => new(
+                StoreError.UpgradePending,
+                $"{NewFeature} needs release 0.6, which the node at {result.Endpoint?.Address.Authority} does not "
+                + "run. Upgrade all nodes."),
+            _ => null,
+        };
 }

@@ -25,13 +25,13 @@ internal struct WriteStamping(StampSource? source, string? name)
             return null;
         }
 
-        StampSource.Group? group = source.Of(name!);
-        if (group?.Partitions is > 0 and int count && method.PartitionOf(request, count) is { } partition)
+        StampSource.Group group = source.Of(name!);
+        if (group.Partitions is > 0 and int count && method.PartitionOf(request, count) is { } partition)
         {
             group = source.Of(partition);
         }
 
-        (_isBasisChecked, _group) = (group is null || group == _group || !source.IsStale(group), group);
+        (_isBasisChecked, _group) = (group == _group || !source.IsStale(group), group);
         return _isBasisChecked ? null : group;
     }
 
@@ -45,7 +45,7 @@ internal struct WriteStamping(StampSource? source, string? name)
 
         // Until an attempt may have executed, each one is a new write with the latest basis.
         _group ??= source.Of(name!);
-        Stamp = mayHaveExecuted ? new(Stamp!) { Resent = true } : _isUnsupported ? null : source.Next(_group);
+        Stamp = mayHaveExecuted ? new(Stamp!) { Resent = true } : _isUnsupported ? null : _group.Next();
         return true;
     }
 
@@ -69,22 +69,21 @@ internal struct WriteStamping(StampSource? source, string? name)
         else
         {
             // The node chose a partition, or the store was created again with another layout.
-            source!.Of(name!)!.Partitions = PartitionName.TryParse(header.Group, out var chosen) ? chosen.Count : 0;
-            source.Of(header.Group)!.Learn(header.BasisHistory, header.BasisPosition);
+            source!.Of(name!).Partitions = PartitionName.TryParse(header.Group, out var chosen) ? chosen.Count : 0;
+            source.Of(header.Group).Learn(header.BasisHistory, header.BasisPosition);
         }
     }
 
     /// <summary>Classifies a failure, and gets the kind of call that its attempt turned out to be.</summary>
     public (FailureVerdict, CallKind) Failed(CallException failure, ReplicationError? error, CallKind kind)
     {
-        FailureVerdict verdict =
-            Stamp is null ? FailureVerdict.Of(failure, error) : FailureVerdict.OfStamped(failure, error);
+        FailureVerdict verdict = FailureVerdict.Of(failure, error);
         if (error?.Reason == RejectReason.StampRefused)
         {
             // A node that also refuses a new basis, such as a witness, gets the write without a stamp.
             _group?.Forget();
             (_isUnsupported, _isBasisChecked, _wasRefused, _group) = (_wasRefused, _wasRefused, true, null);
-            return (verdict, CallKind.Write);
+            return (Stamp is null ? verdict : new(AttemptFailure.StampRefused), CallKind.Write);
         }
 
         if (_isUnsupported && verdict.Failure == AttemptFailure.Transient)
@@ -93,7 +92,6 @@ internal struct WriteStamping(StampSource? source, string? name)
             (_isUnsupported, _isBasisChecked, _wasRefused, _group) = (false, false, false, null);
         }
 
-        _isUnsupported |= verdict.Failure == AttemptFailure.StampRefused;
         return (verdict, Stamp is null ? kind : CallKind.RepeatableWrite);
     }
 }

@@ -32,7 +32,7 @@ internal sealed class NodeProbe(NodeChannel channel, TimeSpan timeout)
         }
         catch (CallException e) when (e.IsFromServer)
         {
-            // Older nodes do not know the name, and a proxy may not route the health service. Both count as ready.
+            // A proxy may not route the health service. That counts as ready.
             return e.StatusCode is not (StatusCode.Unavailable or StatusCode.DeadlineExceeded);
         }
     }

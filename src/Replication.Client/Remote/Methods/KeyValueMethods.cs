@@ -135,17 +135,14 @@ internal static class KeyValueMethods
     public static readonly RemoteMethod<StatusRequest, StatusResponse> Status =
         new("KeyValue/Status", CallKind.Read, AccessRule.Status, r => r.Group) { IsNodeLocal = true };
 
-    // These two streams check and route each of their calls.
-    public static readonly RemoteMethod<PipelinedCall, PipelinedAnswer> Pipeline =
-        new("KeyValue/Pipeline", CallKind.Write, AccessRule.Status);
-
+    // This stream checks and routes each of its calls.
     public static readonly RemoteMethod<PipelinedCalls, PipelinedAnswers> PipelineMany =
         new("KeyValue/PipelineMany", CallKind.Write, AccessRule.Status);
 
     public static RemoteMethod[] All =>
     [
         Get, Scan, Range, Put, Delete, CompareAndSet, Append, Batch, CommitBatch, Txn, TentativeTxn, GetOutcome,
-        OpenSession, CloseSession, Status, Pipeline, PipelineMany, RangeStream,
+        OpenSession, CloseSession, Status, PipelineMany, RangeStream,
     ];
 
     /// <summary>Gets the method of a pipelined call; null if its request is missing or unknown.</summary>

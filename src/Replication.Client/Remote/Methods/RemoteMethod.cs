@@ -17,8 +17,7 @@ internal abstract class RemoteMethod(string name, CallKind kind, AccessRule acce
 
     public string Path { get; } = $"/{Package}.{name}";
 
-    /// <summary>Gets the name under which a request with a stamp is sent, if older servers would ignore the stamp.
-    /// </summary>
+    /// <summary>Gets the name under which a request with a stamp is sent; null if that is the same.</summary>
     public string? StampedName { get; init; }
 
     /// <summary>Gets when a request without a request id or a stamp may be repeated.</summary>

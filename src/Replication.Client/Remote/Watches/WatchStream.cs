@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using Grpc.Core;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
@@ -13,7 +12,6 @@ internal sealed class WatchStream
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<ulong, WatchSubscription> _watches = [];
-    private readonly WatchMessage?[] _recent = new WatchMessage?[8];
     private readonly List<WatchSubscription> _woken = [];
     private readonly WatchWindow.Pool _windows = new();
     private readonly NodeChannel _channel;
@@ -22,7 +20,6 @@ internal sealed class WatchStream
     private readonly BatchWriter<WatchCommand> _commands;
     private AsyncDuplexStreamingCall<WatchCommands, WatchEvents>? _call;
     private ulong _lastId;
-    private int _newest;
     private bool _isOver;
 
     public WatchStream(NodeChannel channel, TimeSpan silenceTimeout, TimeProvider time)
@@ -137,10 +134,6 @@ internal sealed class WatchStream
         {
             _watches.GetValueOrDefault(received.Id)?.Fail(ErrorDetails.ToException(failure));
         }
-        else if (received.Ids.Count == 0)
-        {
-            Deliver(received.Id, Share(received.Response), usesWindow: false);
-        }
         else
         {
             WatchMessage message = new(received.HasMark ? received.Mark : received.Response);
@@ -152,15 +145,15 @@ internal sealed class WatchStream
                 }
                 else
                 {
-                    Deliver(id, message, usesWindow: true);
+                    Deliver(id, message);
                 }
             }
         }
     }
 
-    private void Deliver(ulong id, WatchMessage response, bool usesWindow)
+    private void Deliver(ulong id, WatchMessage response)
     {
-        bool mustWake = _watches.TryGetValue(id, out WatchSubscription? watch) && watch.Deliver(response, usesWindow);
+        bool mustWake = _watches.TryGetValue(id, out WatchSubscription? watch) && watch.Deliver(response);
         if (mustWake)
         {
             _woken.Add(watch!);
@@ -176,21 +169,6 @@ internal sealed class WatchStream
         }
     }
 
-    // A node before release 0.4 sends a copy for each watch.
-    private WatchMessage Share(ByteString bytes)
-    {
-        foreach (WatchMessage? known in _recent)
-        {
-            if (known?.Bytes == bytes)
-            {
-                return known;
-            }
-        }
-
-        _newest = (_newest + 1) % _recent.Length;
-        return _recent[_newest] = new WatchMessage(bytes);
-    }
-
     private void FailAll(CallException end)
     {
         _commands.Close();
@@ -204,7 +182,6 @@ internal sealed class WatchStream
             }
 
             _watches.Clear();
-            Array.Clear(_recent);
         }
     }
 

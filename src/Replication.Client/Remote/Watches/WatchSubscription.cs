@@ -19,7 +19,6 @@ internal sealed class WatchSubscription(WatchStream stream, ulong id, WatchWindo
     private List<KeyValueChange>? _fragments;
     private WatchMessage? _mark;
     private long _credit = window.Bytes;
-    private bool _usesWindow;
     private bool _hasBegun;
 
     /// <summary>Gets why the watch ended, once <see cref="WaitAsync"/> has returned false.</summary>
@@ -69,12 +68,10 @@ internal sealed class WatchSubscription(WatchStream stream, ulong id, WatchWindo
     public ChangeBatch? FinalMark() => _fragments is null ? _mark?.Join(ref _fragments) : null;
 
     /// <summary>Buffers a response. Returns true if the caller must then call <see cref="Wake"/>.</summary>
-    public bool Deliver(WatchMessage response, bool usesWindow)
+    public bool Deliver(WatchMessage response)
     {
-        (_mark, _usesWindow) = (null, usesWindow);
-
-        // Without a window, each response takes all the credit.
-        int cost = usesWindow ? response.Bytes.Length : window.Bytes;
+        _mark = null;
+        int cost = response.Bytes.Length;
         long available = Interlocked.Add(ref _credit, -cost) + cost;
         if (available <= 0 || response.Bytes.IsEmpty)
         {
@@ -145,11 +142,11 @@ internal sealed class WatchSubscription(WatchStream stream, ulong id, WatchWindo
     private ChangeBatch? Read(WatchMessage response, ref int room)
     {
         room -= response.Bytes.Length;
-        int credit = _usesWindow ? window.Consume(response.Bytes.Length) : window.Bytes;
+        int credit = window.Consume(response.Bytes.Length);
         if (credit > 0)
         {
             Interlocked.Add(ref _credit, credit);
-            stream.Send(_usesWindow ? new() { Id = id, Credit = (uint)credit } : new() { Id = id, Next = true });
+            stream.Send(new() { Id = id, Credit = (uint)credit });
         }
 
         return response.Join(ref _fragments);

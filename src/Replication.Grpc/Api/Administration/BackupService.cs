@@ -43,7 +43,6 @@ internal sealed class BackupService(
                 {
                     IncludesFloors = request.IncludeFloors,
                     AllowsEncryptedSource = request.AllowEncryptedSource,
-                    RecordsLayout = request.RecordsLayout,
                     IsStateOnly = request.StateOnly,
                     OmitsHistory = request.OmitHistory,
                     PreviousLog = request.PreviousLog is { } log

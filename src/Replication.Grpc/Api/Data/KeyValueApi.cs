@@ -277,7 +277,7 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
             throw UnknownGroup(request.Group, WriteOutcome.Unspecified);
         }
 
-        response.AcceptsStamps = host.AcceptsStamps;
+        response.AcceptsStamps = true;
         foreach (string group in response.Groups.Select(listed => listed.Group)
             .Concat(request.BasisGroups.Take(Remote.StampSource.MaxProbedGroups)))
         {

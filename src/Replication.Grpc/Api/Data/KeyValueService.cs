@@ -70,18 +70,16 @@ internal sealed class KeyValueService(KeyValueApi api, TimeProvider time, ILogge
     public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context) =>
         Task.FromResult(api.For(context).StatusOf(request));
 
-    public override Task Pipeline(
-        IAsyncStreamReader<PipelinedCall> requestStream, IServerStreamWriter<PipelinedAnswer> responseStream,
-        ServerCallContext context) =>
-        ServeAsync(new SingleItemStream<PipelinedCall, PipelinedAnswer>(requestStream, responseStream), context);
-
     public override Task PipelineMany(
         IAsyncStreamReader<PipelinedCalls> requestStream, IServerStreamWriter<PipelinedAnswers> responseStream,
         ServerCallContext context)
     {
         MultiItemStream<PipelinedCall, PipelinedAnswer, PipelinedCalls, PipelinedAnswers> stream =
             new(requestStream, responseStream, CallsOf, answers => new() { Answers = { answers } });
-        return ServeAsync(stream, context);
+        Caller? caller = Caller.Of(context);
+        IPipelineApi calls = Forwarder?.Route(api, new(context.GetHttpContext(), caller)) ?? api;
+        return new ServedPipeline(calls, time, logger, stream, new(CallMemory.Of(context))) { Caller = caller }
+            .ServeAsync(context.WorkToken());
     }
 
     public static TimeSpan? TimeLeft(ServerCallContext context) =>
@@ -102,13 +100,5 @@ internal sealed class KeyValueService(KeyValueApi api, TimeProvider time, ILogge
         T response = await call.ConfigureAwait(false);
         headerOf(response).AddSessionToken();
         return response;
-    }
-
-    private Task ServeAsync(IBatchStream<PipelinedCall, PipelinedAnswer> stream, ServerCallContext context)
-    {
-        Caller? caller = Caller.Of(context);
-        IPipelineApi calls = Forwarder?.Route(api, new(context.GetHttpContext(), caller)) ?? api;
-        return new ServedPipeline(calls, time, logger, stream, new(CallMemory.Of(context))) { Caller = caller }
-            .ServeAsync(context.WorkToken());
     }
 }

@@ -135,7 +135,7 @@ internal sealed class ServedPipeline
             return _api;
         }
 
-        Caller.RequireCurrent("KeyValue/Pipeline");
+        Caller.RequireCurrent("KeyValue/PipelineMany");
         return _api.For(Caller.OnBehalfOf(call.Get?.OnBehalfOf ?? call.Range?.OnBehalfOf ?? ""));
     }
 
@@ -420,7 +420,7 @@ internal sealed class ServedPipeline
                     : FailureOf(StatusCode.DeadlineExceeded, "The deadline of the call has passed.");
             default:
                 // The top of the call: a handler's bug ends its call, not the stream.
-                _logger.HandlerFailed("/replication.v1.KeyValue/Pipeline", error);
+                _logger.HandlerFailed("/replication.v1.KeyValue/PipelineMany", error);
                 return FailureOf(StatusCode.Unknown, "The handler failed. See the node's log.");
         }
     }

@@ -94,28 +94,10 @@ internal sealed class BackupWriter(
     private static bool IsPlaceholder(Manifest? backup) => backup?.ScheduledBy is not null
         && Array.TrueForAll(backup.Groups, copy => copy.State is { Revision: 1 } or { Origin.Revision: 0 });
 
-    private static IEnumerable<string> HoldWarnings(Manifest manifest, TimeSpan hold)
-    {
-        foreach (GroupState store in manifest.Groups.Select(copy => copy.State).Where(state => state.HistoryId != 0))
-        {
-            if (!store.IsHeld && hold > TimeSpan.Zero)
-            {
-                yield return $"Store '{store.Name}' could not hold its history. The next backup may have to be a full "
-                    + "one.";
-            }
-            else if (!store.IsUpgraded && hold.TotalMilliseconds > RevisionMachine.MaxHoldMilliseconds)
-            {
-                yield return $"Store '{store.Name}' holds its history for only 1 day until it is upgraded to release "
-                    + "0.3. Take the next incremental backup within that time.";
-            }
-        }
-    }
-
-    private static IEnumerable<string> HistoryWarnings(Manifest manifest) => manifest.Groups
-        .Where(copy => copy is { IsIncremental: false, State: { HistoryId: not 0, Origin: null or { Omitted: null } } })
-        .Select(copy => copy.State.Store).Distinct()
-        .Select(store => $"Store '{store}' was copied with its history, because a node that served it cannot leave "
-            + "that out. Upgrade all nodes to release 0.5 or later.");
+    private static IEnumerable<string> HoldWarnings(Manifest manifest, TimeSpan hold) =>
+        from copy in manifest.Groups
+        where copy.State is { HistoryId: not 0, IsHeld: false } && hold > TimeSpan.Zero
+        select $"Store '{copy.State.Name}' could not hold its history. The next backup may have to be a full one.";
 
     private async Task<BackupInfo> RunAsync(BackupOptions options, int? chain, CancellationToken token)
     {
@@ -163,7 +145,6 @@ internal sealed class BackupWriter(
         await ReleaseAsync(better is null ? previous : null).ConfigureAwait(false);
         await ReleaseAsync(newest?.Number != previous?.Number ? newest : null).ConfigureAwait(false);
         warnings.AddRange(better is null ? HoldWarnings(manifest, options.HoldDuration) : [better]);
-        warnings.AddRange(options.OmitHistory ? HistoryWarnings(manifest) : []);
         if (newest?.Encryption is { KeyId: var before } && manifest.OtherKeys?.Contains(before) == true)
         {
             warnings.Add(codec.Cipher is null
@@ -219,7 +200,7 @@ internal sealed class BackupWriter(
             manifest = manifest with { EarliestTime = earliest?.ToUtcText() };
         }
 
-        // Under release 0.3, a trial restore left backups of a later epoch in the lineage of the real cluster.
+        // Backups that record no lineage can include those of a trial restore, whose epoch is later.
         return options.TakeOver && await _ranking.FindBetterAsync(manifest).ConfigureAwait(false) is not null
             ? manifest with { Lineage = _number }
             : manifest;
@@ -381,7 +362,7 @@ internal sealed class BackupWriter(
                 {
                     started.RemoveAll(store.Contains);
                 }
-                else if (MayGoOn(error, options) && (copies == 0 || groups.Exists(copy => copy.State.IsRecorded)))
+                else if (MayGoOn(error, options))
                 {
                     _missing[store.Key] = error;
                 }
@@ -395,8 +376,7 @@ internal sealed class BackupWriter(
             }
         }
 
-        // Until the gate, release 0.3 must be able to restore the newest backup.
-        if (_missing.Values.FirstOrDefault() is { } failure && !groups.Exists(copy => copy.State.IsRecorded))
+        if (_missing.Values.FirstOrDefault() is { } failure && groups.Count == 0)
         {
             _missing.Clear();
             ExceptionDispatchInfo.Throw(failure);

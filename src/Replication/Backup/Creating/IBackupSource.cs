@@ -44,12 +44,8 @@ internal sealed record ExportRequest(string Group, long HoldId, TimeSpan Hold, l
     /// <summary>Gets whether the caller encrypts the backup, or was told to store plain text.</summary>
     public bool AllowsEncryptedSource { get; init; }
 
-    /// <summary>Gets whether a store's whole state should lack its history. Release 0.4 ignores this, so only
-    /// <see cref="CopyOrigin.Omitted"/> tells whether it does.</summary>
+    /// <summary>Gets whether a store's whole state should lack its history.</summary>
     public bool OmitsHistory { get; init; }
-
-    /// <summary>Gets whether the caller records <see cref="GroupState.Layout"/>. Release 0.2 does not.</summary>
-    public bool RecordsLayout { get; init; } = true;
 
     /// <summary>Gets whether it asks only for the kind, history and role of a group, without data.</summary>
     public bool IsStateOnly { get; init; }

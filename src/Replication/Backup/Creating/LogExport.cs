@@ -1,5 +1,4 @@
 using Replication.Backup.Format;
-using Replication.Cluster.Levels;
 using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Storage.Engine;
@@ -12,10 +11,10 @@ namespace Replication.Backup.Creating;
 /// newest copy alone decides the trims, the consumers and the retention policy.</summary>
 internal static class LogExport
 {
-    /// <summary>Decides which records to copy. Returns null before format 4, where every copy is full.</summary>
+    /// <summary>Decides which records to copy. Returns null for a custom engine, whose copies are full.</summary>
     public static LogExtent? Plan(IKeyValueSnapshot snapshot, LogExtent? previous)
     {
-        if (snapshot is not EngineSnapshot { Metadata: LogHead head } state || !head.Has(Feature.EventStreams))
+        if (snapshot is not EngineSnapshot { Metadata: LogHead head } state)
         {
             return null;
         }

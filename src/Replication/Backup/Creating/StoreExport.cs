@@ -1,5 +1,4 @@
 using Replication.Backup.Format;
-using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Indexing;
 using Replication.Kv;
@@ -63,8 +62,7 @@ internal static class StoreExport
                 + "or one revision was too large to keep. Take a full backup.");
         }
 
-        destination.Write(
-            head.IsEtcd ? ChangeFrames.EtcdMark : head.Has(Feature.Deadlines) ? ChangeFrames.Format2Mark : []);
+        destination.Write(head.IsEtcd ? ChangeFrames.EtcdMark : ChangeFrames.Format2Mark);
         ChangeFrames.WriteTime(destination, head.Anchor?.BackupTime);
         if (ShippedIndexes.Encode(head.Indexes, head.Revision) is { } indexes)
         {
@@ -82,10 +80,7 @@ internal static class StoreExport
         }
 
         ChangeFrames.Write(destination, []);
-        if (head.Has(Feature.LeaseBalances))
-        {
-            LeaseFrames.Write(destination, LeaseBalance.ReadAll(state).Where(lease => lease.Term < 0));
-        }
+        LeaseFrames.Write(destination, LeaseBalance.ReadAll(state).Where(lease => lease.Term < 0));
     }
 
     private static ShippedChange Ship(KeyValueChange change) =>

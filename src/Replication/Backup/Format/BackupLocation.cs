@@ -110,7 +110,7 @@ internal sealed partial class BackupLocation(
         byte[] hmac = cipher?.Sign(SHA256.HashData(body)) ?? [];
         string signature = cipher is null ? "" : $"\"hmac\":\"{Convert.ToBase64String(hmac)}\",";
         string checksum = HashOf([.. body, .. hmac]);
-        string head = $$"""{"format":{{manifest.Format}},"sha256":"{{checksum}}",{{signature}}"backup":""";
+        string head = $$"""{"format":{{Manifest.Format}},"sha256":"{{checksum}}",{{signature}}"backup":""";
         byte[] content = [.. Encoding.UTF8.GetBytes(head), .. body, .. "}"u8];
         return storage.CreateAsync(ManifestName(manifest.Number), content, cancellationToken);
     }
@@ -312,12 +312,12 @@ internal sealed partial class BackupLocation(
 
             using JsonDocument document = JsonDocument.Parse(content);
             int format = document.RootElement.GetProperty("format").GetInt32();
-            if (format is < 1 or > Manifest.NewestFormat)
+            if (format is < 1 or > Manifest.Format)
             {
                 throw new BackupException(
                     BackupError.Invalid,
                     $"'{name}' in '{storage}' has format {format}; this release reads formats 1 to "
-                    + $"{Manifest.NewestFormat}. Use the release that wrote it, or a later one.");
+                    + $"{Manifest.Format}. Use the release that wrote it, or a later one.");
             }
 
             return Accept(number, document.RootElement);

@@ -11,8 +11,8 @@ internal static class ChangeFrames
 {
     private const int MaxFrameBytes = 4 * StoreLimits.MaxEntryBytes;
 
-    /// <summary>Gets what precedes the frames of an upgraded store. It is no valid length, so release 0.2 refuses the
-    /// data even if its own client wrote the manifest.</summary>
+    /// <summary>Gets what precedes the frames of a store. It is no valid length. An increment without a mark is
+    /// from before store format 4, and has no lease frames.</summary>
     public static ReadOnlySpan<byte> Format2Mark => [2, 0, 0, 0xFF];
 
     /// <summary>Gets what takes the place of <see cref="Format2Mark"/> for a store in etcd mode.</summary>

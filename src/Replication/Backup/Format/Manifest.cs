@@ -12,7 +12,8 @@ namespace Replication.Backup.Format;
 /// <param name="Groups">The groups, ordered by name.</param>
 internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, ParentBackup? Parent, GroupCopy[] Groups)
 {
-    public const int NewestFormat = 4;
+    /// <summary>The format that is written. Lower ones have the same layout, without some properties.</summary>
+    public const int Format = 4;
 
     private static readonly TimeSpan MaxSkew = TimeSpan.FromHours(1);
 
@@ -29,8 +30,7 @@ internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, P
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string[]? Missing { get; init; }
 
-    /// <summary>Gets whether no older backup superseded this one when it was taken. Release 0.2 did not check.
-    /// </summary>
+    /// <summary>Gets whether no older backup superseded this one when it was taken; false if unknown.</summary>
     public bool IsPreferred { get; init; }
 
     /// <summary>Gets the warnings about groups that it lacks.</summary>
@@ -60,16 +60,6 @@ internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, P
     /// be restored. A restore checks the origin of each full copy.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? EarliestTime { get; init; }
-
-    /// <summary>Gets the lowest format that fits. Release 0.2 reads format 1, 0.3 also format 2, and 0.4 format 3. They
-    /// ignore unknown properties, so they would take a partial backup for a whole one, any lineage for theirs, and a
-    /// backup without history for a replacement of one that has it.</summary>
-    [JsonIgnore]
-    public int Format => OmitsHistory ? 4
-        : Missing is not null || IsSeparate ? 3
-        : Encryption is not null || IsCompressed
-            || Array.Exists(Groups, group => group.State is { IsUpgraded: true } or { Layout: not null }) ? 2
-        : 1;
 
     /// <summary>Gets its time for retention: the cluster's, if the clock of the tool's machine was far from that.
     /// </summary>
@@ -155,19 +145,19 @@ internal sealed record GroupState(
 {
     private static readonly DateTimeOffset IncarnationBase = new(2025, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
-    /// <summary>Gets whether the group had format 4.</summary>
+    /// <summary>Gets whether the group had format 4 or later. Only release 0.5 reads it.</summary>
     public bool IsUpgraded { get; init; }
 
     public bool IsInCatalog { get; init; }
 
-    /// <summary>Gets whether its cluster had passed the gate of release 0.4.</summary>
+    /// <summary>Gets whether its cluster allowed partial backups. Only release 0.5 reads it.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsRecorded { get; init; }
 
     /// <summary>Gets the source of a group that has a history; null otherwise, and from release 0.2.</summary>
     public CopyOrigin? Origin { get; init; }
 
-    /// <summary>Gets the records of a log in format 4; null for other groups.</summary>
+    /// <summary>Gets the records of a log with a history; null for other groups.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public LogExtent? Log { get; init; }
 

@@ -50,8 +50,6 @@ internal static class CatalogRestore
             return;
         }
 
-        // Release 0.2 cannot read floors. If it can read the groups, the node adds them after the upgrade.
-        changes = Array.Exists(restored, state => state.IsUpgraded) ? [.. changes, .. floors] : changes;
         GroupId id = new(cluster.EntropyOf(group: ""));
         LogId last = new(new Term(1), SeedIndex);
         ReadOnlyMemory<byte> attachment = GroupRestore.AttachmentOf(members, default);
@@ -59,7 +57,7 @@ internal static class CatalogRestore
         FilePath.CreateDurableDirectory(files, folder);
         SnapshotFile.Write(
             files, FilePath.Combine(folder, SnapshotFileFormat.NameOf(last)), last, attachment,
-            state => state.Write(CatalogMachine.Seed(changes)));
+            state => state.Write(CatalogMachine.Seed([.. changes, .. floors])));
         files.SyncDirectory(folder);
         batch.SetHardState(id, new HardState(last.Term, NodeId.None));
         batch.Install(id, last, MembershipCodec.Write(members));

@@ -41,12 +41,10 @@ internal static class RestoreEpochs
             floors[name] = Math.Clamp(floor, floors.GetValueOrDefault(name), HistoryIds.LastEpoch);
     }
 
-    /// <summary>Makes the next epoch of a restored head at least its floor, and takes it back to format 4.</summary>
+    /// <summary>Makes the next epoch of a restored head at least its floor, and takes it back from format 7.</summary>
     public static void Prepare(GroupHead? head, string name, EpochFloors floors)
     {
         // The new cluster may hold the upgrade. Otherwise its own gate moves the group again.
-        head?.IsRecorded = false;
-        head?.IsSegmented = false;
         head?.IsGuarded = false;
         head?.LearnEpoch(floors.Of(name) - 1);
         if (head is { IsUpgraded: false, HighestEpoch: HistoryIds.LastEpoch })
@@ -68,7 +66,12 @@ internal static class RestoreEpochs
 
         (head.Incarnation, head.Geo, head.Progress) = (incarnation, head.WithoutLinks(), CopyProgress.None);
         head.RestartRetention();
-        head.Settings = head.Settings with { Clock = RetentionClock.Unset };
+        head.ImportedThrough = null;
+        head.Settings = head.Settings with
+        {
+            Clock = RetentionClock.Unset,
+            Consumers = [.. head.Settings.Consumers.Select(each => each with { FollowsStart = false, HoldsUntil = 0 })],
+        };
         Prepare(head, name, floors);
         head.BeginEpoch(entropy, CopyOrigin.BranchTime(isNewCluster, isEdge: false));
         return head;

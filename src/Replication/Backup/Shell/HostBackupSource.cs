@@ -1,6 +1,5 @@
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
-using Replication.Cluster.Levels;
 using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
@@ -11,7 +10,6 @@ using Replication.Groups.Applying;
 using Replication.Groups.Resources;
 using Replication.Groups.Shell;
 using Replication.Kv.History;
-using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
@@ -58,10 +56,8 @@ internal sealed class HostBackupSource(
     ];
 
     /// <summary>Gets the groups that a default backup must have, although this node cannot export them.</summary>
-    /// <remarks>Without the record a backup cannot be partial, so they would prevent every backup.</remarks>
-    public IEnumerable<string> DormantNames => placement.View.Placement.HasRecord
-        ? dormant.All.Where(group => group.Record is { IsPlaced: false }).Select(group => group.Name)
-        : [];
+    public IEnumerable<string> DormantNames =>
+        dormant.All.Where(group => group.Record is { IsPlaced: false }).Select(group => group.Name);
 
     public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken) =>
         Task.FromResult<IReadOnlyList<string>>(
@@ -98,7 +94,7 @@ internal sealed class HostBackupSource(
                 + "backup create'.");
         }
 
-        GroupLayout? layout = group.Record.IsPlaced ? LayoutOf(group, request) : null;
+        GroupLayout? layout = group.Record.IsPlaced ? LayoutOf(group) : null;
         if (request.IsStateOnly)
         {
             await group.Client.ReadIndexForManyAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
@@ -129,7 +125,7 @@ internal sealed class HostBackupSource(
             GroupState state = group.Engine is null
                 ? await ExportMachineAsync(group, request, read, output, cancellationToken).ConfigureAwait(false)
                 : await ExportEngineAsync(group, request, output, cancellationToken).ConfigureAwait(false);
-            state = state with { Layout = layout, IsRecorded = placement.View.Placement.HasRecord };
+            state = state with { Layout = layout, IsRecorded = true };
             state = request.IncludesFloors ? state with { Directories = DirectoriesOf(directory) } : state;
             return request.IncludesFloors && ReadFloors() is { Count: > 0 } floors
                 ? state with { Floors = floors }
@@ -146,16 +142,10 @@ internal sealed class HostBackupSource(
     {
         try
         {
-            StoreHead? head = group.Duties!.Machine.PublishedHead;
-            var day = TimeSpan.FromMilliseconds(RevisionMachine.MaxHoldMilliseconds);
-            TimeSpan hold = head.Has(Feature.LongHolds) || request.Hold < day ? request.Hold : day;
-            await group.Store!.HoldHistoryAsync(request.HoldId, head?.Revision ?? 1, hold, token).ConfigureAwait(false);
+            long revision = group.Duties!.Machine.PublishedHead?.Revision ?? 1;
+            await group.Store!.HoldHistoryAsync(request.HoldId, revision, request.Hold, token).ConfigureAwait(false);
             await group.Client.ReadIndexForManyAsync(mayUseLease: false, token).ConfigureAwait(false);
-
-            // A store that was upgraded meanwhile can grant the whole duration.
-            return hold < request.Hold && group.Duties.Machine.PublishedHead.Has(Feature.LongHolds)
-                ? await TryHoldAsync(group, request, token).ConfigureAwait(false)
-                : hold > TimeSpan.Zero;
+            return request.Hold > TimeSpan.Zero;
         }
         catch (ReplicationException)
         {
@@ -164,17 +154,9 @@ internal sealed class HostBackupSource(
         }
     }
 
-    private GroupLayout LayoutOf(HostedGroup group, ExportRequest request)
+    private GroupLayout LayoutOf(HostedGroup group)
     {
         (ClusterView view, string store) = (placement.View, PartitionName.StoreOf(group.Name));
-        if (!request.RecordsLayout)
-        {
-            throw new BackupException(
-                BackupError.Invalid,
-                $"This client cannot record the replicas and partitions of '{store}'. Back it up with the tool or "
-                + "client of release 0.3 or later.");
-        }
-
         return view.FindGroup(group.Name)?.Id == group.Id && view.FindStore(store)?.Info is { Replicas: int n } info
             ? new(n, info.Id.Value)
             : throw new BackupException(
@@ -236,7 +218,7 @@ internal sealed class HostBackupSource(
 
         GroupState state = StateOf(group, snapshot.Id, head?.ClockAt(snapshot.Timestamp) ?? snapshot.Timestamp) with
         {
-            IsUpgraded = head is { IsUpgraded: true },
+            IsUpgraded = head is not null,
             IsInCatalog = group.Record.IsFromCatalog
                 || groups.CatalogMachine.State.Groups.GetValueOrDefault(group.Name) is { Source: GroupSource.Created },
             Origin = head is null ? null : CopyOrigin.Of(head) with

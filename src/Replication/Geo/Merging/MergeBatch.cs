@@ -37,7 +37,7 @@ internal sealed record MergeBatch(
     [property: JsonPropertyName("Merged")] MergeCursor Merged,
     [property: JsonPropertyName("IsPaused")] bool IsPaused)
 {
-    /// <summary>Gets the identity of <see cref="End"/>; null if the sender has none.</summary>
+    /// <summary>Gets the identity of <see cref="End"/>; null below format 6.</summary>
     [JsonPropertyName("EndProof")]
     public MergeProof? EndProof { get; init; }
 

@@ -1,5 +1,4 @@
 using System.Buffers;
-using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Storage.Engine;
@@ -48,9 +47,7 @@ internal sealed class MergeRows(IRevisionEngine engine)
             mesh.Self.Id, pull, Math.Max(0, pull.After.In(progress.Origin)), new(progress.Origin, progress.Sequence),
             peer.Cursor, mesh.IsPaused)
         {
-            EndProof = head.Has(Feature.HistorySegments)
-                ? new(progress.Sequence, HistorySegments.IdAt(progress.Segments, progress.Sequence))
-                : null,
+            EndProof = new(progress.Sequence, HistorySegments.IdAt(progress.Segments, progress.Sequence)),
             MergedProof = peer.Proof,
         };
         if (mesh.IsPaused || pull.MaxBytes <= 0 || batch.Through >= progress.Sequence)

@@ -62,13 +62,6 @@ internal sealed class AddressUpkeep(LinkedReplica replica, LinkContacts contacts
         }
     }
 
-    /// <summary>Tells a source at once which nodes have left this cluster. One of release 0.3 can learn that only
-    /// while it is the primary.</summary>
-    public Task AnnounceBeforeSwitchoverAsync(Link link, CancellationToken token) =>
-        contacts.Addresses.Directory is not null && contacts.Addresses.OwnNodes() is { Former.Length: > 0 } own
-            ? AnnounceAsync(link.Peer, own, token)
-            : Task.CompletedTask;
-
     // A hub never dials its edges.
     private static IEnumerable<ClusterAddress> PeersOf(GeoState state) =>
         state.Mesh?.Peers.Select(peer => peer.Address)
@@ -81,27 +74,8 @@ internal sealed class AddressUpkeep(LinkedReplica replica, LinkContacts contacts
         await ReplaceAsync(cluster, next, token).ConfigureAwait(false);
     }
 
-    private async Task AnnounceAsync(ClusterAddress peer, NodeList own, CancellationToken token)
-    {
-        LinkMessage reply = await CallAsync(new(LinkCall.Describe, "") { Nodes = own }).ConfigureAwait(false);
-        if (reply.IsDone || own.Former.Length == 0
-            || replica.State is not { Role: GeoRole.Standby, Source: { IsPeerUpgraded: true, IsWhole: true } link }
-            || link.Peer.ClusterId != peer.ClusterId)
-        {
-            return;
-        }
-
-        // A primary of release 0.3 ignores announcements, but lets its standby register again.
-        reply = await CallAsync(new(LinkCall.Inspect, link.Name) { NeedsUpgrade = true }).ConfigureAwait(false);
-        if (reply.End is { } end && end.Id == replica.State.Source?.Id && own.Renew(end.Peer) != end.Peer)
-        {
-            Link renewed = end with { Peer = own.Renew(end.Peer) };
-            await CallAsync(new(LinkCall.Register, link.Name) { End = renewed, NeedsUpgrade = true })
-                .ConfigureAwait(false);
-        }
-
-        ValueTask<LinkMessage> CallAsync(LinkMessage request) => contacts.CallAsync(peer, Group, request, token);
-    }
+    private Task<LinkMessage> AnnounceAsync(ClusterAddress peer, NodeList own, CancellationToken token) =>
+        contacts.CallAsync(peer, Group, new(LinkCall.Describe, "") { Nodes = own }, token).AsTask();
 
     // An operator's update that came first stays, because the old list is then gone.
     private async Task ReplaceAsync(ClusterAddress old, ClusterAddress next, CancellationToken token)

@@ -46,8 +46,7 @@ internal sealed class Confirmations(LinkedReplica replica, LinkContacts contacts
             TimeSpan limit = replica.Environment.WriteTimeout;
             return await replica.WaitAsync(() => replica.Head?.Revision >= position.Revision, limit, token)
                 .ConfigureAwait(false) && replica.Head is { } head
-                && (head.Segments is [] || (head.HistoryId == position.HistoryId
-                    && head.Geo.Role is GeoRole.Primary or GeoRole.Draining))
+                && head.HistoryId == position.HistoryId && head.Geo.Role is GeoRole.Primary or GeoRole.Draining
                     ? head.Segments
                     : null;
         }

@@ -37,12 +37,6 @@ internal sealed class CopyPipeline(LinkedReplica replica, GroupHead start)
 
         long stamp = Progress.Stamp;
         Progress = (progress ?? Progress) with { Stamp = replica.NextRandom() };
-        if (start.Segments is [] && Progress.Seed is { At.Segments: not null } seed)
-        {
-            // Members that run release 0.4 would store another progress.
-            Progress = Progress with { Seed = seed with { At = seed.At with { Segments = null } } };
-        }
-
         command = command with { Stamp = stamp, Progress = Progress };
         _inFlight.Enqueue((replica.ProposeAsync(command).AsTask(), command));
         _bytes += command.Payload.Length;

@@ -59,7 +59,7 @@ internal sealed class DivergenceWriter(LinkedReplica replica, CopyPipeline pipel
         await FlushAsync().ConfigureAwait(false);
         return new DivergenceReport(id, link.Name, cut + 1, last, count, isComplete)
         {
-            HistoryId = replica.KeepsRecords ? SharedHistoryAt(((GroupHead)state.Metadata!).Epochs, cut) : 0,
+            HistoryId = SharedHistoryAt(((GroupHead)state.Metadata!).Epochs, cut),
         };
     }
 

@@ -3,7 +3,6 @@ using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Raft.Members;
-using Replication.Raft.Primitives;
 
 namespace Replication.Geo.Shell;
 
@@ -34,9 +33,6 @@ internal readonly record struct LinkCaller(bool IsOperator, Guid? Cluster = null
 /// <param name="Logger">The log.</param>
 internal sealed record LinkEnvironment(Guid ClusterId, ILinkTransport? Transport, long Entropy, ILogger Logger)
 {
-    /// <summary>Gets what tells whether a member can apply link commands.</summary>
-    public Func<NodeId, bool> SupportsLinks { get; init; } = _ => true;
-
     /// <summary>Gets what starts a background loop outside the current step.</summary>
     public Func<Func<Task>, Task> Spawn { get; init; } = Task.Run;
 

@@ -9,12 +9,6 @@ internal interface ILinkedData
 {
     GroupKind Kind { get; }
 
-    /// <summary>Makes sure that the group can apply link commands on this node.</summary>
-    ValueTask PrepareAsync(CancellationToken cancellationToken);
-
-    /// <summary>Waits briefly for format 4, so that a new log is not taken for one of an older release.</summary>
-    ValueTask WaitForUpgradeAsync(CancellationToken cancellationToken) => ValueTask.CompletedTask;
-
     /// <summary>Tells whether the group has nothing that it may not lose by becoming a standby.</summary>
     bool IsEmpty(EngineSnapshot state);
 

@@ -43,8 +43,8 @@ internal sealed class LinkContacts(LinkedReplica replica)
         Primary = head.Geo.Source?.Peer,
         Rpo = RecoveryPoint.Age,
         IsPaused = link.IsPaused,
-        IsUpgraded = head.Has(Feature.ExtendedLinks),
-        AllowsIndexes = head.Has(Feature.Indexes),
+        IsUpgraded = true,
+        AllowsIndexes = true,
         AllowsIndexRules = head.Has(Feature.IndexRules),
         IsFailingBack = head.Geo.Role == GeoRole.Fenced ? head.Geo.IsFailingBack : null,
         HasStopped = link.IsManaged && head.Geo is { IsFailingBack: false, StoppedAfter: not null },
@@ -60,8 +60,10 @@ internal sealed class LinkContacts(LinkedReplica replica)
     {
         try
         {
-            return LinkMessage.DecodeReply(await Transport
+            LinkMessage reply = LinkMessage.DecodeReply(await Transport
                 .CallAsync(cluster, group, Addressed(request, cluster), cancellationToken).ConfigureAwait(false));
+            LinkChecks.RequireSupported(reply.Profile is not { AllowsIndexes: false }, cluster);
+            return reply;
         }
         catch (ReplicationException error) when (error is not LinkException)
         {
@@ -227,25 +229,33 @@ internal sealed class LinkContacts(LinkedReplica replica)
     /// <summary>Acts on the state in a request.</summary>
     public ValueTask ReceivedAsync(Link link, PeerState peer, CancellationToken cancellationToken)
     {
+        if (!peer.AllowsIndexes && Peers.LastStateOf(link) is not { AllowsIndexes: false })
+        {
+            // A hub never calls its edges, so no loop would log this.
+            replica.Environment.Logger.LinkFails(replica.Group.Name, LinkHealth.Unsupported(link.Peer));
+        }
+
         Peers.Requested(link, peer);
         CopyIfBehind(link);
         return ObserveAsync(link, peer, cancellationToken);
     }
 
-    private ValueTask ObserveAsync(Link link, PeerState peer, CancellationToken cancellationToken) =>
-        replica.ChangeAsync(
+    // A cluster that is refused can still have replaced this one, so its epoch counts.
+    private async ValueTask ObserveAsync(Link link, PeerState peer, CancellationToken cancellationToken)
+    {
+        await replica.ChangeAsync(
             state => state.Find(link.Name) is { } known && known.Id == link.Id
-                ? LinkRules.Observe(state, replica.Position, link, peer) ?? NoteUpgrade(state, known, peer)
+                ? LinkRules.Observe(state, replica.Position, link, peer) ?? NoteFormats(state, known, peer)
                 : null,
-            cancellationToken);
+            cancellationToken).ConfigureAwait(false);
+        LinkChecks.RequireSupported(peer.AllowsIndexes, link.Peer);
+    }
 
-    private GeoState? NoteUpgrade(GeoState state, Link link, PeerState peer) =>
-        peer.IsUpgraded && replica.IsUpgraded && !link.IsPeerUpgraded ? state.With(link with { IsPeerUpgraded = true })
-        : peer.AllowsIndexes && replica.AllowsIndexes && !link.PeerAllowsIndexes
-            ? state.With(link with { PeerAllowsIndexes = true })
-        : peer.AllowsIndexRules && replica.AllowsIndexRules && !link.PeerAllowsIndexRules
-            ? state.With(link with { PeerAllowsIndexRules = true })
-        : null;
+    private GeoState? NoteFormats(GeoState state, Link link, PeerState peer)
+    {
+        Link noted = link.WithFormats(link.PeerAllowsIndexRules || (peer.AllowsIndexRules && replica.AllowsIndexRules));
+        return peer.AllowsIndexes && noted != link ? state.With(noted) : null;
+    }
 
     private LinkMessage Signed(LinkMessage request, Link link) =>
         request with { LinkId = link.Id, Sender = OwnState(link) };

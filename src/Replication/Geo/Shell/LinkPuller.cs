@@ -133,7 +133,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, O
     {
         GeoState stopped = LinkRules.Fence(head.Geo, link, head.Geo.Epoch) with
         {
-            StoppedAfter = replica.KeepsRecords ? cut : null,
+            StoppedAfter = cut,
             FailbackReportId = 0,
         };
         await pipeline.SendAsync(
@@ -337,18 +337,8 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, O
             throw new LinkException(LinkError.WrongState, LinkHealth.NoPrimary(replica.Head!, link, source));
         }
 
-        Link moved = link with
-        {
-            Peer = primary,
-            IsPeerUpgraded = replica.IsUpgraded,
-            PeerAllowsIndexes = replica.AllowsIndexes,
-            PeerAllowsIndexRules = replica.AllowsIndexRules,
-        };
-        LinkMessage request = new(LinkCall.Register, link.Name)
-        {
-            End = moved.Reversed(),
-            NeedsUpgrade = link.Arbiter?.MaxLag is not null,
-        };
+        Link moved = link.WithFormats(replica.AllowsIndexRules) with { Peer = primary };
+        LinkMessage request = new(LinkCall.Register, link.Name) { End = moved.Reversed() };
         LinkMessage reply =
             await contacts.CallAsync(primary, replica.Group.Name, request, cancellationToken).ConfigureAwait(false);
 
@@ -356,8 +346,6 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, O
         moved = moved with
         {
             Id = reply.LinkId,
-            IsPeerUpgraded = moved.IsPeerUpgraded && reply.Sender!.IsUpgraded,
-            PeerAllowsIndexes = moved.PeerAllowsIndexes && reply.Sender!.AllowsIndexes,
             PeerAllowsIndexRules = moved.PeerAllowsIndexRules && reply.Sender!.AllowsIndexRules,
         };
         if (await replica.TrySetAsync(state.With(moved), cancellationToken).ConfigureAwait(false))

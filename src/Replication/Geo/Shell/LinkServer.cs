@@ -115,23 +115,22 @@ internal sealed class LinkServer(
             case { Call: LinkCall.Describe, From: { } cluster, Nodes: { } nodes }:
                 await new AddressUpkeep(replica, contacts).ReceivedAsync(cluster, nodes, cancellationToken)
                     .ConfigureAwait(false);
+
+                // Without IsDone, release 0.5 repeats the announcement as a registration.
                 return reply with { Profile = replica.Profile, IsDone = true };
             case { Call: LinkCall.Describe }:
                 if (replica.Head is null)
                 {
-                    // A group that has just been created or restored must not pass for one of an older release.
+                    // A group that has just been created or restored does not know its format yet.
                     await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
                 }
 
                 return reply with { Profile = replica.Profile };
             case { Call: LinkCall.Arbitrate, Claim: { Epoch: >= 0 } claim } when claim.Cluster == request.From:
-                // A member that runs release 0.4 would ignore an abandonment. The reply's attempt shows that none does.
-                claim = replica.KeepsRecords ? claim : claim with { Attempt = 0 };
-                ArbiterClaim? owner =
-                    await replica.Data.ArbitrateAsync(request.LinkId, claim, cancellationToken).ConfigureAwait(false);
                 return reply with
                 {
-                    Claim = owner is null || replica.IsUpgraded ? owner : owner with { IsExpired = null },
+                    Claim = await replica.Data.ArbitrateAsync(request.LinkId, claim, cancellationToken)
+                        .ConfigureAwait(false),
                 };
             case { Call: LinkCall.AwaitPosition, Awaited: { } position }
                 when await IncludesAsync(request, position, cancellationToken).ConfigureAwait(false):
@@ -266,7 +265,7 @@ internal sealed class LinkServer(
             { Call: LinkCall.StreamSnapshot } => _shipper.StreamSnapshotAsync(link, request.Seed, cancellationToken),
             _ => throw Unknown(request),
         };
-        LogShipment? log = replica.Head?.FirstKept is null ? null : new(replica.Group.Name, request);
+        LogShipment? log = replica.Head?.FirstKept is null ? null : new();
         int managed = link.IsManaged ? 1 : 0;
         Interlocked.Add(ref _managedStreams, managed);
         try

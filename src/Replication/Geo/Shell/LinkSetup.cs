@@ -13,7 +13,6 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
     /// <summary>On the target: returns the link to create, or null if it exists. Creates nothing.</summary>
     public async Task<Link?> CheckAsync(LinkDefinition definition, CancellationToken cancellationToken)
     {
-        await replica.Data.WaitForUpgradeAsync(cancellationToken).ConfigureAwait(false);
         Link link = await ResolveAsync(definition, cancellationToken).ConfigureAwait(false);
         link = await contacts.Addresses.DiscoverAsync(link, cancellationToken).ConfigureAwait(false);
         if (replica.State.Source is { } same && same.Name == link.Name)
@@ -37,10 +36,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
             return;
         }
 
-        await replica.PrepareAsync(cancellationToken).ConfigureAwait(false);
-
-        // A group that has just been created gets its format only during that wait.
-        link = WithinOwnFormat(link);
+        replica.RequireLinkable();
         LinkMessage request = new(LinkCall.Register, link.Name) { End = link.Reversed() };
         LinkMessage reply =
             await contacts.CallAsync(link.Peer, Group, request, cancellationToken).ConfigureAwait(false);
@@ -75,45 +71,29 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         LinkChecks.Validate(
             new(link.Name, link.Self) { Target = link.Peer, Prefix = link.Prefix, Arbiter = link.Arbiter });
         LinkChecks.RequireRoom(replica.State, link);
-
-        // Members that run release 0.2 would drop these properties, and so store another state.
-        link = WithinOwnFormat(link);
-        if (link.Arbiter?.MaxLag is not null)
-        {
-            replica.RequireUpgrade("a lag limit");
-        }
-
         if (link.IsWhole)
         {
             // Fencing and a reversed link need this direction too.
             await contacts.DescribeAsync(link.Peer, Group, cancellationToken).ConfigureAwait(false);
             link = await contacts.Addresses.DiscoverAsync(link, cancellationToken).ConfigureAwait(false);
         }
-
-        await replica.PrepareAsync(cancellationToken).ConfigureAwait(false);
-        GeoState state = replica.State;
-        LinkChecks.RequireRoom(state, link);
-        if (!link.IsPeerUpgraded && replica.Head is { NeedsUpgradedStandby: true })
+        else
         {
-            throw new LinkException(
-                LinkError.Incompatible,
-                (replica.Head.IsEtcd
-                    ? $"Store '{Group}' is in etcd mode"
-                    : $"Log '{Group}' has headers, consumers or retention")
-                + $", which {link.Peer} cannot copy until it has "
-                + "finished its upgrade to release 0.3. Start and upgrade every member there, remove HoldUpgrade, and "
-                + "try again.");
+            LinkChecks.RequireSupported(link.PeerAllowsIndexes, link.Peer);
         }
 
-        int version = replica.Head?.Indexes.Where(index => index.IsLive).Max(index => (int?)index.Definition.Version)
-            ?? 0;
-        if (version > (link.PeerAllowsIndexRules ? 2 : link.PeerAllowsIndexes ? 1 : 0))
+        replica.RequireLinkable();
+        link = link.WithFormats(link.PeerAllowsIndexRules && replica.AllowsIndexRules);
+        GeoState state = replica.State;
+        LinkChecks.RequireRoom(state, link);
+        if (!link.PeerAllowsIndexRules
+            && replica.Head!.Indexes.Any(index => index is { IsLive: true, Definition.Version: > 1 }))
         {
             throw new LinkException(
                 LinkError.Incompatible,
                 $"Store '{Group}' has indexes, so it can be linked only once this cluster and {link.Peer} have "
-                + $"finished their upgrade to release {(version == 1 ? "0.5" : "0.6")}. Start and upgrade every "
-                + "member, remove HoldUpgrade, and try again.");
+                + "finished their upgrade to release 0.6. Start and upgrade every member, remove HoldUpgrade, and try "
+                + "again.");
         }
 
         // Clients prefer the higher epoch. It must not rise past a promotion over another link, which could not fence.
@@ -213,12 +193,6 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         }
 
         LinkArbiter? third = definition.Arbiter;
-        if (third?.MaxLag is not null)
-        {
-            replica.RequireUpgrade("a lag limit");
-            LinkChecks.RequireUpgraded(source, "a lag limit");
-        }
-
         if (third is not null)
         {
             Guid id = (await contacts.DescribeAsync(third.Cluster, third.Store, cancellationToken)
@@ -231,23 +205,14 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         }
 
         IReadOnlyList<Uri> endpoints = definition.Target?.Endpoints ?? replica.Endpoints;
-        return new Link(
+        Link link = new(
             definition.Name, replica.NextRandom(), new ClusterAddress(endpoints, own.ClusterId),
             definition.Source with { ClusterId = source.ClusterId }, definition.Prefix.ToArray())
         {
             Arbiter = third,
-            IsPeerUpgraded = source.IsUpgraded,
-            PeerAllowsIndexes = source.AllowsIndexes,
-            PeerAllowsIndexRules = source.AllowsIndexRules,
         };
+        return link.WithFormats(source.AllowsIndexRules && own.AllowsIndexRules);
     }
-
-    private Link WithinOwnFormat(Link link) => link with
-    {
-        IsPeerUpgraded = link.IsPeerUpgraded && replica.IsUpgraded,
-        PeerAllowsIndexes = link.PeerAllowsIndexes && replica.AllowsIndexes,
-        PeerAllowsIndexRules = link.PeerAllowsIndexRules && replica.AllowsIndexRules,
-    };
 
     // Creating a link again succeeds only if that link is what the caller asked for.
     private void RequireSame(Link current, Link wanted, ClusterAddress? target)
@@ -308,7 +273,6 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
                 + "DiscardDivergentWrites. What the source lacks then moves into a divergence report.");
         }
 
-        replica.RequireUpgrade("linking a group with data");
         return state.Reports.Length < LinkChecks.MaxReports ? state : throw LinkChecks.TooManyReports();
     }
 

@@ -8,8 +8,6 @@ namespace Replication.Geo.Shell;
 /// </remarks>
 internal sealed class LinkUpdater(LinkedReplica replica, LinkContacts contacts)
 {
-    private const string Feature = "updating a link";
-
     private string Group => replica.Group.Name;
 
     /// <summary>Applies an update. The reply is not done if a failback must follow.</summary>
@@ -33,7 +31,6 @@ internal sealed class LinkUpdater(LinkedReplica replica, LinkContacts contacts)
     /// <summary>On a possible source: gives its state, and its link to the caller if it has one.</summary>
     public LinkMessage Inspect(LinkMessage request)
     {
-        replica.RequireUpgrade(Feature);
         return replica.Read((state, head) =>
         {
             Link? end = head.Geo.Links.Where(link => link.Peer.ClusterId == request.From)
@@ -63,30 +60,26 @@ internal sealed class LinkUpdater(LinkedReplica replica, LinkContacts contacts)
     private async Task<LinkMessage> FollowAsync(
         GeoState state, Link old, LinkUpdate update, CancellationToken cancellationToken)
     {
-        replica.RequireUpgrade(Feature);
         ClusterAddress at = update.Source ?? old.Peer;
         GroupProfile profile = await contacts.DescribeSourceAsync(at, cancellationToken).ConfigureAwait(false);
         LinkChecks.RequireCompatible(profile, replica.Profile, Group);
-        LinkChecks.RequireUpgraded(profile, Feature);
         at = at with { ClusterId = profile.ClusterId };
 
         // Read before the source's position, which it then cannot have overtaken by copying.
         LinkPosition? own = replica.Head!.HasData ? replica.Position : null;
-        LinkMessage found = await contacts
-            .CallAsync(at, Group, new(LinkCall.Inspect, old.Name) { NeedsUpgrade = true }, cancellationToken)
+        LinkMessage found = await contacts.CallAsync(at, Group, new(LinkCall.Inspect, old.Name), cancellationToken)
             .ConfigureAwait(false);
         PeerState source = found.Sender!;
 
         // A former primary must be able to fail back after another standby has taken its link's name.
         string name = found.IsNameTaken && state.Role == GeoRole.Fenced ? LinkRules.SpareName(old) : old.Name;
         Link? end = found.End?.Name == name ? found.End : null;
-        Link link = old with
+        Link link = old.WithFormats(profile.AllowsIndexRules && replica.AllowsIndexRules) with
         {
             Name = name,
             Id = end?.Id ?? replica.NextRandom(),
             Self = Pin(update.Target ?? end?.Peer ?? old.Self, replica.Environment.ClusterId, "target"),
             Peer = at,
-            IsPeerUpgraded = true,
         };
         UpdateChecks.RequireFollowable(state, own, link, source, found.End);
         bool failsBack = UpdateChecks.NeedsFailback(state, own, link, source, update.DiscardDivergentWrites);
@@ -100,7 +93,6 @@ internal sealed class LinkUpdater(LinkedReplica replica, LinkContacts contacts)
             {
                 End = link.Reversed(),
                 Epoch = source.Epoch < state.Epoch ? state.Epoch : 0,
-                NeedsUpgrade = true,
             };
             LinkMessage reply = await contacts.CallAsync(at, Group, request, cancellationToken).ConfigureAwait(false);
             link = link with { Id = reply.LinkId };

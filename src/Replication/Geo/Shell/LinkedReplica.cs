@@ -49,21 +49,13 @@ internal sealed class LinkedReplica(
 
     public bool IsLeader => group.Status.Raft.Role == RaftRole.Leader;
 
-    public bool IsUpgraded => Head.Has(Feature.ExtendedLinks);
-
-    /// <inheritdoc cref="Feature.LinkRecords"/>
-    public bool KeepsRecords => Head.Has(Feature.LinkRecords);
-
-    /// <summary>Gets whether the group's own format can store indexes.</summary>
-    public bool AllowsIndexes => Head.Has(Feature.Indexes);
-
     /// <inheritdoc cref="Feature.IndexRules"/>
     public bool AllowsIndexRules => Head.Has(Feature.IndexRules);
 
     public GroupProfile Profile => new(environment.ClusterId, data.Kind, environment.Limits)
     {
-        IsUpgraded = IsUpgraded,
-        AllowsIndexes = AllowsIndexes,
+        IsUpgraded = true,
+        AllowsIndexes = true,
         AllowsIndexRules = AllowsIndexRules,
     };
 
@@ -131,22 +123,9 @@ internal sealed class LinkedReplica(
         return State;
     }
 
-    /// <summary>Refuses a first link unless every member can apply link commands.</summary>
-    public async ValueTask PrepareAsync(CancellationToken cancellationToken)
+    /// <summary>Refuses a link while a restore or an import fills the group.</summary>
+    public void RequireLinkable()
     {
-        NodeId[] missing =
-        [
-            .. group.Status.Raft.Membership.Members.Select(member => member.Id)
-                .Where(node => !environment.SupportsLinks(node)),
-        ];
-        if (State.Version == 0 && missing.Length > 0)
-        {
-            throw new LinkException(
-                LinkError.Incompatible,
-                $"The first link of '{group.Name}' needs every member of cluster {environment.ClusterId}. Start or "
-                + $"upgrade these nodes: {string.Join(", ", missing)}.");
-        }
-
         if (guard.IsRestoring)
         {
             throw new LinkException(LinkError.WrongState, PrimaryGuard.ExplainRestoring(group.Name));
@@ -157,20 +136,6 @@ internal sealed class LinkedReplica(
             throw new LinkException(
                 LinkError.WrongState,
                 $"'{group.Name}' has an unfinished import from etcd. Finish it, or run 'import --abandon'.");
-        }
-
-        await data.PrepareAsync(cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <summary>Refuses a feature of release 0.3, such as "a lag limit", until this group has format 4.</summary>
-    public void RequireUpgrade(string feature)
-    {
-        if (!IsUpgraded)
-        {
-            throw new LinkException(
-                LinkError.Incompatible,
-                $"'{group.Name}' has not finished its upgrade to release 0.3 in cluster {environment.ClusterId}, "
-                + $"which {feature} needs. Start and upgrade every member, and remove HoldUpgrade.");
         }
     }
 
@@ -240,10 +205,10 @@ internal sealed class LinkedReplica(
         bool becomesStandby = next.Role == GeoRole.Standby && State.Role != GeoRole.Standby;
         LinkCommand command = new(step, next.Version)
         {
-            State = KeepsRecords ? next : next.WithoutRecords(),
+            State = next,
             Number = number,
             KeepsLeases = keepsLeases,
-            IsSwitchover = isSwitchover && IsUpgraded && data.Kind == GroupKind.KeyValueStore,
+            IsSwitchover = isSwitchover && data.Kind == GroupKind.KeyValueStore,
             Progress = becomesStandby ? new CopyProgress(0, 0, IsSeeded: step != LinkStep.Attach) : null,
         };
         bool isSet = TookEffect(await ProposeAsync(command).ConfigureAwait(false));

@@ -13,14 +13,7 @@ internal sealed class RestoreTarget(LinkedReplica replica)
     public async ValueTask<RestoreStatus> RunAsync(RestoreStep step, CancellationToken cancellationToken)
     {
         await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
-        if (replica.Head is not { } head || !head.Has(Feature.RestoredCopies))
-        {
-            return new(RestorePhase.Loading)
-            {
-                Problem = "It has not reached the format of release 0.4. Check that EnableRevisions is set for it.",
-            };
-        }
-
+        GroupHead head = replica.Head!;
         if (!head.Has(Feature.IndexRules) && ShippedIndexes.HasVersion2(step.Seed?.At.Indexes))
         {
             return new(RestorePhase.Loading)
@@ -58,7 +51,7 @@ internal sealed class RestoreTarget(LinkedReplica replica)
         }
 
         await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
-        return RestoreStatus.Of(replica.Head);
+        return RestoreStatus.Of(replica.Head!);
     }
 
     private async Task OpenAsync(CopyPipeline pipeline)

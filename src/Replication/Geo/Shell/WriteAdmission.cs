@@ -46,6 +46,7 @@ internal sealed class WriteAdmission(LinkedReplica replica, LinkContacts contact
         string? problem = contacts.Peers.LastReplyOf(link)?.Peer switch
         {
             _ when silence >= replica.Environment.WriteTimeout => $"has not responded for {silence.TotalSeconds:0} s",
+            { AllowsIndexes: false } => "has not finished its upgrade to release 0.5, and copies nothing until it has",
             { RefusesToCopy: true, Role: GeoRole.Fenced } => "is fenced, and copies nothing until its failback",
             { RefusesToCopy: true } => "was last seen as a primary, and copies nothing until its failback",
             _ => null,

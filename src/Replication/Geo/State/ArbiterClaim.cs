@@ -9,11 +9,11 @@ internal sealed record ArbiterClaim(
     [property: JsonPropertyName("Epoch")] long Epoch,
     [property: JsonPropertyName("Duration")] TimeSpan Duration)
 {
-    /// <summary>Gets whether the owner's lease has ended; null if the arbiter does not say.</summary>
+    /// <summary>Gets whether the owner's lease has ended; null if the claim succeeded.</summary>
     [JsonPropertyName("IsExpired")]
     public bool? IsExpired { get; init; }
 
-    /// <summary>Gets the switchover that is finished or abandoned; 0 for none. Release 0.4 drops it.</summary>
+    /// <summary>Gets the switchover that is finished or abandoned; 0 for none.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     [JsonPropertyName("Attempt")]
     public long Attempt { get; init; }
@@ -23,7 +23,6 @@ internal sealed record ArbiterClaim(
     public bool IsRevoked => Cluster == Guid.Empty;
 }
 
-/// <remarks>Release 0.4 takes a step that it does not know for a renewal.</remarks>
 internal enum ArbiterStep
 {
     /// <summary>Names the first owner.</summary>

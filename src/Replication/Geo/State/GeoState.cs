@@ -47,7 +47,6 @@ internal sealed record GeoState(
 
     /// <summary>Gets the revision after which a fenced standby has writes that its source lacks; null if it was
     /// fenced as a primary.</summary>
-    /// <remarks>This and the next properties need <see cref="Cluster.Levels.Feature.LinkRecords"/>.</remarks>
     [JsonPropertyName("StoppedAfter")]
     public long? StoppedAfter { get; init; }
 
@@ -96,10 +95,6 @@ internal sealed record GeoState(
     public GeoState With(Link link) => this with { Links = [.. Without(link).Links, link] };
 
     public GeoState Without(Link link) => this with { Links = Array.FindAll(Links, each => each.Name != link.Name) };
-
-    /// <summary>Leaves out what members that run release 0.4 would drop.</summary>
-    public GeoState WithoutRecords() =>
-        this with { StoppedAfter = null, Predecessors = null, Attempt = 0, Abandoned = 0, IsLeaseWaived = false };
 }
 
 /// <summary>The record of a switchover or failover. It outlives the link.</summary>
@@ -163,6 +158,11 @@ internal sealed record Link(
     [JsonIgnore]
     public bool IsWhole => Prefix.Length == 0;
 
+    /// <summary>Notes that both ends have format 6, and whether they have format 7. Apply rules read these flags.
+    /// </summary>
+    public Link WithFormats(bool allowsIndexRules) =>
+        this with { IsPeerUpgraded = true, PeerAllowsIndexes = true, PeerAllowsIndexRules = allowsIndexRules };
+
     public Link Reversed() => this with { Self = Peer, Peer = Self, IsPaused = false };
 }
 
@@ -201,7 +201,7 @@ internal sealed record LinkPosition(
     public long? FirstKept { get; init; }
 
     /// <summary>Gets the <see cref="GroupHead.SettingsAt"/> this position in a snapshot, and in a stream of changes if
-    /// they differ from the last ones sent. Needs format 4.</summary>
+    /// they differ from the last ones sent.</summary>
     [JsonPropertyName("Settings")]
     public byte[]? Settings { get; init; }
 

@@ -19,8 +19,6 @@ namespace Replication.Geo.State;
 internal abstract record GroupHead : IEngineMetadata
 {
     private const long KnownEpochTag = 1;
-
-    // Release 0.3 refuses an unknown field, but would take an unknown format number for an older format.
     private const long FormatTag = 2;
     private const long SegmentsTag = 3;
 
@@ -44,18 +42,17 @@ internal abstract record GroupHead : IEngineMetadata
     public CopyProgress Progress { get; set; } = CopyProgress.None;
 
     /// <summary>Gets or sets whether the group has format 4 or later.</summary>
-    /// <remarks>Only codecs and migrations read this and <see cref="IsRecorded"/>. Other code asks for a
+    /// <remarks>Only codecs and migrations read this and <see cref="IsRecorded"/>. Apply rules ask for a
     /// <see cref="Feature"/>.</remarks>
     public bool IsUpgraded { get; set; }
 
     /// <summary>Gets or sets whether an upgraded group has format 5.</summary>
-    /// <remarks>A restore clears it, so the fields of format 5 must be written only while it is set.</remarks>
     public bool IsRecorded { get; set; }
 
-    /// <summary>Gets or sets whether a recorded group has format 6. A restore clears it too.</summary>
+    /// <summary>Gets or sets whether a recorded group has format 6.</summary>
     public bool IsSegmented { get; set; }
 
-    /// <summary>Gets or sets whether a segmented group has format 7. A restore clears it too.</summary>
+    /// <summary>Gets or sets whether a segmented group has format 7. A restore clears it.</summary>
     public bool IsGuarded { get; set; }
 
     /// <summary>Gets or sets the indexes of a store, in the order of their slots.</summary>
@@ -69,7 +66,7 @@ internal abstract record GroupHead : IEngineMetadata
     public bool AllowsIndexRules =>
         this.Has(Feature.IndexRules) && Array.TrueForAll(Geo.Links, static link => link.PeerAllowsIndexRules);
 
-    /// <summary>Gets or sets whether this is a store in etcd mode, which is permanent and needs format 4.</summary>
+    /// <summary>Gets or sets whether this is a store in etcd mode, which is permanent.</summary>
     public bool IsEtcd { get; set; }
 
     /// <summary>Gets whether this group and the other ends of its active-passive links have format 4.</summary>
@@ -106,9 +103,6 @@ internal abstract record GroupHead : IEngineMetadata
 
     /// <summary>Gets the first position that a log keeps; null for a store.</summary>
     public virtual long? FirstKept => null;
-
-    /// <summary>Gets whether this is a group that only a standby in format 4 can copy.</summary>
-    public virtual bool NeedsUpgradedStandby => IsEtcd;
 
     /// <summary>Gets whether an import from etcd has the staging key space, which excludes links.</summary>
     public virtual bool IsImporting => false;

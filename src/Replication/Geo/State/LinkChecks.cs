@@ -92,13 +92,12 @@ internal static class LinkChecks
         }
     }
 
-    public static void RequireUpgraded(GroupProfile peer, string feature)
+    /// <summary>Refuses a cluster whose group is below format 6.</summary>
+    public static void RequireSupported(bool hasFormat6, ClusterAddress cluster)
     {
-        if (!peer.IsUpgraded)
+        if (!hasFormat6)
         {
-            throw new LinkException(
-                LinkError.Incompatible,
-                $"Cluster {peer.ClusterId} has not finished its upgrade to release 0.3, which {feature} needs.");
+            throw new LinkException(LinkError.Incompatible, LinkHealth.Unsupported(cluster));
         }
     }
 

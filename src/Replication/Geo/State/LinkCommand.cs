@@ -91,7 +91,7 @@ internal sealed record LinkCommand(
     [JsonPropertyName("IsSwitchover")]
     public bool IsSwitchover { get; init; }
 
-    /// <summary>Gets an epoch that later histories must exceed. Needs format 4.</summary>
+    /// <summary>Gets an epoch that later histories must exceed.</summary>
     [JsonPropertyName("KnownEpoch")]
     public int? KnownEpoch { get; init; }
 

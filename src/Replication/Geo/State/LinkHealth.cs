@@ -26,9 +26,9 @@ internal static class LinkHealth
     /// <summary>Describes what the other end last said, if that is a problem.</summary>
     public static string? PeerProblem(GeoState state, Link link, PeerState? peer, KeyValueLimits limits)
     {
-        if (peer is null)
+        if (peer is not { AllowsIndexes: true })
         {
-            return null;
+            return peer is null ? null : Unsupported(link.Peer);
         }
 
         if (!LinkRules.Ships(state, link))
@@ -47,7 +47,7 @@ internal static class LinkHealth
                 $"{link.Peer} follows {peer.Primary}, and copies nothing from this cluster. Run 'link delete' here. If "
                 + $"{peer.Primary} is the primary to keep, then run 'link create --yes' here with it as the source, "
                 + "which moves the writes that it lacks into a report.",
-            { Role: GeoRole.Fenced } and ({ IsFailingBack: false } or { IsFailingBack: null, Needs: null }) =>
+            { Role: GeoRole.Fenced, IsFailingBack: false } =>
                 $"{link.Peer} is fenced and copies nothing. Check 'link status' there.",
             { Problem: { } problem } => $"{link.Peer} cannot copy: {problem}",
             _ => LinkChecks.CompareLimits(limits, peer.Limits ?? limits),
@@ -77,6 +77,10 @@ internal static class LinkHealth
         ({ Role: GeoRole.Primary }, { Problem: { } problem }) => problem,
         _ => null,
     };
+
+    public static string Unsupported(ClusterAddress cluster) =>
+        $"{cluster} has not finished its upgrade to release 0.5, the oldest that this release links with. Upgrade "
+        + "all its nodes, without HoldUpgrade. An existing link then continues.";
 
     public static string Unfilled(string group) =>
         $"'{group}' had no complete copy here at the failover. To fill it, run 'standby failback' on the former "

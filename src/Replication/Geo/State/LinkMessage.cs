@@ -69,7 +69,9 @@ internal sealed record LinkMessage(
     [property: JsonPropertyName("Link")] string Link)
 {
     private const byte Version = 1;
-    private const byte UpgradedVersion = 2;
+
+    // Release 0.5 sends some requests with this version, which has the same layout.
+    private const byte AlternateVersion = 2;
 
     public static LinkMessage Reply { get; } = new(LinkCall.Reply, "");
 
@@ -159,8 +161,8 @@ internal sealed record LinkMessage(
     [JsonPropertyName("Pull")]
     public MergePull? Pull { get; init; }
 
-    /// <summary>Gets how much a pull takes in all, in consecutive batches. Without it, and from releases before 0.4,
-    /// the reply is one batch.</summary>
+    /// <summary>Gets how much a pull takes in all, in consecutive batches. Without it, the reply is one batch.
+    /// </summary>
     [JsonPropertyName("PullBytes")]
     public long? PullBytes { get; init; }
 
@@ -173,8 +175,7 @@ internal sealed record LinkMessage(
     [JsonPropertyName("Peer")]
     public Guid? Peer { get; init; }
 
-    /// <summary>Gets the sender's nodes, which a <see cref="LinkCall.Describe"/> may announce. Release 0.3 ignores
-    /// them, and its reply lacks <see cref="IsDone"/>.</summary>
+    /// <summary>Gets the sender's nodes, which a <see cref="LinkCall.Describe"/> may announce.</summary>
     [JsonPropertyName("Nodes")]
     public NodeList? Nodes { get; init; }
 
@@ -208,10 +209,6 @@ internal sealed record LinkMessage(
     [JsonIgnore]
     public ReadOnlyMemory<byte> Payload { get; set; }
 
-    /// <summary>Gets or sets whether release 0.2 would misread it. It then has version 2, which 0.2 refuses.</summary>
-    [JsonIgnore]
-    public bool NeedsUpgrade { get; set; }
-
     /// <summary>Gets the divergence report to read or delete.</summary>
     internal long ReportId { get => Number; init => Number = value; }
 
@@ -231,7 +228,7 @@ internal sealed record LinkMessage(
 
     public static LinkMessage Decode(ReadOnlyMemory<byte> bytes)
     {
-        if (bytes.Span is not [Version or UpgradedVersion, ..]
+        if (bytes.Span is not [Version or AlternateVersion, ..]
             || LinkJson.Unframe(bytes[1..], LinkJson.Default.LinkMessage, out var payload) is not
             {
                 Link: { }, Sender: null or { Position.IsWellFormed: true }, Position: null or { IsWellFormed: true },
@@ -242,11 +239,10 @@ internal sealed record LinkMessage(
             } message)
         {
             throw new LinkException(
-                LinkError.Invalid, $"The link message is malformed or not of version {Version} or {UpgradedVersion}.");
+                LinkError.Invalid, $"The link message is malformed or not of version {Version} or {AlternateVersion}.");
         }
 
         message.Payload = payload;
-        message.NeedsUpgrade = bytes.Span[0] == UpgradedVersion;
         return message;
     }
 
@@ -256,8 +252,7 @@ internal sealed record LinkMessage(
             ? throw new LinkException(error, reply.ErrorText ?? "")
             : reply;
 
-    public byte[] Encode() =>
-        LinkJson.Frame([NeedsUpgrade ? UpgradedVersion : Version], this, LinkJson.Default.LinkMessage, Payload.Span);
+    public byte[] Encode() => LinkJson.Frame([Version], this, LinkJson.Default.LinkMessage, Payload.Span);
 }
 
 internal sealed record GroupProfile(
@@ -265,11 +260,12 @@ internal sealed record GroupProfile(
     [property: JsonPropertyName("Kind")] GroupKind Kind,
     [property: JsonPropertyName("Limits")] KeyValueLimits Limits)
 {
-    /// <inheritdoc cref="GroupHead.IsUpgraded"/>
+    /// <summary>Gets a flag that release 0.5 requires of the other end. This release always sets it.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     [JsonPropertyName("IsUpgraded")]
     public bool IsUpgraded { get; init; }
 
+    /// <summary>Gets whether the group serves in format 6 or later. A cluster without this flag is refused.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     [JsonPropertyName("AllowsIndexes")]
     public bool AllowsIndexes { get; init; }

@@ -33,11 +33,12 @@ internal sealed record PeerState(
     [JsonPropertyName("IsPaused")]
     public bool IsPaused { get; init; }
 
-    /// <inheritdoc cref="GroupHead.IsUpgraded"/>
+    /// <inheritdoc cref="GroupProfile.IsUpgraded"/>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     [JsonPropertyName("IsUpgraded")]
     public bool IsUpgraded { get; init; }
 
+    /// <inheritdoc cref="GroupProfile.AllowsIndexes"/>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     [JsonPropertyName("AllowsIndexes")]
     public bool AllowsIndexes { get; init; }
@@ -46,7 +47,7 @@ internal sealed record PeerState(
     [JsonPropertyName("AllowsIndexRules")]
     public bool AllowsIndexRules { get; init; }
 
-    /// <summary>Gets whether a fenced cluster is failing back; null if it is not fenced or does not say.</summary>
+    /// <summary>Gets whether a fenced cluster is failing back; null if it is not fenced.</summary>
     [JsonPropertyName("IsFailingBack")]
     public bool? IsFailingBack { get; init; }
 

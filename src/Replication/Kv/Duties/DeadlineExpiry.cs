@@ -1,10 +1,8 @@
-using Replication.Cluster.Levels;
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
 
 namespace Replication.Kv.Duties;
 
@@ -72,7 +70,7 @@ internal sealed class DeadlineExpiry(KvStateMachine machine)
     {
         // A primary that lacks its arbiter's lease cannot delete, and must not delay the reads that regain it.
         Term term = group.Raft.CurrentTerm;
-        if (term == _clearedTerm || machine.PublishedHead is not { } head || !head.Has(Feature.Deadlines)
+        if (term == _clearedTerm || machine.PublishedHead is not { } head
             || !machine.Guard!.IsActive(head.Geo, turn.Now))
         {
             return false;

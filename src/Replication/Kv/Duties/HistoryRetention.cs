@@ -1,5 +1,4 @@
 using System.Numerics;
-using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
@@ -8,7 +7,6 @@ using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
 
 namespace Replication.Kv.Duties;
 
@@ -43,12 +41,9 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
         long space = ((turn.CheckpointSpaceBytes - environment.DiskReserveBytes) / 4) + (historyBytes / 4);
         long disk = group.IsOutOfSpace ? MinDiskBytes : RoundDown(Math.Max(space, MinDiskBytes));
         long memory = RoundDown(Math.Min(environment.MemoryLimitBytes / 3, group.Resources.SmallestMemoryBytes) | 1);
-
-        // A member of release 0.2 needs memory in proportion to its history.
-        long indexed = group.Resources.Allowance.Bytes == long.MaxValue ? long.MaxValue : environment.MemoryLimitBytes;
         return new StoreLimits(
             Math.Min(isEtcd ? options.MaxEtcdHistoryBytes : options.MaxHistoryBytes, disk),
-            Math.Min(Math.Min(options.MaxHeldHistoryBytes, disk) / 2, indexed) * 2,
+            Math.Min(options.MaxHeldHistoryBytes, disk),
             Math.Clamp(memory / 8, MinEntryBytes, StoreLimits.MaxEntryBytes),
             options.MaxLeases);
     }
@@ -115,8 +110,7 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
 
     private Instant TrimAt(StoreHead head, Instant now, long logMilliseconds)
     {
-        bool isTrimmed =
-            head.HistoryBytes == 0 || (head.Has(Feature.NewestRecordKept) && head.OldestRevision == head.Revision);
+        bool isTrimmed = head.HistoryBytes == 0 || head.OldestRevision == head.Revision;
         Instant at = isTrimmed || head.IsEtcd ? Instant.Never : Instant.Max(
             _ageAt, When(head.Start.Timestamp.UnixMilliseconds + (long)options.MaxHistoryAge.TotalMilliseconds));
         return head.Holds.Length == 0 ? at

@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
@@ -6,7 +5,6 @@ using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
 
 namespace Replication.Kv.Duties;
 
@@ -86,7 +84,7 @@ internal sealed class LeaseExpiry(LeaseTimers timers)
     private Instant Tick(ReplicaGroup group, TurnContext turn, StoreHead head)
     {
         QuorumClock clock = timers.Clock;
-        long step = head.Has(Feature.LeaseBalances) ? Math.Min(head.LeaseStep, StepFrom(_tickedAt)) : head.LeaseStep;
+        long step = Math.Min(head.LeaseStep, StepFrom(_tickedAt));
         bool isTimed = head.CountsDowntime && timers.MayHaveKeyTtls;
         bool isAnchored = head.Anchor is { IsAgreed: true } anchor && anchor.Term == group.Raft.CurrentTerm.Value;
         step = (isTimed ? isAnchored : head.Anchor is null) ? step : ImmediateStep;
@@ -100,8 +98,7 @@ internal sealed class LeaseExpiry(LeaseTimers timers)
         StoreCommand tick;
         if (!isTimed)
         {
-            long[] numbers = head.Has(Feature.LeaseBalances) ? [_leaseClock, elapsed, next] : [_leaseClock];
-            tick = StoreCommand.Of(StoreCommandKind.AdvanceLeaseClock, numbers);
+            tick = StoreCommand.Of(StoreCommandKind.AdvanceLeaseClock, _leaseClock, elapsed, next);
         }
         else if (group.VoterClocks.Ask(_leaseClock, group.LogWriter.ReadLogTime(), group.Config) is { } time)
         {

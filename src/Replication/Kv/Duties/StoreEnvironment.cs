@@ -15,9 +15,6 @@ internal sealed record StoreEnvironment(NodeId Node, long Entropy)
     /// <summary>Gets the lowest epoch in which the store may accept writes once it is upgraded.</summary>
     public Func<int> MinEpoch { get; init; } = () => 0;
 
-    /// <summary>Gets the lowest epoch that the operator chose, which also binds before the upgrade.</summary>
-    public int ChosenEpoch { get; init; }
-
     /// <summary>Gets whether the node allows revisions for any store.</summary>
     public bool AllowsRevisions { get; init; } = true;
 

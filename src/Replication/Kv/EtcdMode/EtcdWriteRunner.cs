@@ -28,13 +28,10 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
     protected override long Revision => Head.Revision + (_state.HistoryBytes > 0 ? 1 : 0);
 
     /// <summary>Explains <see cref="EtcdRefusal.TooLarge"/> for a write to a store.</summary>
-    public static string ExplainLimits(StoreHead head) => "the write is too large. " + (head.Has(Feature.LargeDeletes)
-        ? $"It may return {KeyValueFormat.ResultBytesMax} bytes, read {MaxLoadedBytes} and put "
-            + $"{head.Limits.EntryBytes} bytes of values, and visit {TransactionRunner.MaxRangeKeys} keys besides "
-            + "those of its deletes and its longest read. Delete without prev_kv, or use smaller ranges."
-        : $"It may visit {TransactionRunner.MaxRangeKeys} keys, read {MaxLoadedBytes} bytes of values, return "
-            + $"{KeyValueFormat.ResultBytesMax} bytes and change {head.Limits.EntryBytes} bytes, including old "
-            + "values. Use smaller ranges, or finish the upgrade to release 0.4, which deletes any amount.");
+    public static string ExplainLimits(StoreHead head) =>
+        $"the write is too large. It may return {KeyValueFormat.ResultBytesMax} bytes, read {MaxLoadedBytes} and put "
+        + $"{head.Limits.EntryBytes} bytes of values, and visit {TransactionRunner.MaxRangeKeys} keys besides "
+        + "those of its deletes and its longest read. Delete without prev_kv, or use smaller ranges.";
 
     public void Run(in ApplyContext context, EtcdOperation operation, RevisionWriter writer, IBufferWriter<byte> result)
     {

@@ -1,9 +1,7 @@
-using Replication.Cluster.Levels;
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Kv.History;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
 
 namespace Replication.Kv.Indexes;
 
@@ -20,8 +18,7 @@ internal sealed class IndexDuty
 
     public Instant Run(ReplicaGroup group, StoreHead head, Instant now)
     {
-        if (head.Indexes is [] || _proposer.IsInFlight || !head.Has(Feature.Indexes)
-            || IndexMachine.NextStep(head) is not { } step)
+        if (head.Indexes is [] || _proposer.IsInFlight || IndexMachine.NextStep(head) is not { } step)
         {
             return Instant.Never;
         }

@@ -1,6 +1,4 @@
 using System.Text;
-using Replication.Cluster.Levels;
-using Replication.Cluster.Levels.Gates.Shell;
 using Replication.Errors;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
@@ -23,8 +21,6 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
 
     public bool IsRestoring => _copy is { IsRestoring: true };
 
-    public FormatWait Formats { get; } = new(group, duties?.Gate);
-
     public GroupClient Group => group;
 
     public string Name => group.Name;
@@ -42,7 +38,7 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
     /// <inheritdoc cref="StoreEnvironment.IncarnationIn"/>
     public long Incarnation => Environment.IncarnationIn(group.HostedTerm);
 
-    /// <summary>Gets the published head; null until this node has applied the entry that turns revisions on.</summary>
+    /// <summary>Gets the published head; null with a custom engine, and before the first entry.</summary>
     public StoreHead? Head => duties?.Machine.PublishedHead;
 
     /// <summary>Gets or sets the store's links; null if it cannot have any.</summary>
@@ -120,17 +116,16 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
         await group.ReadIndexForManyAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Gets the head. Waits briefly if the store is about to get revisions.</summary>
-    public async ValueTask<StoreHead> RequireHeadAsync(CancellationToken cancellationToken) => Head
-        ?? (await Formats.ReachAsync(Feature.Revisions, cancellationToken).ConfigureAwait(false)
-            ? Head!
-            : throw NoRevisions());
+    /// <summary>Gets the head. A replica that has none yet catches up first.</summary>
+    public async ValueTask<StoreHead> RequireHeadAsync(CancellationToken cancellationToken)
+    {
+        if (Head is null && duties?.Machine.RevisionEngine is not null)
+        {
+            await CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
+        }
 
-    /// <summary>Gets the head of a store that has a feature, for a use such as "a deadline".</summary>
-    public async ValueTask<StoreHead> RequireAsync(Feature feature, string use, CancellationToken cancellationToken) =>
-        await Formats.ReachAsync(feature, cancellationToken).ConfigureAwait(false)
-            ? Head!
-            : throw new KeyValueStoreException(StoreError.UpgradePending, Formats.Explain(feature, use));
+        return Head ?? throw NoRevisions();
+    }
 
     /// <summary>Gets a head that includes a position, catching up first if this node is behind it.</summary>
     public async ValueTask<StoreHead> ReachAsync(
@@ -189,6 +184,5 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
 
     public KeyValueStoreException NoRevisions() => new(
         StoreError.RevisionsUnavailable,
-        $"Store '{Name}' has no revisions yet, and this operation needs them. It is waiting for {Formats.Missing}. "
-        + "Every member must be running and upgraded, use the built-in engine, and have EnableRevisions set.");
+        $"Store '{Name}' has no revisions, and this operation needs them. Only the built-in engine keeps revisions.");
 }

@@ -1,5 +1,4 @@
 using Replication.Errors;
-using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Kv.History;
@@ -19,18 +18,6 @@ internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, S
     private const int WindowKeys = 2048;
 
     public GroupKind Kind => GroupKind.KeyValueStore;
-
-    public async ValueTask PrepareAsync(CancellationToken cancellationToken)
-    {
-        try
-        {
-            await replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
-        }
-        catch (KeyValueStoreException error)
-        {
-            throw new LinkException(LinkError.Incompatible, error.Message);
-        }
-    }
 
     public bool IsEmpty(EngineSnapshot state) =>
         DisposableKeys.AreAll(state, state.Metadata as StoreHead, row => state.RecordOf(row).Value);

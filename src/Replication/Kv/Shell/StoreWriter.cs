@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Kv.History;
@@ -8,13 +7,10 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
-using Replication.Storage.Engine;
 
 namespace Replication.Kv.Shell;
 
 /// <summary>Proposes format 2 commands and decodes their results. Thread-safe.</summary>
-/// <remarks>It proposes only after this node has applied the entry that turns revisions on, so no such command can
-/// reach a member that would not understand it.</remarks>
 internal sealed class StoreWriter(LocalReplica replica)
 {
     public async ValueTask<TransactionResult> CommitAsync(
@@ -135,11 +131,6 @@ internal sealed class StoreWriter(LocalReplica replica)
         try
         {
             head = replica.Head ?? await replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
-            if (command.SetsExpiry && !head.Has(Feature.Deadlines))
-            {
-                head = await replica.RequireAsync(
-                    Feature.Deadlines, "a deadline or a change of expiry", cancellationToken).ConfigureAwait(false);
-            }
         }
         catch (QuorumUnavailableException error)
         {

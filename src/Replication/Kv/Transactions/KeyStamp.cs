@@ -3,8 +3,8 @@ using System.Text;
 namespace Replication.Kv.Transactions;
 
 /// <summary>Lets a put write its revision into its key, so that the keys of a lock sort in order of creation.</summary>
-/// <remarks>A store that is not upgraded puts the key unchanged. The result's number tells which happened: it is the
-/// revision, or 0. The log carries the offset as the put's delta, which release 0.2 reads and ignores.</remarks>
+/// <remarks>A custom store puts the key unchanged. The result's number tells which happened: it is the
+/// revision, or 0. The log carries the offset as the put's delta, which formats below 4 ignore.</remarks>
 internal static class KeyStamp
 {
     /// <summary>The first byte of a stamp. It sorts after every hexadecimal digit.</summary>

@@ -47,8 +47,6 @@ internal sealed record LogHead : GroupHead
     /// </summary>
     public long? ImportedThrough { get; set; }
 
-    public override bool NeedsUpgradedStandby => HeadersThrough >= Bounds.First || Settings.Encode() is not [];
-
     public override long? FirstKept => Bounds.First;
 
     public static LogHead Create(LogBounds bounds, HybridTimestamp now, long incarnation, long random) => new()
@@ -193,13 +191,13 @@ internal sealed record LogHead : GroupHead
 
         foreach ((int index, StoredConsumer each) in Settings.Consumers.Index())
         {
-            if (IsRecorded && (each.FollowsStart || each.HoldsUntil > 0))
+            if (each.FollowsStart || each.HoldsUntil > 0)
             {
                 NumberList.Write(ref writer, ConsumerStartTag, index, each.FollowsStart ? 1 : 0, each.HoldsUntil);
             }
         }
 
-        if (IsRecorded && ImportedThrough is long imported)
+        if (ImportedThrough is long imported)
         {
             NumberList.Write(ref writer, ImportedTag, imported);
         }

@@ -19,7 +19,7 @@ internal static class MessageHeaders
         Dictionary<string, string>? copy = headers is { Count: > 0 } ? new(headers, StringComparer.Ordinal) : null;
         if (Activity.Current is { IsStopped: false, IdFormat: ActivityIdFormat.W3C, Id: { } id } activity)
         {
-            copy ??= new TraceOnly();
+            copy ??= new(StringComparer.Ordinal);
             if (!copy.ContainsKey(TraceParent) && TrySet(copy, TraceParent, id)
                 && activity.TraceStateString is { Length: > 0 } state)
             {
@@ -29,12 +29,6 @@ internal static class MessageHeaders
 
         return copy;
     }
-
-    /// <summary>Tells whether a record has headers although its caller gave none.</summary>
-    public static bool AreAutomatic(LogMessage message) => message.Headers is TraceOnly;
-
-    public static LogMessage WithoutAutomatic(LogMessage message) =>
-        AreAutomatic(message) ? new(message.Value) : message;
 
     /// <summary>Sets a header, or removes it if it is invalid or does not fit.</summary>
     public static bool TrySet(Dictionary<string, string> headers, string name, string value)
@@ -48,6 +42,4 @@ internal static class MessageHeaders
 
         return fits;
     }
-
-    private sealed class TraceOnly() : Dictionary<string, string>(StringComparer.Ordinal);
 }

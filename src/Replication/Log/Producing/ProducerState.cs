@@ -132,9 +132,6 @@ internal sealed class ProducerState(TimeSpan maxIdle)
         }
     }
 
-    /// <summary>Takes a new request id for a changed batch, because the session remembers the refusal.</summary>
-    public void OnRefused() => BreakChain();
-
     public void OnHistory(long historyId) => _historyId = historyId;
 
     public void OnSession(long sessionId) => (SessionId, _sequence, _renewedAt) = (sessionId, 1, _begunAt);

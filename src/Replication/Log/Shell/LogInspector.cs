@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Geo.Shell;
 using Replication.Groups.Shell;
 using Replication.Log.Links;
@@ -14,17 +13,16 @@ internal sealed class LogInspector(GroupClient group, LogStateMachine machine, L
     private volatile Measured? _measured;
 
     /// <inheritdoc cref="ReplicatedLog.LocalInfo"/>
-    public LogInfo? Local => machine.PublishedHead is { HasData: true } head && head.Has(Feature.EventStreams)
+    public LogInfo? Local => machine.PublishedHead is { HasData: true } head
         ? Describe(head.Bounds, head, head.Size.Bytes)
         : null;
 
-    /// <summary>Describes a log of any format. It may wait for the disk.</summary>
+    /// <summary>Describes a log with any engine. It may wait for the disk.</summary>
     public LogInfo Read(CancellationToken cancellationToken)
     {
         using IKeyValueSnapshot snapshot = machine.Engine.CaptureSnapshot();
         CursorCheck state = new(snapshot);
-        (long countedFrom, long bytes, _) =
-            state.Head is { } head && head.Has(Feature.EventStreams) ? head.Size : LogSize.Uncounted(state.Bounds);
+        (long countedFrom, long bytes, _) = state.Head?.Size ?? LogSize.Uncounted(state.Bounds);
         return Describe(state.Bounds, state.Head, bytes + Measure(snapshot, state, countedFrom, cancellationToken));
     }
 

@@ -1,6 +1,3 @@
-using Replication.Cluster.Levels;
-using Replication.Cluster.Levels.Gates;
-using Replication.Cluster.Levels.Gates.Shell;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
@@ -13,15 +10,9 @@ using Replication.Storage.Engine.Snapshots;
 namespace Replication.Log.Shell;
 
 /// <summary>Reads a log for its links. Its records are both its state and its history.</summary>
-internal sealed class LogLinkData(GroupClient group, LogStateMachine machine, FormatGate? gate = null) : ILinkedData
+internal sealed class LogLinkData(GroupClient group, LogStateMachine machine) : ILinkedData
 {
     public GroupKind Kind => GroupKind.ReplicatedLog;
-
-    // The entry of the first link creates the head.
-    public ValueTask PrepareAsync(CancellationToken cancellationToken) => ValueTask.CompletedTask;
-
-    public async ValueTask WaitForUpgradeAsync(CancellationToken cancellationToken) =>
-        await new FormatWait(group, gate).ReachAsync(Feature.ExtendedLinks, cancellationToken).ConfigureAwait(false);
 
     public bool IsEmpty(EngineSnapshot state) =>
         LogHead.IsReplaceable(LogKeys.ReadBounds(state), (LogHead?)state.Metadata);

@@ -34,13 +34,7 @@ internal static class OutboxRows
     {
         string start = StartOf(store, log);
         string write = $"{start}~0000000000000000/{Guid.NewGuid():N}";
-        return
-        [
-            .. rows.Select((row, index) => TxnOperation.Put($"{write}/{index:x8}", row).StampedAt(start.Length)),
-
-            // This changes nothing. A store in the format of release 0.2 would ignore the stamps, but refuses this.
-            TxnOperation.Persist(write),
-        ];
+        return [.. rows.Select((row, at) => TxnOperation.Put($"{write}/{at:x8}", row).StampedAt(start.Length))];
     }
 
     /// <summary>Finds where the key of a row has its revision; 0 if the key has another form.</summary>

@@ -8,7 +8,7 @@ namespace Replication.Coordination;
 
 /// <summary>The keys of a lock or election: one leased key per contender. The oldest one holds the lock.</summary>
 /// <remarks>The store stamps each key with its revision, so neighbors in the queue are neighbors in key order. Keys
-/// from clients or stores of release 0.2 have no stamp. They sort first, and must all be read to find their order.
+/// that release 0.2 or a custom store has put have no stamp. They sort first, and must all be read to find their order.
 /// </remarks>
 internal sealed class LockQueue
 {

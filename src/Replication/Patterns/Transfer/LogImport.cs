@@ -126,8 +126,7 @@ internal sealed class LogImport : Import
                 if (conflicts == MaxConflicts)
                 {
                     throw new ReplicationException($"Other writers appended to log '{_log.Name}' ahead of the import "
-                        + $"{MaxConflicts} times in a row. Pause them or finish the upgrade to release 0.4, and "
-                        + "repeat the import.");
+                        + $"{MaxConflicts} times in a row. Pause them, and repeat the import.");
                 }
 
                 LogMessage[] messages = MessagesOf(batch[^(int)(end - _mark.Count)..], end, _next);

@@ -111,12 +111,10 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
         {
             Links = LogMachine is { LinkEngine: { } engine, Guard: { } guard }
                 ? new(
-                    new(
-                        client, engine, new LogLinkData(client, LogMachine, LogDuties), guard,
-                        links.NewEnvironment()),
+                    new(client, engine, new LogLinkData(client, LogMachine), guard, links.NewEnvironment()),
                     links.Stopping)
                 : null;
-            Log = new(client, LogMachine, options.KeyValue.ValueBytesMax, options.SessionTimeout, Links, LogDuties)
+            Log = new(client, LogMachine, options.KeyValue.ValueBytesMax, options.SessionTimeout, Links)
             {
                 Requests = Requests,
                 Producers = Producers,

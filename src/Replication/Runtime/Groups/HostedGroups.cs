@@ -296,7 +296,6 @@ internal sealed class HostedGroups : IDisposable
         {
             Incarnation = Incarnation,
             MinEpoch = () => Math.Max(floor, CatalogMachine.State.FloorOf(record.Name)),
-            ChosenEpoch = Floors.All,
             AllowsRevisions = options.StoreDefaults.EnableRevisions,
             HoldsUpgrade = options.HoldUpgrade,
             TestClock = options.TestClock?.StartStopwatch(),

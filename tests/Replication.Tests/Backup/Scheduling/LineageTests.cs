@@ -27,9 +27,6 @@ public sealed class LineageTests : ScheduleTestBase
 
         await ExpectDefaultAsync(4, "lineage 2 up to backup 5");
         Assert.Equal("4 5", await Storage.DescribeAsync());
-        Assert.Equal("23", $"{FormatOf(4)}{FormatOf(5)}");
-
-        char FormatOf(int backup) => (char)Storage.Files[BackupLocation.ManifestName(backup)]["{\"format\":".Length];
     }
 
     [Fact]

@@ -1,7 +1,6 @@
 using System.IO.Compression;
 using Replication.Backup;
 using Replication.Backup.Creating;
-using Replication.Backup.Format;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
@@ -23,7 +22,6 @@ public sealed class PartialBackupTests : ScheduleTestBase
         Assert.Matches("3 is partial", await TickAsync());
         Assert.Matches("no leader", await RetryAsync());
         Assert.Equal("1 3:Partial", await Storage.DescribeAsync());
-        Assert.Matches("^{\"format\":3,", TestCluster.Text(Storage.Files[BackupLocation.ManifestName(3)]));
 
         Down.Clear();
         Assert.Null(await RetryAsync());
@@ -55,19 +53,6 @@ public sealed class PartialBackupTests : ScheduleTestBase
         ReplicaHost restored = await StartAsync(disk);
         Assert.Equal("b", await restored.KeyValueStore("kv").GetStringAsync("k"));
         Assert.Equal(3, await restored.ReplicatedLog("log").ReadAsync(1).CountAsync());
-    }
-
-    [Fact]
-    public async Task A_cluster_that_holds_its_upgrade_takes_no_partial_backup()
-    {
-        await using TestCluster cluster =
-            await TestCluster.StartAsync(options => options.HoldUpgrade = true, founders: [TestCluster.Member(1)]);
-        await cluster.LeaderAsync();
-
-        await Assert.ThrowsAsync<QuorumUnavailableException>(
-            () => CreateAsync(cluster.Hosts.Single(), "audit"));
-
-        Assert.Empty(Directory.GetFiles(Folder));
     }
 
     [Fact]

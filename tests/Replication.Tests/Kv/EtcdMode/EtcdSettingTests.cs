@@ -90,20 +90,6 @@ public sealed class EtcdSettingTests : BackupTestBase
     }
 
     [Fact]
-    public async Task The_mode_and_a_standby_before_the_gate_exclude_each_other()
-    {
-        await using Sites sites = new();
-        (Site etcd, Site plain) = (await sites.AddAsync("etcd"), await sites.AddAsync("plain"));
-        Site held = await sites.AddAsync("held", configure: options => options.HoldUpgrade = true);
-        await etcd.Store.Etcd.EnableAsync(default);
-
-        Assert.Equal(StoreError.UpgradePending, await RefusalAsync(held.Store));
-        await ExpectIncompatibleAsync(held.FollowAsync(etcd));
-        await held.FollowAsync(plain);
-        Assert.Equal(StoreError.UpgradePending, await RefusalAsync(plain.Store));
-    }
-
-    [Fact]
     public async Task A_custom_engine_is_refused()
     {
         using SingleNode node = new() { Engines = new RevisionGateTests.CustomEngines() };

@@ -156,31 +156,6 @@ public sealed class IndexClusterTests
     }
 
     [Fact]
-    public async Task Indexes_and_standbys_of_an_older_format_exclude_each_other()
-    {
-        await using Sites sites = new();
-        bool holds = true;
-        Site east = await sites.AddAsync("east");
-        Site west = await sites.AddAsync("west", configure: options => options.HoldUpgrade = holds);
-        await FailsAsync(StoreError.UpgradePending, west.Store.CreateIndexAsync(Email).AsTask());
-
-        await east.Store.CreateIndexAsync(Email);
-        Assert.Contains("has indexes", (await Assert.ThrowsAsync<LinkException>(() => west.FollowAsync(east))).Message);
-        await east.Store.DropIndexAsync(Email);
-        await west.FollowAsync(east);
-        Assert.Contains("0.5",
-            await FailsAsync(StoreError.UpgradePending, east.Store.CreateIndexAsync(Email).AsTask()));
-
-        holds = false;
-        await west.RestartAsync();
-        await RetryAsync(
-            () => east.Store.CreateIndexAsync(Email).AsTask(),
-            error => error is KeyValueStoreException { Error: StoreError.UpgradePending });
-        await west.CatchUpAsync(east);
-        await AssertMatchesScanAsync(west.Store, [Email], Local);
-    }
-
-    [Fact]
     public async Task Merged_keys_are_indexed_but_never_uniquely()
     {
         await using Sites sites = new();

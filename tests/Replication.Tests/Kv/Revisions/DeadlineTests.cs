@@ -1,6 +1,5 @@
 using Replication.Kv;
 using Replication.Testing.Conformance.Stores;
-using Replication.Tests.Geo;
 using static Replication.Kv.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
@@ -33,27 +32,5 @@ public sealed class DeadlineTests
             isRead ? await store.DumpAsync() : Show((await store.RunAsync(GetRange(AllKeys))).Results[0].Items));
         clock.Shift(Hour);
         await Wait.UntilAsync(async () => await store.DumpAsync() == "ttl=");
-    }
-
-    [Fact]
-    public async Task Deadlines_wait_for_the_upgrade_of_both_ends_of_a_link()
-    {
-        await using Sites sites = new();
-        bool holds = true;
-        Site east = await sites.AddAsync("east");
-        Site west = await sites.AddAsync("west", configure: options => options.HoldUpgrade = holds);
-        DateTimeOffset due = DateTimeOffset.UtcNow + Hour;
-        await RefusedAsync(StoreError.UpgradePending, () => west.Store.PutUntilAsync("a", "", due));
-        await RefusedAsync(StoreError.UpgradePending, () => west.Store.PersistAsync("a"));
-        await east.Store.PutUntilAsync("a", "", due);
-
-        await west.Links.CreateAsync(west.From(east));
-        await RefusedAsync(StoreError.UpgradePending, () => east.Store.ExpireAtAsync("a", due));
-        await west.UntilAsync(status => status.Links[0].Error?.Contains("deadline", StringComparison.Ordinal) == true);
-
-        holds = false;
-        await west.RestartAsync();
-        await west.CatchUpAsync(east);
-        Assert.True(await east.Store.ExpireAtAsync("a", due));
     }
 }

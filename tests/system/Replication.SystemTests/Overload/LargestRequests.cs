@@ -142,7 +142,7 @@ internal sealed class LargestRequests(Random random)
         IEnumerable<WatchCommand> watches = Many(100, i => new WatchCommand { Id = (ulong)i + 1, Start = Changes(2) });
         return
         [
-            Of(KeyValue.Descriptor, "Pipeline", put) with { Messages = 8 },
+            Of(KeyValue.Descriptor, "PipelineMany", new PipelinedCalls { Calls = { put } }) with { Messages = 8 },
             Of(KeyValue.Descriptor, "PipelineMany", new PipelinedCalls { Calls = { gets } }),
             Of(KeyValue.Descriptor, "CommitBatch",
                 new CommitBatchRequest { Batch = Batch(2, Operation.Types.Kind.Put, Large, _value) }),

@@ -246,13 +246,13 @@ def many_calls_at_once(c):
 def pipeline(c):
     """Calls on one stream: each has its answer or its own failure, and the stream ends when the client's side does."""
     rpc = c.channel.stream_stream(
-        "/replication.v1.KeyValue/Pipeline", request_serializer=lambda m: m.SerializeToString(),
-        response_deserializer=c.kv.PipelinedAnswer.FromString)
+        "/replication.v1.KeyValue/PipelineMany", request_serializer=lambda m: m.SerializeToString(),
+        response_deserializer=c.kv.PipelinedAnswers.FromString)
     calls = [c.kv.PipelinedCall(id=i, timeout_ms=15000, put=c.kv.PutRequest(group=c.group, key=key(f"p{i}"), value=b"v"))
              for i in range(1, 201)]
     calls.append(c.kv.PipelinedCall(id=201, timeout_ms=15000, put=c.kv.PutRequest(group=c.group, key=b"")))
     calls.append(c.kv.PipelinedCall(id=202, timeout_ms=15000, get=c.kv.GetRequest(group=c.group, key=key("absent"))))
-    answers = {a.id: a for a in rpc(iter(calls), timeout=30)}
+    answers = {a.id: a for m in rpc(iter([c.kv.PipelinedCalls(calls=calls)]), timeout=30) for a in m.answers}
     assert sorted(answers) == list(range(1, 203)), sorted(answers)
     for i in range(1, 201):
         assert answers[i].write.outcome == c.kv.WRITE_OUTCOME_COMMITTED, answers[i]

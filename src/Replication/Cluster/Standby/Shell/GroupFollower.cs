@@ -1,12 +1,10 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
-using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
 
 namespace Replication.Cluster.Standby.Shell;
 
@@ -72,7 +70,7 @@ internal sealed class GroupFollower(StandbyContext context, PeerContact contact)
 
     private GroupStep? Decide(LinkedGroup group, GroupHead? head, StandbyRecord record, long leasedTerms)
     {
-        if (head is null || !head.Has(Feature.StandbyClusters))
+        if (head is null)
         {
             return null;
         }

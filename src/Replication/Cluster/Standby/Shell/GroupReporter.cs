@@ -1,11 +1,9 @@
 using System.Runtime.CompilerServices;
-using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Primitives;
-using Replication.Storage.Engine;
 
 namespace Replication.Cluster.Standby.Shell;
 
@@ -73,7 +71,7 @@ internal sealed class GroupReporter(StandbyContext context)
     private GroupFacts? Describe(LinkedGroup group, bool isConfirmed)
     {
         LinkedReplica replica = group.Replica;
-        if (replica.Head is not { } head || !head.Has(Feature.StandbyClusters))
+        if (replica.Head is not { } head)
         {
             return null;
         }

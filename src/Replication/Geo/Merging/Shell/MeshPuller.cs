@@ -1,10 +1,8 @@
-using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
 
 namespace Replication.Geo.Merging.Shell;
 
@@ -131,10 +129,10 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
                 throw MeshChecks.NotAMember();
             }
 
+            LinkChecks.RequireSupported(batch.EndProof is not null, AddressIn(head.Geo.Mesh!));
             await RequireIntactAsync(batch, cancellationToken).ConfigureAwait(false);
             MeshChecks.RequireCurrent(head, member, batch.Merged);
             replica.Guard.Peers.Passed(member, sentAt);
-            batch = head.Has(Feature.HistorySegments) ? batch : batch with { EndProof = null };
             if (!hasMerged)
             {
                 size.Grow();

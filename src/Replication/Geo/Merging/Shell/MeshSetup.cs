@@ -54,7 +54,7 @@ internal sealed class MeshSetup(LinkedReplica replica, LinkContacts contacts, Me
     /// <summary>Gets this cluster's member id, or the one that it would start a link with.</summary>
     public async Task<long> PrepareAsync(CancellationToken cancellationToken)
     {
-        await replica.PrepareAsync(cancellationToken).ConfigureAwait(false);
+        replica.RequireLinkable();
         await loops.CollectAsync(cancellationToken).ConfigureAwait(false);
         return MemberIdOf(replica.Head!);
     }

@@ -39,17 +39,18 @@ internal sealed class ArbiterLease(LinkedReplica replica, LinkContacts contacts)
     }
 
     /// <summary>Gets the owner without a change: nobody owns epoch 0, so its renewal always fails.</summary>
-    public async ValueTask<ArbiterClaim> ReadAsync(Link link, CancellationToken cancellationToken) =>
-        await ClaimAsync(link, ArbiterStep.Renew, epoch: 0, cancellationToken).ConfigureAwait(false)
-        ?? throw new LinkException(
-            LinkError.NotFound,
-            $"The arbiter has no record of link '{link.Name}', so it cannot fail over. Update or delete the link.");
-
-    /// <summary>Tells whether the arbiter can record that a switchover is abandoned, without renewing anything.
-    /// </summary>
-    public async ValueTask<bool> RecordsAbandonmentAsync(Link link, CancellationToken cancellationToken) =>
-        await ClaimAsync(link, ArbiterStep.Renew, epoch: 0, cancellationToken, attempt: 1).ConfigureAwait(false)
-            is { Attempt: 1 };
+    /// <remarks>An arbiter below format 6 does not repeat the attempt, and is refused. Renewals do not check that, so
+    /// that the primary stays writable.</remarks>
+    public async ValueTask<ArbiterClaim> ReadAsync(Link link, CancellationToken cancellationToken)
+    {
+        ArbiterClaim owner =
+            await ClaimAsync(link, ArbiterStep.Renew, epoch: 0, cancellationToken, attempt: 1).ConfigureAwait(false)
+            ?? throw new LinkException(
+                LinkError.NotFound,
+                $"The arbiter has no record of link '{link.Name}', so it cannot fail over. Update or delete the link.");
+        LinkChecks.RequireSupported(owner.Attempt == 1, link.Arbiter!.Cluster);
+        return owner;
+    }
 
     public bool IsOwn(ArbiterClaim? owner, long epoch) =>
         owner?.Cluster == replica.Environment.ClusterId && owner.Epoch == epoch;

@@ -65,9 +65,7 @@ internal sealed class AutomaticFailover(
         Instant now = replica.Group.Now;
         PeerReply? primary = contacts.Peers.LastReplyOf(link) is { Peer.Ships: true } last
             && now - last.HeardAt < link.Arbiter!.LeaseDuration ? last : null;
-
-        // An arbiter of release 0.2 does not say whether the lease has ended.
-        if (!(owner.IsExpired ?? primary?.Peer is not { Role: GeoRole.Primary, IsCurrent: true }))
+        if (owner.IsExpired != true)
         {
             return false;
         }
@@ -81,14 +79,14 @@ internal sealed class AutomaticFailover(
         {
             // Only a position from after the lease's end includes every acknowledged write.
             return replica.Includes(primary.Peer.Position)
-                ? primary.SentAt >= (_expiredAt ?? primary.SentAt)
+                ? primary.SentAt >= _expiredAt
                 : throw Waiting($"this cluster first copies through revision {primary.Peer.Position.Revision}.");
         }
 
         // The primary has acknowledged nothing since its lease ended, so that time adds no loss.
         Instant? provenAt = contacts.RecoveryPoint.ProvenAt;
         provenAt = provenAt is null || arbiter.RenewedAt > provenAt ? arbiter.RenewedAt : provenAt;
-        TimeSpan? lag = ((_expiredAt ?? now) - provenAt) / (1 - replica.Environment.ClockDrift);
+        TimeSpan? lag = (_expiredAt - provenAt) / (1 - replica.Environment.ClockDrift);
         return link.Arbiter!.ExcessOf(lag) is not { } excess
             ? true
             : throw Waiting($"{excess} Bring the primary back, or run 'link failover' to accept the loss.");

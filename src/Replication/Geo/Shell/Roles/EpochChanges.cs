@@ -1,7 +1,5 @@
-using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Kv.History;
-using Replication.Storage.Engine;
 using Replication.Storage.Identity;
 
 namespace Replication.Geo.Shell;
@@ -9,13 +7,11 @@ namespace Replication.Geo.Shell;
 /// <summary>Proposes the commands that <see cref="EpochRules"/> applies.</summary>
 internal static class EpochChanges
 {
-    private static readonly TimeSpan UpgradeWait = TimeSpan.FromSeconds(2);
-
     /// <summary>Records the epoch of a copy that can be a primary. After a failure, the next contact does.</summary>
     public static async ValueTask NoteEpochAsync(this LinkedReplica replica, Link link, PeerState peer)
     {
         int epoch = peer.Position.Point.Epoch;
-        if (link.IsWhole && replica.Head is { } head && head.Has(Feature.ChosenEpochs) && epoch > head.HighestEpoch)
+        if (link.IsWhole && replica.Head is { } head && epoch > head.HighestEpoch)
         {
             await replica.ProposeAsync(new(LinkStep.SetState, head.Geo.Version) { KnownEpoch = epoch })
                 .ConfigureAwait(false);
@@ -32,8 +28,6 @@ internal static class EpochChanges
                 LinkError.Invalid, $"The epoch is {epoch}; it must be from 1 to {EpochFloors.Max}.");
         }
 
-        await replica.WaitAsync(() => replica.IsUpgraded, UpgradeWait, cancellationToken).ConfigureAwait(false);
-        replica.RequireUpgrade("choosing an epoch");
         while (replica.Head is { } head && head.WriteEpoch < epoch)
         {
             // A change of the links that comes first voids the command.

@@ -15,8 +15,7 @@ internal sealed class Failback(LinkedReplica replica, LinkContacts contacts, Lin
         {
             await StartAsync(link, cancellationToken).ConfigureAwait(false);
         }
-        catch (LinkException error) when (
-            error.Error == LinkError.NotFound && replica.State.Role == GeoRole.Fenced && replica.IsUpgraded)
+        catch (LinkException error) when (error.Error == LinkError.NotFound && replica.State.Role == GeoRole.Fenced)
         {
             name = await RelinkAsync(link, cancellationToken).ConfigureAwait(false);
         }
@@ -88,7 +87,7 @@ internal sealed class Failback(LinkedReplica replica, LinkContacts contacts, Lin
     private async Task<DivergenceReport?> SaveReportAsync(Link link, CancellationToken cancellationToken)
     {
         (GroupHead head, LinkPosition own) = (replica.Head!, replica.Position);
-        LinkMessage request = new(LinkCall.Inspect, link.Name) { NeedsUpgrade = true };
+        LinkMessage request = new(LinkCall.Inspect, link.Name);
         LinkMessage found =
             await contacts.CallAsync(link.Peer, replica.Group.Name, request, cancellationToken).ConfigureAwait(false);
         long cut = LinkRules.CutOf(own, found.Sender!.Position);

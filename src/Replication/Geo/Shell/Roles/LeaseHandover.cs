@@ -22,7 +22,7 @@ internal static class LeaseHandover
     public static async Task<bool> TryCopyAsync(
         LinkedReplica replica, LinkContacts contacts, GeoState state, Link link, CancellationToken cancellationToken)
     {
-        if (replica.Data is not ILinkedLeases leases || !link.IsPeerUpgraded || !replica.IsUpgraded)
+        if (replica.Data is not ILinkedLeases leases)
         {
             return false;
         }
@@ -31,7 +31,7 @@ internal static class LeaseHandover
         {
             for (long from = 0; from < long.MaxValue;)
             {
-                LinkMessage request = new(LinkCall.ReadLeases, link.Name) { Leases = new(from), NeedsUpgrade = true };
+                LinkMessage request = new(LinkCall.ReadLeases, link.Name) { Leases = new(from) };
                 LinkMessage reply = await contacts.CallAsync(link, request, cancellationToken).ConfigureAwait(false);
                 if (reply.Leases is not { Balances: not null } page || page.From != from)
                 {
@@ -60,22 +60,11 @@ internal static class LeaseHandover
                 ? LinkMessage.Reply with { Leases = leases.ReadLeases(state, asked.From, replica.BatchBytes) }
                 : LinkMessage.Reply);
 
-    /// <summary>Refuses to stream a deadline, etcd mode or an index to a standby that cannot store it.</summary>
+    /// <summary>Refuses to stream an index to a standby that cannot store it.</summary>
     public static LinkMessage RequireReadable(LinkMessage message, LinkMessage request) =>
-        request.Sender?.IsUpgraded != true && ShippedChange.Decode(message.Payload)?.Exists(c => c.HasDeadline) == true
-            ? throw new LinkException(
-                LinkError.Incompatible,
-                "The source has keys with a deadline, which need release 0.3. Finish the standby's upgrade.")
-        : request.Sender?.IsUpgraded != true && (message.Position ?? message.Seed?.At)?.Settings is not null
-            ? throw new LinkException(
-                LinkError.Incompatible,
-                "The source is in etcd mode, which needs release 0.3. Finish the standby's upgrade.")
-        : request.Sender?.AllowsIndexes != true && (message.Position ?? message.Seed?.At)?.Indexes is not null
-            ? throw new LinkException(
-                LinkError.Incompatible, "The source has indexes, which need release 0.5. Finish the standby's upgrade.")
-        : request.Sender?.AllowsIndexRules != true
-            && ShippedIndexes.HasVersion2((message.Position ?? message.Seed?.At)?.Indexes)
+        request.Sender?.AllowsIndexRules != true
+        && ShippedIndexes.HasVersion2((message.Position ?? message.Seed?.At)?.Indexes)
             ? throw new LinkException(
                 LinkError.Incompatible, "The source has indexes that need release 0.6. Finish the standby's upgrade.")
-        : message;
+            : message;
 }

@@ -176,24 +176,18 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
         ArbiterClaim owner =
             await arbiter.ClaimAsync(link, ArbiterStep.Revoke, epoch, cancellationToken).ConfigureAwait(false)
             ?? throw new LinkException(LinkError.NotFound, $"The arbiter has no record of link '{link.Name}'.");
-        if (owner is { IsRevoked: false, IsExpired: not true } && owner.Epoch < epoch)
-        {
-            throw new LinkException(
-                LinkError.Incompatible,
-                $"The arbiter at {link.Arbiter!.Cluster} cannot take a lease away before release 0.5. Upgrade it, or "
-                + "stop the primary and wait until its lease has ended.");
-        }
+        bool isIgnored = owner is { IsRevoked: false, IsExpired: not true } && owner.Epoch < epoch;
+        LinkChecks.RequireSupported(!isIgnored, link.Arbiter!.Cluster);
     }
 
     private async Task PromoteWithoutArbiterAsync(
         GeoState state, Link link, bool isPrimaryStopped, LinkException cause, CancellationToken cancellationToken)
     {
-        if (!isPrimaryStopped || !replica.KeepsRecords)
+        if (!isPrimaryStopped)
         {
-            throw WrongState($"Without the arbiter, both clusters could accept writes. {cause.Message} " + (
-                replica.KeepsRecords
-                    ? "If you have made sure that the primary is stopped, add --primary-is-stopped."
-                    : "If the primary is stopped, delete the link here, or finish the upgrade to release 0.5."));
+            throw WrongState(
+                $"Without the arbiter, both clusters could accept writes. {cause.Message} If you have made sure that "
+                + "the primary is stopped, add --primary-is-stopped.");
         }
 
         GeoState next = Promoted(state, link, LinkRules.NextEpoch(state)) with { IsLeaseWaived = true };

@@ -19,7 +19,7 @@ internal static class Succession
                 cancellationToken).ConfigureAwait(false);
         }
 
-        // The reply is that of an intact link, whose higher epoch fences a primary of any release.
+        // The reply is that of an intact link, whose higher epoch fences the sender.
         return probe.Sender is { } sender && replica.State.Find(probe.Link)?.Id != probe.LinkId
             && replica.State.Predecessors?.FirstOrDefault(record => record.Replaces(
                 probe.From, sender.Role, sender.Epoch, probe.LinkId, sender.Position.Point.HistoryId)) is { } replaced

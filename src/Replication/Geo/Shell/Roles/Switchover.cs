@@ -66,7 +66,7 @@ internal sealed class Switchover(LinkedReplica replica, LinkContacts contacts, A
     public async Task FinishAsync(Link link, PeerState source, CancellationToken cancellationToken)
     {
         GeoState state = replica.State;
-        bool mayCallOff = source.Attempt > 0 && replica.KeepsRecords;
+        bool mayCallOff = source.Attempt > 0;
         if (source is not { Role: GeoRole.Draining, Ships: true } || state.Epoch != source.Epoch
             || !(state.Role == GeoRole.Standby || (state.Role == GeoRole.Fenced && mayCallOff)))
         {
@@ -106,12 +106,6 @@ internal sealed class Switchover(LinkedReplica replica, LinkContacts contacts, A
             return;
         }
 
-        // An older arbiter would take the request for a renewal, and keep a failover from ever ending this.
-        if (!await arbiter.RecordsAbandonmentAsync(link, cancellationToken).ConfigureAwait(false))
-        {
-            return;
-        }
-
         ArbiterClaim? owner = await arbiter
             .ClaimAsync(link, ArbiterStep.Abandon, state.Epoch, cancellationToken, state.Attempt).ConfigureAwait(false);
         if (arbiter.IsOwn(owner, state.Epoch) && owner!.Attempt == state.Attempt)
@@ -132,8 +126,6 @@ internal sealed class Switchover(LinkedReplica replica, LinkContacts contacts, A
         }
 
         await RequireSpaceAsync().ConfigureAwait(false);
-        await new AddressUpkeep(replica, contacts).AnnounceBeforeSwitchoverAsync(link, cancellationToken)
-            .ConfigureAwait(false);
         await ReachAsync(source, mayCallOff: false, cancellationToken).ConfigureAwait(false);
     }
 
@@ -174,14 +166,12 @@ internal sealed class Switchover(LinkedReplica replica, LinkContacts contacts, A
     // From the request on, a failure does not mean that the clusters are as they were.
     private async Task<PeerState> DrainAndPromoteAsync(Link link, PeerState before, CancellationToken cancellationToken)
     {
-        bool mayCallOff = replica.KeepsRecords && (link.Arbiter is null
-            || await arbiter.RecordsAbandonmentAsync(link, cancellationToken).ConfigureAwait(false));
         PeerState? source = null;
         try
         {
             LinkMessage request = new(LinkCall.Drain, link.Name)
             {
-                Attempt = mayCallOff ? Math.Max(replica.State.Abandoned, before.Abandoned) + 1 : 0,
+                Attempt = Math.Max(replica.State.Abandoned, before.Abandoned) + 1,
             };
             source = (await contacts.CallAsync(link, request, cancellationToken).ConfigureAwait(false)).Sender!;
             await FinishAsync(link, source, cancellationToken).ConfigureAwait(false);

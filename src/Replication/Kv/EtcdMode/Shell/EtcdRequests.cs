@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Groups.Shell;
 using Replication.Kv.Machine;
@@ -49,7 +48,6 @@ internal sealed class EtcdRequests(KeyValueStore store, StoreWriter writer, Read
 
         if (!IsEnabled)
         {
-            await Replica.RequireAsync(Feature.EtcdMode, "etcd mode", cancellationToken).ConfigureAwait(false);
             await writer.ExecuteAsync(StoreCommand.Of(StoreCommandKind.EnableEtcd), "etcd mode", cancellationToken)
                 .ConfigureAwait(false);
             await Replica.CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);

@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Kv.Importing;
@@ -30,7 +29,7 @@ internal sealed class ImportTarget(KeyValueStore store)
             return new(0, EtcdServing.ExplainPlaced(_replica.Group.Name));
         }
 
-        await _replica.RequireAsync(Feature.EtcdMode, "an import from etcd", cancellationToken).ConfigureAwait(false);
+        await _replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
         if (request.Page.Length > MaxPageBytes || request.ReadPage() is not { } page)
         {
             return Refuse(ImportRefusal.Malformed);

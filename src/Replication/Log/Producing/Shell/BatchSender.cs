@@ -132,14 +132,6 @@ internal sealed class BatchSender(
             {
                 throw;
             }
-            catch (KeyValueStoreException error)
-                when (error.Error == StoreError.UpgradePending && records.Any(MessageHeaders.AreAutomatic))
-            {
-                // An older standby cannot copy headers.
-                records = [.. records.Select(MessageHeaders.WithoutAutomatic)];
-                _state.OnRefused();
-                continue;
-            }
             catch (Exception error) when (error is not NotPrimaryException && backoff.ShouldRetry(error))
             {
                 detail = error.Message.TrimEnd('.');
