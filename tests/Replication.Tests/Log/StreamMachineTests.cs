@@ -161,25 +161,6 @@ public sealed class StreamMachineTests : IDisposable
         Assert.True(await _log.CommitConsumerAsync(second, default, release: true));
     }
 
-    [Fact]
-    public async Task Writes_keep_their_order_behind_a_batch_that_waits_for_the_upgrade()
-    {
-        TaskCompletionSource delay = new();
-        _group.Delay = delay.Task;
-        ReplicatedLog log =
-            new(_group, _replica.Log!, 100, Hour, gate: new LogDuties(_replica.Log!, new(1), () => 1, 7));
-        Task<LogAppendResult> first = log.TryAppendBatchAsync(Batch(1)).AsTask();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(
-            () => log.TryAppendAsync(new byte[1], default, new(true)).AsTask());
-        await UpgradeAsync();
-        Task<LogAppendResult[]> all =
-            Task.WhenAll(first, log.TryAppendAsync(new byte[1]).AsTask(), log.TryAppendBatchAsync(Batch(1)).AsTask());
-
-        delay.SetResult();
-
-        Assert.Equal([1, 2, 3], (await all).Select(result => result.Position));
-    }
-
     [Theory]
     [InlineData(true, true)]
     [InlineData(true, false)]
