@@ -116,7 +116,7 @@ public sealed class FailoverTests : IAsyncLifetime
     [InlineData(false, null, 2)]
     [InlineData(null, true, 1)]
     [InlineData(false, false, 1)]
-    public async Task Readiness_is_a_preference_and_no_health_service_counts_as_ready(bool? one, bool? two, int expected)
+    public async Task Readiness_is_a_preference_and_unknown_counts_as_ready(bool? one, bool? two, int expected)
     {
         (_one.IsReady, _two.IsReady) = (one, two);
 

@@ -62,10 +62,7 @@ internal sealed class FakeGroupClient(TestReplica replica) : GroupClient
 
     public byte[] LastPayload { get; private set; } = [];
 
-    public Task Delay { get; set; } = Task.CompletedTask;
-
-    public override Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
-        Delay.WaitAsync(cancellationToken);
+    public override Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) => Task.CompletedTask;
 
     public override Task WaitAsync(Task signal, TimeSpan timeout, CancellationToken cancellationToken)
     {
