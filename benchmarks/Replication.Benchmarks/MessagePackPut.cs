@@ -1,5 +1,4 @@
 using System.Buffers;
-using MessagePack;
 using Replication.Codecs;
 
 namespace Replication.Benchmarks;
@@ -21,7 +20,7 @@ public sealed class MessagePackPut
     public int Write()
     {
         _output.ResetWrittenCount();
-        MessagePackWriter writer = new(_output);
+        StrictWriter writer = new(_output);
         writer.WriteArrayHeader(4);
         writer.Write(2);
         writer.Write(1_234_567_890_123L);

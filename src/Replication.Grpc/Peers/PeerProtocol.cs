@@ -38,7 +38,7 @@ internal static class PeerProtocol
     public static byte[] Write(in PeerHello hello, PeerStream stream)
     {
         ArrayBufferWriter<byte> output = new(64);
-        MessagePackWriter writer = new(output);
+        StrictWriter writer = new(output);
         writer.WriteArrayHeader(HelloFields);
         writer.Write(hello.VersionMin);
         writer.Write(hello.VersionMax);
@@ -73,7 +73,7 @@ internal static class PeerProtocol
     public static byte[] WriteRefusal(string reason, bool hasNotice = false)
     {
         ArrayBufferWriter<byte> output = new(256);
-        MessagePackWriter writer = new(output);
+        StrictWriter writer = new(output);
         writer.WriteText(reason);
         if (hasNotice)
         {

@@ -1,11 +1,16 @@
-using MessagePack;
-
 namespace Replication.Codecs;
 
-/// <summary>How many bytes <see cref="MessagePackWriter"/> takes for a value.</summary>
+/// <summary>How many bytes <see cref="StrictWriter"/> takes for a value.</summary>
 internal static class MessagePackSize
 {
-    public static int OfInteger(long value) => MessagePackWriter.GetEncodedLength(value);
+    public static int OfInteger(long value) => value switch
+    {
+        >= -32 and <= sbyte.MaxValue => 1,
+        >= sbyte.MinValue and <= byte.MaxValue => 2,
+        >= short.MinValue and <= ushort.MaxValue => 3,
+        >= int.MinValue and <= uint.MaxValue => 5,
+        _ => 9,
+    };
 
     /// <summary>Header and bytes of a binary value.</summary>
     public static int OfBytes(int length) => checked(length + length switch
@@ -14,6 +19,9 @@ internal static class MessagePackSize
         <= ushort.MaxValue => 3,
         _ => 5,
     });
+
+    /// <summary>Header and bytes of a string with that many bytes of UTF-8.</summary>
+    public static int OfText(int length) => length <= 31 ? length + 1 : OfBytes(length);
 
     public static int OfArrayHeader(int count) => count switch
     {

@@ -1,11 +1,9 @@
-using MessagePack;
-
 namespace Replication.Codecs;
 
 /// <summary>A MessagePack array of integers.</summary>
 internal static class NumberList
 {
-    public static void Write(ref MessagePackWriter writer, params scoped ReadOnlySpan<long> numbers)
+    public static void Write(ref StrictWriter writer, params scoped ReadOnlySpan<long> numbers)
     {
         writer.WriteArrayHeader(numbers.Length);
         foreach (long number in numbers)

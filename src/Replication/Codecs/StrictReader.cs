@@ -4,61 +4,96 @@ using MessagePack;
 
 namespace Replication.Codecs;
 
-/// <summary>Reads untrusted input with <see cref="MessagePackReader"/> and rejects what the formats forbid.</summary>
+/// <summary>Reads untrusted MessagePack, and rejects what the formats forbid.</summary>
 /// <remarks>
-/// <para>
-/// Replicas of every release must reject the same commands. The package alone would accept invalid UTF-8, a string or
-/// nil in place of binary, and counts above <see cref="int.MaxValue"/>.
-/// </para>
-/// <para>
-/// Bad input always throws <see cref="MessagePackSerializationException"/>. The package's other exceptions are
-/// translated here and not by callers, which could mistake a storage failure for a malformed command.
-/// </para>
+/// Replicas of every release must reject the same commands, at the same value. The package's reader accepts invalid
+/// UTF-8 and nil in place of binary, copies binary values, and must be disposed. So this one uses only its primitives.
+/// Bad input always throws <see cref="MessagePackSerializationException"/>.
 /// </remarks>
 internal ref struct StrictReader
 {
-    private const string Integer = "a whole number";
-    private const string Binary = "bytes";
-    private const string Text = "a text";
+    // The longest integer or header.
+    private const int TokenBytesMax = 9;
 
-    // Empty if the input has several segments.
-    private readonly ReadOnlyMemory<byte> _contiguous;
     private readonly long _length;
-    private MessagePackReader _reader;
+    private ReadOnlyMemory<byte> _segment;
+
+    // The end of _segment. It is empty only at the end of the input.
+    private ReadOnlySpan<byte> _unread;
+
+    // The input after _segment.
+    private ReadOnlySequence<byte> _later;
+    private long _laterLength;
 
     public StrictReader(ReadOnlyMemory<byte> source)
     {
-        _contiguous = source;
         _length = source.Length;
-        _reader = new MessagePackReader(source);
+        _segment = source;
+        _unread = source.Span;
     }
 
     public StrictReader(in ReadOnlySequence<byte> source)
+        : this(source.First)
     {
-        _contiguous = source.IsSingleSegment ? source.First : default;
-        _length = source.Length;
-        _reader = source.IsSingleSegment ? new MessagePackReader(_contiguous) : new MessagePackReader(in source);
+        if (!source.IsSingleSegment)
+        {
+            _length = source.Length;
+            ContinueWith(source);
+        }
     }
 
-    private delegate T ValueReader<T>(ref MessagePackReader reader);
+    public readonly long Consumed => _length - Remaining;
 
-    public long Consumed => _reader.Consumed;
+    public readonly long Remaining => _unread.Length + _laterLength;
 
-    public long Remaining => _length - _reader.Consumed;
+    public readonly bool End => _unread.IsEmpty;
 
-    public bool End => _reader.End;
+    public readonly byte NextCode => End ? throw Truncated("a value") : _unread[0];
 
-    public byte NextCode => _reader.End ? throw Truncated("a value") : _reader.NextCode;
+    public readonly MessagePackType NextMessagePackType => MessagePackCode.ToMessagePackType(NextCode);
 
-    public MessagePackType NextMessagePackType => MessagePackCode.ToMessagePackType(NextCode);
+    private readonly ReadOnlySpan<byte> Token =>
+        _laterLength == 0 || _unread.Length >= TokenBytesMax ? _unread : Copy((int)Math.Min(TokenBytesMax, Remaining));
 
-    public bool TryReadNil() => !_reader.End && _reader.TryReadNil();
+    public bool TryReadNil()
+    {
+        if (_unread is not [MessagePackCode.Nil, ..])
+        {
+            return false;
+        }
 
-    public Nil ReadNil() => Read(static (ref r) => r.ReadNil(), "nil");
+        Advance(1);
+        return true;
+    }
 
-    public bool ReadBoolean() => Read(static (ref r) => r.ReadBoolean(), "a boolean");
+    public void ReadNil()
+    {
+        if (!TryReadNil())
+        {
+            throw Unexpected("nil");
+        }
+    }
 
-    public ulong ReadUInt64() => Read(static (ref r) => r.ReadUInt64(), Integer);
+    public bool ReadBoolean()
+    {
+        DecodeResult result = MessagePackPrimitives.TryReadBoolean(_unread, out bool value, out int size);
+        Pass(result, size, MessagePackType.Boolean, "a boolean");
+        return value;
+    }
+
+    public long ReadInt64()
+    {
+        DecodeResult result = MessagePackPrimitives.TryReadInt64(Token, out long value, out int size);
+        Pass(result, size, MessagePackType.Integer, "a whole number");
+        return value;
+    }
+
+    public ulong ReadUInt64()
+    {
+        DecodeResult result = MessagePackPrimitives.TryReadUInt64(Token, out ulong value, out int size);
+        Pass(result, size, MessagePackType.Integer, "a whole number");
+        return value;
+    }
 
     public byte ReadByte() => (byte)ReadInRange(byte.MinValue, byte.MaxValue);
 
@@ -67,48 +102,36 @@ internal ref struct StrictReader
     public long ReadInRange(long min, long max)
     {
         long value = ReadInt64();
-        return value >= min && value <= max ? value : throw OutOfRange();
-    }
-
-    // Integers, array headers and binary values are read for every put, so they avoid the delegate call.
-    public long ReadInt64()
-    {
-        try
-        {
-            return _reader.ReadInt64();
-        }
-        catch (Exception error) when (IsBadInput(error))
-        {
-            throw Translate(error, Integer);
-        }
+        return value >= min && value <= max ? value : throw OutOfRange("before");
     }
 
     /// <summary>Reads an element count, which is never more than the remaining bytes.</summary>
     public int ReadArrayHeader()
     {
-        int count;
-        try
-        {
-            // The package's ReadArrayHeader also counts the elements of earlier arrays. It would fail sooner than
-            // release 0.1 does, which changes the replicated result of a malformed batch.
-            count = _reader.TryReadArrayHeader(out int announced) ? announced : -1;
-        }
-        catch (Exception error) when (IsBadInput(error))
-        {
-            throw Translate(error, "an array");
-        }
-
-        return count >= 0 && count <= Remaining ? count : throw Truncated("an array");
+        DecodeResult result = MessagePackPrimitives.TryReadArrayHeader(Token, out int count, out int size);
+        Pass(result, size, MessagePackType.Array, "an array");
+        return count <= Remaining ? count : throw Truncated("an array");
     }
 
     /// <summary>Reads a string, or null for nil.</summary>
     public string? ReadString()
     {
+        if (TryReadNil())
+        {
+            return null;
+        }
+
         long start = Consumed;
+        DecodeResult result = MessagePackPrimitives.TryReadStringHeader(Token, out int length, out int size);
+        Pass(result, size, MessagePackType.String, "a text");
+        if (length > Remaining)
+        {
+            throw Truncated("a text");
+        }
+
         try
         {
-            ReadOnlySequence<byte>? bytes = Read(static (ref r) => r.ReadStringSequence(), Text);
-            return bytes is { } utf8 ? StrictText.Utf8.GetString(utf8) : null;
+            return StrictText.Utf8.GetString(Take(length).Span);
         }
         catch (DecoderFallbackException error)
         {
@@ -117,17 +140,7 @@ internal ref struct StrictReader
     }
 
     /// <summary>Reads a binary value as a slice of the input, or as a copy if it spans segments.</summary>
-    public ReadOnlyMemory<byte> ReadBytesMemory()
-    {
-        if (_contiguous.IsEmpty)
-        {
-            ReadOnlySequence<byte> bytes = ReadBytesSequence();
-            return bytes.IsSingleSegment ? bytes.First : bytes.ToArray();
-        }
-
-        int length = SkipBytes();
-        return _contiguous.Slice((int)Consumed - length, length);
-    }
+    public ReadOnlyMemory<byte> ReadBytesMemory() => Take(ReadBinHeader());
 
     /// <inheritdoc cref="ReadBytesMemory"/>
     public ReadOnlySpan<byte> ReadBytesSpan() => ReadBytesMemory().Span;
@@ -135,80 +148,96 @@ internal ref struct StrictReader
     /// <summary>Reads a binary value into a new array.</summary>
     public byte[] ReadBytesArray()
     {
-        ReadOnlySequence<byte> source = _contiguous.IsEmpty ? ReadBytesSequence() : new(ReadBytesMemory());
-        byte[] bytes = source.IsEmpty ? [] : GC.AllocateUninitializedArray<byte>((int)source.Length);
-        source.CopyTo(bytes);
+        int length = ReadBinHeader();
+        byte[] bytes = length == 0 ? [] : Copy(length);
+        Advance(length);
         return bytes;
     }
 
     /// <summary>Skips a binary value and returns the length of its content.</summary>
     public int SkipBytes()
     {
-        long start = Consumed + RequireBinaryHeader();
-        Skip();
-        return (int)(Consumed - start);
+        int length = ReadBinHeader();
+        Advance(length);
+        return length;
     }
 
-    public void Skip()
+    private int ReadBinHeader()
     {
-        try
+        DecodeResult result = MessagePackPrimitives.TryReadBinHeader(Token, out int length, out int size);
+        Pass(result, size, MessagePackType.Binary, "bytes");
+        return length <= Remaining ? length : throw Truncated("bytes");
+    }
+
+    private void Pass(DecodeResult result, int size, MessagePackType type, string expected)
+    {
+        if (result != DecodeResult.Success)
         {
-            _reader.Skip();
+            throw Failure(result, type, expected);
         }
-        catch (Exception error) when (IsBadInput(error))
+
+        Advance(size);
+    }
+
+    private ReadOnlyMemory<byte> Take(int length)
+    {
+        ReadOnlyMemory<byte> bytes =
+            length <= _unread.Length ? _segment.Slice(_segment.Length - _unread.Length, length) : Copy(length);
+        Advance(length);
+        return bytes;
+    }
+
+    private readonly byte[] Copy(int length)
+    {
+        byte[] bytes = GC.AllocateUninitializedArray<byte>(length);
+        int first = Math.Min(length, _unread.Length);
+        _unread[..first].CopyTo(bytes);
+        if (length > first)
         {
-            throw Translate(error, "a value");
+            _later.Slice(0, length - first).CopyTo(bytes.AsSpan(first));
         }
+
+        return bytes;
     }
 
-    // The package reads a 32-bit length as signed, and a negative one causes ArgumentOutOfRangeException.
-    private static bool IsBadInput(Exception error) => error
-        is MessagePackSerializationException or EndOfStreamException or OverflowException
-        or ArgumentOutOfRangeException;
-
-    private ReadOnlySequence<byte> ReadBytesSequence()
+    private void Advance(int count)
     {
-        RequireBinaryHeader();
-        return Read(static (ref r) => r.ReadBytes().GetValueOrDefault(), Binary);
-    }
-
-    // Returns the header's size without consuming it.
-    private int RequireBinaryHeader() => NextCode switch
-    {
-        MessagePackCode.Bin8 => 2,
-        MessagePackCode.Bin16 => 3,
-        MessagePackCode.Bin32 => 5,
-        _ => throw Unexpected(Consumed, Binary),
-    };
-
-    private T Read<T>(ValueReader<T> read, string expected)
-    {
-        try
+        if (_laterLength == 0 || count < _unread.Length)
         {
-            return read(ref _reader);
+            _unread = _unread[count..];
         }
-        catch (Exception error) when (IsBadInput(error))
+        else
         {
-            throw Translate(error, expected);
+            ContinueWith(_later.Slice(count - _unread.Length));
         }
     }
 
-    private MessagePackSerializationException Translate(Exception error, string expected) => error switch
+    private void ContinueWith(ReadOnlySequence<byte> rest)
     {
-        MessagePackSerializationException => Unexpected(Math.Max(Consumed - 1, 0), expected),
-        OverflowException => OutOfRange(),
-        _ => Truncated(expected),
-    };
+        SequencePosition next = rest.Start;
+        while (rest.TryGet(ref next, out _segment) && _segment.IsEmpty)
+        {
+            // A sequence may have empty segments.
+        }
 
-    private MessagePackSerializationException Unexpected(long offset, string expected)
-    {
-        byte code = _reader.Sequence.Slice(offset, 1).ToArray()[0];
-        return new($"Expected {expected} but found 0x{code:x2} ({MessagePackCode.ToMessagePackType(code)}) "
-            + $"before offset {offset + 1}.");
+        _unread = _segment.Span;
+        _later = rest.Slice(_segment.Length);
+        _laterLength = _later.Length;
     }
 
-    private MessagePackSerializationException OutOfRange() =>
-        new($"The number before offset {Consumed} does not fit the requested type.");
+    // The package also reports a mismatch for a number that does not fit, and for a length above int.MaxValue.
+    private readonly MessagePackSerializationException Failure(
+        DecodeResult result, MessagePackType type, string expected) =>
+        End || NextMessagePackType != type ? Unexpected(expected)
+        : result == DecodeResult.TokenMismatch && type == MessagePackType.Integer ? OutOfRange("at")
+        : Truncated(expected);
+
+    private readonly MessagePackSerializationException Unexpected(string expected) => End
+        ? Truncated(expected)
+        : new($"Expected {expected} but found 0x{NextCode:x2} ({NextMessagePackType}) before offset {Consumed + 1}.");
+
+    private readonly MessagePackSerializationException OutOfRange(string place) =>
+        new($"The number {place} offset {Consumed} does not fit the requested type.");
 
     private readonly MessagePackSerializationException Truncated(string expected) =>
         new($"The data is cut short: expected {expected}, but the input ends at offset {_length}.");

@@ -191,7 +191,7 @@ public sealed class IndexDefinition : IEquatable<IndexDefinition>
     private byte[] Encode()
     {
         ArrayBufferWriter<byte> buffer = new();
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         writer.Write(Version);
         writer.Write(IsUnique ? 1 : 0);
         writer.Write(PrefixBytes);

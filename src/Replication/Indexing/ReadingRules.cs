@@ -90,7 +90,7 @@ internal sealed record ReadingRules(MemberRule[] Members, string[] Upgrades)
     public byte[] Encode()
     {
         ArrayBufferWriter<byte> buffer = new();
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         writer.Write(Members.Length);
         foreach (MemberRule member in Members)
         {
@@ -116,7 +116,7 @@ internal sealed record ReadingRules(MemberRule[] Members, string[] Upgrades)
         return buffer.WrittenSpan.ToArray();
     }
 
-    private static void WriteTexts(ref MessagePackWriter writer, params string[] texts)
+    private static void WriteTexts(ref StrictWriter writer, params string[] texts)
     {
         foreach (string text in texts)
         {

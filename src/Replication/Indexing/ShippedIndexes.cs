@@ -24,7 +24,7 @@ internal static class ShippedIndexes
         }
 
         ArrayBufferWriter<byte> buffer = new();
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         foreach (StoreIndex index in At(indexes, revision))
         {
             writer.Write(index.Definition.Encoded);

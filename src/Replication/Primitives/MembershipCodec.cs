@@ -22,7 +22,7 @@ internal static class MembershipCodec
     public static byte[] Write(Membership membership)
     {
         var buffer = new ArrayBufferWriter<byte>(256);
-        var writer = new MessagePackWriter(buffer);
+        var writer = new StrictWriter(buffer);
         writer.WriteArrayHeader(Fields);
         writer.Write(Version);
         WriteMembers(ref writer, membership.Members);
@@ -63,7 +63,7 @@ internal static class MembershipCodec
         }
     }
 
-    private static void WriteMembers(ref MessagePackWriter writer, IReadOnlyList<RaftMember> members)
+    private static void WriteMembers(ref StrictWriter writer, IReadOnlyList<RaftMember> members)
     {
         writer.WriteArrayHeader(members.Count);
         foreach (RaftMember member in members)

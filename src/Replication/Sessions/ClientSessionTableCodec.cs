@@ -16,7 +16,7 @@ internal static class ClientSessionTableCodec
     /// <summary>Writes a table. With <paramref name="leftOut"/>, it flushes and calls that in place of writing the
     /// bytes of each large result.</summary>
     public static void Write(
-        ref MessagePackWriter writer, ClientSessionTable table, Action<LargeResult>? leftOut = null)
+        ref StrictWriter writer, ClientSessionTable table, Action<LargeResult>? leftOut = null)
     {
         IReadOnlyList<OpenSession> sessions = table.InOrder();
         writer.WriteArrayHeader(sessions.Count);
@@ -79,7 +79,7 @@ internal static class ClientSessionTableCodec
         return session;
     }
 
-    private static void WriteResult(ref MessagePackWriter writer, in StoredResult result, Action<LargeResult>? leftOut)
+    private static void WriteResult(ref StrictWriter writer, in StoredResult result, Action<LargeResult>? leftOut)
     {
         writer.WriteArrayHeader(ResultFields);
         writer.Write(result.Sequence);
@@ -95,12 +95,7 @@ internal static class ClientSessionTableCodec
             return;
         }
 
-        // The writer's own method would also make room for the bytes.
-        bool isLong = large.Length > ushort.MaxValue;
-        Span<byte> header = writer.GetSpan(1 + sizeof(uint));
-        header[0] = isLong ? MessagePackCode.Bin32 : MessagePackCode.Bin16;
-        BinaryPrimitives.WriteUInt32BigEndian(header[1..], (uint)large.Length << (isLong ? 0 : 16));
-        writer.Advance(1 + (isLong ? sizeof(uint) : sizeof(ushort)));
+        writer.WriteBinHeader(large.Length);
         writer.Flush();
         leftOut(large);
     }

@@ -62,7 +62,7 @@ internal sealed class RecentWrites(SessionLimits limits)
     }
 
     /// <summary>Writes the table. Equal tables have equal bytes.</summary>
-    public void Write(ref MessagePackWriter writer)
+    public void Write(ref StrictWriter writer)
     {
         writer.Write(_history);
         writer.Write(EvictedThrough);

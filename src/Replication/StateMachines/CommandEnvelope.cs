@@ -158,7 +158,7 @@ internal readonly record struct CommandEnvelope
         _ => Grant?.SizeBytes ?? 0,
     };
 
-    public void Write(ref MessagePackWriter writer)
+    public void Write(ref StrictWriter writer)
     {
         writer.Write(OwnFormat);
         writer.Write((byte)(IsChained ? CommandKind.ChainedCommand : Kind));
@@ -195,7 +195,7 @@ internal readonly record struct CommandEnvelope
 
         var buffer = new ExactBufferWriter();
         buffer.Begin(checked(SizeBytes() + command.Length));
-        var writer = new MessagePackWriter(buffer);
+        var writer = new StrictWriter(buffer);
         Write(ref writer);
         writer.WriteRaw(command);
         writer.Flush();

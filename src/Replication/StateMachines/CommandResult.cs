@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
-using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Primitives;
@@ -120,7 +119,7 @@ internal readonly record struct CommandResult
         CommandResultCode code = CommandResultCode.Replayed)
     {
         Write(code, destination);
-        var writer = new MessagePackWriter(destination);
+        var writer = new StrictWriter(destination);
         writer.Write(id.Term.Value);
         writer.Write(id.Index.Value);
         writer.Write(timestamp.Value);

@@ -16,7 +16,7 @@ internal sealed record DropGrant(NodeId Member, long Ticket)
         ? new(new NodeId(member), reader.ReadInt64())
         : throw new MessagePackSerializationException("The node id of a grant must be positive.");
 
-    public void Write(ref MessagePackWriter writer)
+    public void Write(ref StrictWriter writer)
     {
         writer.Write(Member.Value);
         writer.Write(Ticket);

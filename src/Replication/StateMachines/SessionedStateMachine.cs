@@ -410,7 +410,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         List<(int At, LargeResult Result)>? large = null, RecentWrites? recent = null)
     {
         var buffer = new ArrayBufferWriter<byte>(4096 + attachment.Length + (recent?.Bytes ?? 0));
-        var writer = new MessagePackWriter(buffer);
+        var writer = new StrictWriter(buffer);
         if (grant is not null)
         {
             writer.Write(GrantPrefix);

@@ -32,7 +32,7 @@ public static class PeerMessageCodec
     {
         ArgumentNullException.ThrowIfNull(message);
         ArgumentNullException.ThrowIfNull(destination);
-        var writer = new MessagePackWriter(destination);
+        var writer = new StrictWriter(destination);
         PeerMessageForm.Write(ref writer, message);
         writer.Flush();
     }

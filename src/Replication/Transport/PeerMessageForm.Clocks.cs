@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Primitives;
@@ -11,7 +10,7 @@ internal static partial class PeerMessageForm
     private const int ClockReportFields = HeadFields + 2;
     private const int ClockReadingFields = HeadFields + 6;
 
-    private static void WriteClockReport(ref MessagePackWriter writer, ClockReport report)
+    private static void WriteClockReport(ref StrictWriter writer, ClockReport report)
     {
         WriteHead(ref writer, PeerMessageKind.ClockReport, report.Group, ClockReportFields);
         writer.Write(report.UnixMilliseconds);
@@ -22,7 +21,7 @@ internal static partial class PeerMessageForm
         ? throw new MalformedMessageException($"A clock report belongs to no group, but this one names {group}.")
         : new ClockReport(ReadNotNegative(ref reader, "time", ClockReport.MaxUnixMilliseconds), reader.ReadBoolean());
 
-    private static void WriteClockReading(ref MessagePackWriter writer, ClockReading reading)
+    private static void WriteClockReading(ref StrictWriter writer, ClockReading reading)
     {
         WriteHead(ref writer, PeerMessageKind.ClockReading, reading.Group, ClockReadingFields);
         writer.Write(reading.Term.Value);

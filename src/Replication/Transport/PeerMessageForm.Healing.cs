@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Primitives;
@@ -10,7 +9,7 @@ internal static partial class PeerMessageForm
 {
     private const int HealthReportFields = HeadFields + 5;
 
-    private static void WriteHealthReport(ref MessagePackWriter writer, HealthReport report)
+    private static void WriteHealthReport(ref StrictWriter writer, HealthReport report)
     {
         WriteHead(ref writer, PeerMessageKind.HealthReport, report.Group, HealthReportFields);
         writer.Write(report.Leaders);

@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Primitives;
@@ -25,7 +24,7 @@ internal static partial class PeerMessageForm
     /// <summary>Array header, term, kind, timestamp and an empty payload, each in its shortest form.</summary>
     private const int EntryBytesMin = 1 + 1 + 1 + 1 + 2;
 
-    private static void WriteRaft(ref MessagePackWriter writer, RaftPeerMessage envelope)
+    private static void WriteRaft(ref StrictWriter writer, RaftPeerMessage envelope)
     {
         if (envelope.Message is not AppendEntries && envelope.Entries.Count != 0)
         {
@@ -74,7 +73,7 @@ internal static partial class PeerMessageForm
         }
     }
 
-    private static void WriteReadOrTransfer(ref MessagePackWriter writer, GroupId group, RaftMessage message)
+    private static void WriteReadOrTransfer(ref StrictWriter writer, GroupId group, RaftMessage message)
     {
         switch (message)
         {
@@ -97,7 +96,7 @@ internal static partial class PeerMessageForm
     }
 
     private static void WriteRaftHead(
-        ref MessagePackWriter writer, PeerMessageKind kind, GroupId group, RaftMessage message, int fields)
+        ref StrictWriter writer, PeerMessageKind kind, GroupId group, RaftMessage message, int fields)
     {
         WriteHead(ref writer, kind, group, fields);
         writer.Write(message.From.Value);
@@ -106,7 +105,7 @@ internal static partial class PeerMessageForm
     }
 
     private static void WriteAppendEntries(
-        ref MessagePackWriter writer, GroupId group, AppendEntries message, ReadOnlySpan<LogEntry> entries)
+        ref StrictWriter writer, GroupId group, AppendEntries message, ReadOnlySpan<LogEntry> entries)
     {
         if (message.Entries.Length != entries.Length || entries.Length > message.LastIndex - message.PrevLogId.Index)
         {

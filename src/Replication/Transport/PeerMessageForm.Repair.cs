@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Primitives;
@@ -12,7 +11,7 @@ internal static partial class PeerMessageForm
     private const int RepairEntriesFields = HeadFields + 1;
     private const int DropFields = HeadFields + 4;
 
-    private static void WriteDrop(ref MessagePackWriter writer, DropMessage message)
+    private static void WriteDrop(ref StrictWriter writer, DropMessage message)
     {
         WriteHead(ref writer, PeerMessageKind.Drop, message.Group, DropFields);
         writer.Write((byte)message.Step);
@@ -28,7 +27,7 @@ internal static partial class PeerMessageForm
         reader.ReadInt64(),
         new(ReadNotNegative(ref reader, "time")));
 
-    private static void WriteRepairReport(ref MessagePackWriter writer, RepairReport report)
+    private static void WriteRepairReport(ref StrictWriter writer, RepairReport report)
     {
         WriteHead(ref writer, PeerMessageKind.RepairReport, report.Group, RepairReportFields);
         writer.Write((byte)report.Status);
@@ -36,7 +35,7 @@ internal static partial class PeerMessageForm
         writer.Write(report.Index.Value);
     }
 
-    private static void WriteRepairEntries(ref MessagePackWriter writer, RepairEntries entries)
+    private static void WriteRepairEntries(ref StrictWriter writer, RepairEntries entries)
     {
         WriteHead(ref writer, PeerMessageKind.RepairEntries, entries.Group, RepairEntriesFields);
         WriteRaft(ref writer, entries.Append);

@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Primitives;
@@ -15,7 +14,7 @@ internal static partial class PeerMessageForm
     private const int SnapshotChunkFields = HeadFields + FileFields + 3;
     private const int SnapshotRefusalFields = HeadFields + FileFields;
 
-    private static void WriteSnapshot(ref MessagePackWriter writer, PeerMessage message)
+    private static void WriteSnapshot(ref StrictWriter writer, PeerMessage message)
     {
         switch (message)
         {
@@ -84,7 +83,7 @@ internal static partial class PeerMessageForm
         }
     }
 
-    private static void WriteFile(ref MessagePackWriter writer, in SnapshotFileId file)
+    private static void WriteFile(ref StrictWriter writer, in SnapshotFileId file)
     {
         WriteId(ref writer, file.Id);
         writer.Write(file.LengthBytes);

@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Primitives;
@@ -18,7 +17,7 @@ internal static partial class PeerMessageForm
     private const int ResourceReportFields = HeadFields + 3;
     private const int FormatReportFields = HeadFields + 3;
 
-    public static void Write(ref MessagePackWriter writer, PeerMessage message)
+    public static void Write(ref StrictWriter writer, PeerMessage message)
     {
         switch (message)
         {
@@ -127,7 +126,7 @@ internal static partial class PeerMessageForm
         }
     }
 
-    private static void WriteHead(ref MessagePackWriter writer, PeerMessageKind kind, GroupId group, int fields)
+    private static void WriteHead(ref StrictWriter writer, PeerMessageKind kind, GroupId group, int fields)
     {
         writer.WriteArrayHeader(fields);
         writer.Write((byte)kind);
@@ -174,7 +173,7 @@ internal static partial class PeerMessageForm
         }
     }
 
-    private static void WriteResourceReport(ref MessagePackWriter writer, ResourceReport report)
+    private static void WriteResourceReport(ref StrictWriter writer, ResourceReport report)
     {
         int fields = report.IsDiskLow ? ResourceReportFields + 1 : ResourceReportFields;
         WriteHead(ref writer, PeerMessageKind.ResourceReport, report.Group, fields);
@@ -187,7 +186,7 @@ internal static partial class PeerMessageForm
         }
     }
 
-    private static void WriteProposal(ref MessagePackWriter writer, ForwardedProposal proposal)
+    private static void WriteProposal(ref StrictWriter writer, ForwardedProposal proposal)
     {
         (PeerMessageKind kind, int fields) = proposal.TraceParent is null
             ? (PeerMessageKind.ForwardedProposal, ProposalFields)
@@ -203,7 +202,7 @@ internal static partial class PeerMessageForm
         }
     }
 
-    private static void WriteProposalReply(ref MessagePackWriter writer, ForwardedProposalReply reply)
+    private static void WriteProposalReply(ref StrictWriter writer, ForwardedProposalReply reply)
     {
         ProposalCompletion result = reply.Result;
         WriteHead(ref writer, PeerMessageKind.ForwardedProposalReply, reply.Group, ProposalReplyFields);
@@ -243,7 +242,7 @@ internal static partial class PeerMessageForm
     }
 
     // No rule is an array without elements.
-    private static void WriteRule(ref MessagePackWriter writer, CopyRule? rule)
+    private static void WriteRule(ref StrictWriter writer, CopyRule? rule)
     {
         writer.WriteArrayHeader(rule is null ? 0 : 2 + rule.Regions.Count);
         if (rule is not null)
@@ -288,7 +287,7 @@ internal static partial class PeerMessageForm
         }
     }
 
-    private static void WriteId(ref MessagePackWriter writer, LogId id)
+    private static void WriteId(ref StrictWriter writer, LogId id)
     {
         writer.Write(id.Term.Value);
         writer.Write(id.Index.Value);

@@ -35,7 +35,7 @@ public sealed class OperationReadingTests
     {
         int keyBytes = Sizes[random.Next(5)];
         ArrayBufferWriter<byte> buffer = new();
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         writer.WriteArrayHeader(3);
         writer.Write((byte)KeyValueOperationKind.Put);
         writer.Write(new byte[keyBytes]);

@@ -8,11 +8,11 @@ public sealed class StrictReaderTests
 {
     [Theory]
     [InlineData("dd7fffffff")]
-    [InlineData("df40000000")]
+    [InlineData("ddffffffff")]
     [InlineData("c6ffffffff")]
     [InlineData("c67fffffff00")]
     [InlineData("dbffffffff")]
-    [InlineData("c9ffffffff05")]
+    [InlineData("db7fffffff00")]
     [InlineData("9f00")]
     [InlineData("dcffff00")]
     public void A_length_beyond_the_data_is_refused_before_anything_is_allocated(string hex)
@@ -26,8 +26,16 @@ public sealed class StrictReaderTests
 
         Assert.True(allocated < 16_384, $"{allocated} bytes were allocated for {hex}.");
 
-        static void ReadAnything(byte[] bytes) =>
-            Assert.Throws<MessagePackSerializationException>(() => new StrictReader(bytes).Skip());
+        static void ReadAnything(byte[] bytes) => Assert.Throws<MessagePackSerializationException>(() =>
+        {
+            StrictReader reader = new(bytes);
+            return reader.NextMessagePackType switch
+            {
+                MessagePackType.Array => reader.ReadArrayHeader(),
+                MessagePackType.Binary => reader.ReadBytesArray(),
+                _ => (object?)reader.ReadString(),
+            };
+        });
     }
 
     [Theory]
@@ -86,19 +94,9 @@ public sealed class StrictReaderTests
             () => new StrictReader(Convert.FromHexString("a2c328")).ReadString());
         Assert.ThrowsAny<ArgumentException>(() =>
         {
-            MessagePackWriter writer = new(output);
+            StrictWriter writer = new(output);
             writer.WriteText("\ud83d");
         });
-    }
-
-    [Theory]
-    [InlineData(0xc1, 1)]
-    [InlineData(0x91, 1_000_000)]
-    public void A_byte_without_a_meaning_or_endless_nesting_is_refused(byte code, int count)
-    {
-        byte[] bytes = [.. Enumerable.Repeat(code, count)];
-
-        Assert.Throws<MessagePackSerializationException>(() => new StrictReader(bytes).Skip());
     }
 
     [Fact]
@@ -146,8 +144,7 @@ public sealed class StrictReaderTests
             switch (kind % 7)
             {
                 case 0:
-                    reader.Skip();
-                    return $"{reader.Consumed}";
+                    return $"{reader.SkipBytes()} {reader.Consumed}";
                 case 1:
                     return $"{reader.ReadInt32()}";
                 case 2:

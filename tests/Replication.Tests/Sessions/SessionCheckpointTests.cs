@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Globalization;
-using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Kv;
@@ -181,7 +180,7 @@ public sealed class SessionCheckpointTests
         var reader = new StrictReader(bytes);
         ClientSessionTable read = ClientSessionTableCodec.Read(ref reader, SessionLimits.Default);
         var again = new ArrayBufferWriter<byte>();
-        var writer = new MessagePackWriter(again);
+        var writer = new StrictWriter(again);
         ClientSessionTableCodec.Write(ref writer, read);
         writer.Flush();
         Assert.True(read.Count > 0 && read.Bytes > 0);

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Security.Cryptography;
-using MessagePack;
 using Replication.Codecs;
 using Replication.Kv;
 using Replication.Kv.Machine;
@@ -170,7 +169,7 @@ internal sealed class TestReplica : IDisposable
     public byte[] SessionBytes()
     {
         var buffer = new ArrayBufferWriter<byte>();
-        var writer = new MessagePackWriter(buffer);
+        var writer = new StrictWriter(buffer);
         ClientSessionTableCodec.Write(ref writer, Machine.Sessions);
         writer.Flush();
         return buffer.WrittenSpan.ToArray();

@@ -1,5 +1,4 @@
 using System.Buffers;
-using MessagePack;
 using Replication.Codecs;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -29,7 +28,7 @@ internal static class SessionAccounts
     public static ReadOnlyMemory<byte> Written(ClientSessionTable table, RecentWrites? recent = null)
     {
         ArrayBufferWriter<byte> bytes = new();
-        MessagePackWriter writer = new(bytes);
+        StrictWriter writer = new(bytes);
         ClientSessionTableCodec.Write(ref writer, table);
         if (recent is { IsUnused: false })
         {

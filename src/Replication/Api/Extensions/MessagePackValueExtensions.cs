@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using MessagePack;
-using MessagePack.Resolvers;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Values;
@@ -15,10 +14,7 @@ namespace Replication;
 [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
 public static class MessagePackValueExtensions
 {
-    private static readonly MessagePackSerializerOptions Options =
-        ContractlessStandardResolver.Options.WithSecurity(MessagePackSecurity.UntrustedData);
-
-    private static readonly MessagePackWriting Writing = new(Options);
+    private static readonly MessagePackWriting Writing = new(MessagePackFormatters.Options);
 
     /// <summary>Sets a key to a MessagePack value.</summary>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
@@ -55,8 +51,9 @@ public static class MessagePackValueExtensions
     private static T Deserialize<T>(ReadOnlyMemory<byte> bytes)
     {
         // Any ASCII character is a MessagePack integer, so text would otherwise be read as a wrong number.
-        T value = MessagePackSerializer.Deserialize<T>(bytes, Options, out int read);
-        return read == bytes.Length ? value : throw new MessagePackSerializationException(
-            $"The value is not a MessagePack {typeof(T)}: {bytes.Length - read} of its bytes are left over.");
+        using MessagePackReader reader = new(bytes.Span);
+        T value = reader.Deserialize<T>(MessagePackFormatters.Options);
+        return reader.End ? value : throw new MessagePackSerializationException(
+            $"The value is not a MessagePack {typeof(T)}: {reader.BytesRemaining} of its bytes are left over.");
     }
 }

@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Cluster.Placement;
 using Replication.Codecs;
 using Replication.Raft.Primitives;
@@ -14,7 +13,7 @@ internal sealed record NodeReservation(NodeId Id, Guid Directory, NodeId Replace
 {
     public const byte Tag = 50;
 
-    public static void Write(ref MessagePackWriter writer, NodeReservation reservation)
+    public static void Write(ref StrictWriter writer, NodeReservation reservation)
     {
         writer.Write(reservation.Id.Value);
         writer.WriteText(reservation.Directory.ToString("N"));

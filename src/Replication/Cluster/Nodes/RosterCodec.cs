@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using MessagePack;
 using Replication.Codecs;
 using Replication.Raft.Members;
 using static Replication.Cluster.Placement.PlacementFields;
@@ -9,7 +8,7 @@ namespace Replication.Cluster.Nodes;
 /// <summary>The form of a <see cref="Roster"/> within the placement state.</summary>
 internal static class RosterCodec
 {
-    public static void Write(ref MessagePackWriter writer, Roster roster)
+    public static void Write(ref StrictWriter writer, Roster roster)
     {
         WriteList(ref writer, roster.Nodes.Values.ToList(), WriteNodeRecord);
         WriteGroups(ref writer, [.. roster.Groups.Values]);
@@ -33,7 +32,7 @@ internal static class RosterCodec
             .ToImmutableSortedDictionary(node => node.Id, node => node),
     };
 
-    public static void WriteMember(ref MessagePackWriter writer, RaftMember member)
+    public static void WriteMember(ref StrictWriter writer, RaftMember member)
     {
         WriteNumbers(ref writer, member.Id.Value, (long)member.Role, member.Priority);
         writer.WriteText(member.Address);
@@ -51,7 +50,7 @@ internal static class RosterCodec
             : throw Malformed("a bad region"),
     };
 
-    public static void WriteMembers(ref MessagePackWriter writer, Membership? members)
+    public static void WriteMembers(ref StrictWriter writer, Membership? members)
     {
         if (members is null)
         {
@@ -69,7 +68,7 @@ internal static class RosterCodec
         return members is [] || MemberLists.IsValid(members) ? new(members) : throw Malformed("invalid members");
     }
 
-    public static void WriteNodeRecord(ref MessagePackWriter writer, NodeRecord node)
+    public static void WriteNodeRecord(ref StrictWriter writer, NodeRecord node)
     {
         WriteMember(ref writer, node.Member);
         WriteNumbers(ref writer, (long)node.State, node.Replaces.Value, node.Successor.Value);
@@ -94,7 +93,7 @@ internal static class RosterCodec
     }
 
     // Thousands of groups share a few member lists, so each list is written once.
-    private static void WriteGroups(ref MessagePackWriter writer, UnplacedGroup[] groups)
+    private static void WriteGroups(ref StrictWriter writer, UnplacedGroup[] groups)
     {
         List<Membership> lists =
             [.. groups.Select(group => group.Members).Union(groups.Select(group => group.Next).OfType<Membership>())];

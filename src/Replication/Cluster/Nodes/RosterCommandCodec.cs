@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Codecs;
 using static Replication.Cluster.Placement.PlacementFields;
 using static Replication.Cluster.Nodes.RosterCodec;
@@ -18,7 +17,7 @@ internal static class RosterCommandCodec
     private const byte SpreadLeadersTag = 24;
     private const byte ChooseLeaderTag = 25;
 
-    public static void Write(ref MessagePackWriter writer, RosterCommand command)
+    public static void Write(ref StrictWriter writer, RosterCommand command)
     {
         switch (command)
         {

@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement.Planning;
@@ -41,7 +40,7 @@ internal static class PlacementCodec
     public static PlacementCommand[] ReadCommands(ReadOnlyMemory<byte> bytes) =>
         Decode(bytes, static (ref reader) => ReadList(ref reader, ReadCommand));
 
-    private static void WriteStateFields(ref MessagePackWriter writer, PlacementState state)
+    private static void WriteStateFields(ref StrictWriter writer, PlacementState state)
     {
         WriteList(ref writer, state.Groups.ToList(), WriteGroup);
         WriteNumbers(ref writer, state.Version, state.Decisions, state.CompletedMoves, state.CompletedBeforeRebalance);
@@ -90,7 +89,7 @@ internal static class PlacementCodec
                 ReadList(ref reader, static (ref r) => KeyValuePair.Create(ReadName(ref r), ReadNumber(ref r)))),
         };
 
-    private static void WriteGroup(ref MessagePackWriter writer, PlacedGroup group)
+    private static void WriteGroup(ref StrictWriter writer, PlacedGroup group)
     {
         writer.Write(group.Id.Value);
         writer.WriteText(group.Name);
@@ -122,7 +121,7 @@ internal static class PlacementCodec
         },
     };
 
-    private static void WriteCommand(ref MessagePackWriter writer, PlacementCommand command)
+    private static void WriteCommand(ref StrictWriter writer, PlacementCommand command)
     {
         switch (command)
         {
@@ -215,13 +214,13 @@ internal static class PlacementCodec
         _ => throw Malformed("an unknown command"),
     };
 
-    private static void WriteKept(ref MessagePackWriter writer, KeptGroup kept) =>
+    private static void WriteKept(ref StrictWriter writer, KeptGroup kept) =>
         WriteNumbers(ref writer, kept.Id.Value, kept.AloneAt.Value);
 
     private static KeptGroup ReadKept(ref StrictReader reader) =>
         new(ReadGroupId(ref reader), new(ReadNumber(ref reader)));
 
-    private static void WriteStart(ref MessagePackWriter writer, MoveStart start) => WriteNumbers(
+    private static void WriteStart(ref StrictWriter writer, MoveStart start) => WriteNumbers(
         ref writer, start.Move.Group.Value, start.Move.From.Value, start.Move.To.Value, (long)start.Move.Cause,
         start.Generation);
 

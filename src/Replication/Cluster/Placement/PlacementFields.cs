@@ -17,7 +17,7 @@ internal static class PlacementFields
     private const byte StandbyVersion = 3;
     private const byte GuardedVersion = 4;
 
-    public delegate void Writer<in T>(ref MessagePackWriter writer, T value);
+    public delegate void Writer<in T>(ref StrictWriter writer, T value);
 
     public delegate T Reader<out T>(ref StrictReader reader);
 
@@ -30,7 +30,7 @@ internal static class PlacementFields
     public static byte[] Encode<T>(T value, Writer<T> write, ClusterLevel level)
     {
         ArrayBufferWriter<byte> buffer = new();
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         writer.Write(level switch
         {
             < ClusterLevel.Record => Version,
@@ -58,7 +58,7 @@ internal static class PlacementFields
         return reader.End ? value : throw Malformed("trailing bytes");
     }
 
-    public static void WriteList<T>(ref MessagePackWriter writer, IReadOnlyCollection<T> items, Writer<T> write)
+    public static void WriteList<T>(ref StrictWriter writer, IReadOnlyCollection<T> items, Writer<T> write)
     {
         writer.WriteArrayHeader(items.Count);
         foreach (T item in items)
@@ -78,7 +78,7 @@ internal static class PlacementFields
         return items;
     }
 
-    public static void WriteNumbers(ref MessagePackWriter writer, params scoped ReadOnlySpan<long> numbers)
+    public static void WriteNumbers(ref StrictWriter writer, params scoped ReadOnlySpan<long> numbers)
     {
         foreach (long number in numbers)
         {
@@ -86,7 +86,7 @@ internal static class PlacementFields
         }
     }
 
-    public static void WriteNodes(ref MessagePackWriter writer, IReadOnlyCollection<NodeId> nodes) =>
+    public static void WriteNodes(ref StrictWriter writer, IReadOnlyCollection<NodeId> nodes) =>
         WriteList(ref writer, nodes, static (ref w, node) => w.Write(node.Value));
 
     public static NodeId[] ReadNodes(ref StrictReader reader)
@@ -95,7 +95,7 @@ internal static class PlacementFields
         return nodes.Distinct().Count() == nodes.Length ? nodes : throw Malformed("a node that is listed twice");
     }
 
-    public static void WriteGroupIds(ref MessagePackWriter writer, IReadOnlyCollection<GroupId> groups) =>
+    public static void WriteGroupIds(ref StrictWriter writer, IReadOnlyCollection<GroupId> groups) =>
         WriteList(ref writer, groups, static (ref w, group) => w.Write(group.Value));
 
     public static GroupId ReadGroupId(ref StrictReader reader) => new(reader.ReadInt64());

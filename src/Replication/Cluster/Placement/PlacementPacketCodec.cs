@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Codecs;
 using Replication.Primitives;
 using static Replication.Cluster.Placement.PlacementFields;
@@ -20,7 +19,7 @@ internal static class PlacementPacketCodec
     /// <inheritdoc cref="Decode"/>
     public static PlacementPacket Read(ReadOnlyMemory<byte> bytes) => Decode(bytes, ReadPacket);
 
-    private static void WritePacket(ref MessagePackWriter writer, PlacementPacket packet)
+    private static void WritePacket(ref StrictWriter writer, PlacementPacket packet)
     {
         switch (packet)
         {
@@ -80,7 +79,7 @@ internal static class PlacementPacketCodec
         _ => throw Malformed("an unknown packet"),
     };
 
-    private static void WriteNote(ref MessagePackWriter writer, MoveNote note)
+    private static void WriteNote(ref StrictWriter writer, MoveNote note)
     {
         WriteNumbers(ref writer, note.Group.Value, note.Generation, (long)note.Phase);
         writer.WriteText(note.Obstacle ?? string.Empty);

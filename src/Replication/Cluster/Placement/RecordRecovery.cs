@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Codecs;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -21,7 +20,7 @@ internal sealed record RecordRecovery(
         ReadList(ref reader, static (ref r) =>
             new RecoveredPlace(ReadGroupId(ref r), ReadNode(ref r), ReadNumber(ref r), ReadLogId(ref r))));
 
-    public void Write(ref MessagePackWriter writer)
+    public void Write(ref StrictWriter writer)
     {
         WriteNumbers(ref writer, Tag, Number);
         WriteNodes(ref writer, Lost);
@@ -69,7 +68,7 @@ internal sealed record AdoptKnownState(int From, PlacementState State) : Placeme
     public static AdoptKnownState Read(ref StrictReader reader) =>
         new((int)reader.ReadInRange(0, int.MaxValue), PlacementCodec.ReadState(reader.ReadBytesMemory()));
 
-    public void Write(ref MessagePackWriter writer)
+    public void Write(ref StrictWriter writer)
     {
         WriteNumbers(ref writer, Tag, From);
         writer.Write(PlacementCodec.WriteState(State).AsSpan());

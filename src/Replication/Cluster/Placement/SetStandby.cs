@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Codecs;
 using static Replication.Cluster.Placement.PlacementFields;
 
@@ -12,7 +11,7 @@ internal sealed record SetStandby(long Version, byte[] Record) : PlacementComman
 
     public static SetStandby Read(ref StrictReader reader) => new(ReadNumber(ref reader), reader.ReadBytesArray());
 
-    public void Write(ref MessagePackWriter writer)
+    public void Write(ref StrictWriter writer)
     {
         writer.Write(Version);
         writer.Write(Record.AsSpan());

@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Codecs;
 using Replication.Primitives;
 using static Replication.Cluster.Placement.PlacementFields;
@@ -19,7 +18,7 @@ internal sealed record SpaceReport(long FreeBytes, IReadOnlyList<GroupSize> Size
         ReadList(ref reader, static (ref r) => new GroupSize(ReadGroupId(ref r), ReadSize(ref r))),
         ReadList(ref reader, static (ref r) => new CopyProgress(ReadGroupId(ref r), ReadSize(ref r), ReadSize(ref r))));
 
-    public void Write(ref MessagePackWriter writer)
+    public void Write(ref StrictWriter writer)
     {
         writer.Write(FreeBytes);
         WriteList(ref writer, Sizes, static (ref w, size) => WriteNumbers(ref w, size.Group.Value, size.Bytes));

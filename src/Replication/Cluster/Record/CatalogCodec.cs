@@ -40,7 +40,7 @@ internal static class CatalogCodec
     public static byte[] WriteChanges(IReadOnlyList<CatalogChange> changes, ReadOnlySpan<byte> placement = default)
     {
         ArrayBufferWriter<byte> buffer = new();
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         writer.Write(Math.Max(VersionOf(changes), placement.IsEmpty ? Version : UpgradedVersion));
         Write(ref writer, changes);
         if (!placement.IsEmpty)
@@ -68,7 +68,7 @@ internal static class CatalogCodec
     public static byte[] WritePacket(CatalogPacket packet)
     {
         ArrayBufferWriter<byte> buffer = new();
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         writer.Write(
             packet is StandbyPacket ? StandbyVersion
             : packet is RecordReport or StoreQuery { AsksDeclared: true } or StoreReport { IsDeclared: true }
@@ -175,7 +175,7 @@ internal static class CatalogCodec
                 $"Catalog data has format {version}; this release reads up to {GuardedVersion}. Upgrade this node.");
     }
 
-    private static void Write(ref MessagePackWriter writer, IReadOnlyList<CatalogChange> changes)
+    private static void Write(ref StrictWriter writer, IReadOnlyList<CatalogChange> changes)
     {
         writer.WriteArrayHeader(changes.Count);
         foreach (CatalogChange change in changes)
@@ -294,7 +294,7 @@ internal static class CatalogCodec
         };
     }
 
-    private static void WriteReport(ref MessagePackWriter writer, RecordReport report)
+    private static void WriteReport(ref StrictWriter writer, RecordReport report)
     {
         writer.Write((byte)report.Stage);
         writer.Write(report.IsFounding);
@@ -336,7 +336,7 @@ internal static class CatalogCodec
             }
             : throw Malformed("a bad group in a report");
 
-    private static void WriteReplicas(ref MessagePackWriter writer, ReplicaReport[] replicas)
+    private static void WriteReplicas(ref StrictWriter writer, ReplicaReport[] replicas)
     {
         writer.WriteArrayHeader(replicas.Length);
         foreach (ReplicaReport replica in replicas)
@@ -361,7 +361,7 @@ internal static class CatalogCodec
         return replicas;
     }
 
-    private static void WriteCatalog(ref MessagePackWriter writer, GroupRecord? catalog)
+    private static void WriteCatalog(ref StrictWriter writer, GroupRecord? catalog)
     {
         WriteFounders(ref writer, catalog?.Founders);
         writer.Write(catalog?.Id.Value ?? 0);
@@ -374,7 +374,7 @@ internal static class CatalogCodec
         return founders is null ? null : GroupRecord.OfCatalog(id, founders);
     }
 
-    private static void WriteFounders(ref MessagePackWriter writer, Membership? founders) =>
+    private static void WriteFounders(ref StrictWriter writer, Membership? founders) =>
         writer.Write(founders is null ? [] : MembershipCodec.Write(founders).AsSpan());
 
     private static Membership? ReadFounders(ref StrictReader reader) =>

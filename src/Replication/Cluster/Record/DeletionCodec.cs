@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Codecs;
 using Replication.Geo.State;
 using Replication.Primitives;
@@ -12,7 +11,7 @@ internal static class DeletionCodec
     private const long MaxTime = 253_402_300_799_999;
 
     /// <summary>Writes one list: the number of history ids, those ids, and each segment's id and start.</summary>
-    public static void WriteHistory(ref MessagePackWriter writer, DeletedHistory history) => NumberList.Write(
+    public static void WriteHistory(ref StrictWriter writer, DeletedHistory history) => NumberList.Write(
         ref writer,
         [history.Ids.Length, .. history.Ids, .. history.Segments.SelectMany(each => new[] { each.Id, each.After })]);
 
@@ -31,7 +30,7 @@ internal static class DeletionCodec
 
     /// <summary>Writes the former name, and a list that has the times and epochs if the new name is a kept one.
     /// </summary>
-    public static void WriteRename(ref MessagePackWriter writer, CatalogChange rename)
+    public static void WriteRename(ref StrictWriter writer, CatalogChange rename)
     {
         writer.WriteText(rename.RenamedFrom!);
         long[] numbers = rename.Kept is { } kept ? [kept.Since, kept.Until, kept.ClusterEpoch, kept.HighestEpoch] : [];

@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Record;
 using Replication.Codecs;
@@ -48,7 +47,7 @@ internal static class RecoveryCodec
     public static FinalRecovery[] ReadCutsFile(ReadOnlyMemory<byte> bytes) =>
         Decode(bytes, static (ref reader) => ReadList(ref reader, ReadFinal));
 
-    private static void WritePacket(ref MessagePackWriter writer, RecoveryPacket packet)
+    private static void WritePacket(ref StrictWriter writer, RecoveryPacket packet)
     {
         switch (packet)
         {
@@ -99,7 +98,7 @@ internal static class RecoveryCodec
         ? new(bytes, bigEndian: true)
         : throw Malformed("an invalid directory id");
 
-    private static void WriteFinal(ref MessagePackWriter writer, FinalRecovery recovery)
+    private static void WriteFinal(ref StrictWriter writer, FinalRecovery recovery)
     {
         writer.Write(recovery.Number);
         WriteNodes(ref writer, recovery.Lost);
@@ -123,7 +122,7 @@ internal static class RecoveryCodec
             ref reader,
             static (ref each) => new GroupCut(ReadGroupId(ref each), ReadLogId(ref each), ReadLogId(ref each))));
 
-    private static void WriteProgress(ref MessagePackWriter writer, RecoveryProgress progress)
+    private static void WriteProgress(ref StrictWriter writer, RecoveryProgress progress)
     {
         WriteNumbers(ref writer, progress.Number, progress.Owner, progress.Finished);
         WriteNodes(ref writer, progress.Refused);
@@ -134,7 +133,7 @@ internal static class RecoveryCodec
         reader.ReadInRange(0, MaxNumber), reader.ReadInt64(), ReadNumber(ref reader), [.. ReadNodes(ref reader)],
         ReadPlan(ref reader));
 
-    private static void WritePlan(ref MessagePackWriter writer, RecoveryPlan? plan)
+    private static void WritePlan(ref StrictWriter writer, RecoveryPlan? plan)
     {
         if (plan is null)
         {
@@ -152,7 +151,7 @@ internal static class RecoveryCodec
         reader.ReadInRange(0, MaxNumber), [.. ReadNodes(ref reader)], ReadNodes(ref reader),
         ReadList(ref reader, ReadGroup));
 
-    private static void WriteGroup(ref MessagePackWriter writer, GroupPlan group)
+    private static void WriteGroup(ref StrictWriter writer, GroupPlan group)
     {
         writer.Write(group.Id.Value);
         writer.WriteText(group.Name);
@@ -174,7 +173,7 @@ internal static class RecoveryCodec
             Command = reader.ReadBytesArray(),
         };
 
-    private static void WriteInventory(ref MessagePackWriter writer, NodeInventory? inventory)
+    private static void WriteInventory(ref StrictWriter writer, NodeInventory? inventory)
     {
         if (inventory is null)
         {
@@ -196,7 +195,7 @@ internal static class RecoveryCodec
         ReadList(ref reader, ReadGroupId), ReadCount(ref reader), CatalogCodec.ReadChanges(reader.ReadBytesMemory()),
         PlacementCodec.ReadState(reader.ReadBytesMemory()));
 
-    private static void WriteReplica(ref MessagePackWriter writer, ReplicaFacts replica)
+    private static void WriteReplica(ref StrictWriter writer, ReplicaFacts replica)
     {
         writer.Write(replica.Node.Value);
         WriteRecord(ref writer, replica.Record);
@@ -213,7 +212,7 @@ internal static class RecoveryCodec
         ReadList(ref reader, ReadLogId), new(reader.ReadInt64()), ReadMembers(ref reader),
         (ReplicaTraits)reader.ReadByte());
 
-    private static void WriteRecord(ref MessagePackWriter writer, GroupRecord record)
+    private static void WriteRecord(ref StrictWriter writer, GroupRecord record)
     {
         writer.Write(record.Id.Value);
         writer.WriteText(record.Name);
@@ -246,7 +245,7 @@ internal static class RecoveryCodec
                 : null,
         };
 
-    private static void WriteLogId(ref MessagePackWriter writer, LogId id) =>
+    private static void WriteLogId(ref StrictWriter writer, LogId id) =>
         WriteNumbers(ref writer, id.Term.Value, id.Index.Value);
 
     private static Membership ReadMembers(ref StrictReader reader) => MembershipCodec.Read(reader.ReadBytesMemory());

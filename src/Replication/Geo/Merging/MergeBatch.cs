@@ -100,7 +100,7 @@ internal readonly record struct ShippedState(
 
     public void WriteTo(IBufferWriter<byte> payload)
     {
-        MessagePackWriter writer = new(payload);
+        StrictWriter writer = new(payload);
         writer.Write(Sequence);
         writer.Write(Author);
         writer.Write(Key.Span);

@@ -1,6 +1,5 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using MessagePack;
 using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Errors;
@@ -250,7 +249,7 @@ internal abstract record GroupHead : IEngineMetadata
     }
 
     /// <summary>Ends the metadata: the link state from format 3 on, then the number and fields of format 4.</summary>
-    protected void WriteLinks(ref MessagePackWriter writer)
+    protected void WriteLinks(ref StrictWriter writer)
     {
         if (Format >= GroupFormat.Links)
         {
@@ -316,7 +315,7 @@ internal abstract record GroupHead : IEngineMetadata
 
     /// <summary>Writes the fields of formats 4 and 5, each as a <see cref="NumberList"/> that starts with a tag.
     /// </summary>
-    protected virtual void WriteUpgradedFields(ref MessagePackWriter writer)
+    protected virtual void WriteUpgradedFields(ref StrictWriter writer)
     {
     }
 

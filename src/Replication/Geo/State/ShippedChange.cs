@@ -35,7 +35,7 @@ internal readonly record struct ShippedChange(
     public static ReadOnlyMemory<byte> Encode(IReadOnlyList<ShippedChange> changes)
     {
         ArrayBufferWriter<byte> buffer = new(changes.Sum(change => change.Bytes) + 1);
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         foreach (ShippedChange change in changes)
         {
             writer.Write(change.Revision);

@@ -32,7 +32,7 @@ internal static class EtcdCodec
     {
         ArrayBufferWriter<byte> body = _buffer ?? new();
         body.ResetWrittenCount();
-        MessagePackWriter writer = new(body);
+        StrictWriter writer = new(body);
         Write(ref writer, operation);
         writer.Flush();
         _buffer = body.Capacity <= MaxKeptBufferBytes ? body : null;
@@ -57,7 +57,7 @@ internal static class EtcdCodec
         }
     }
 
-    private static void Write(ref MessagePackWriter writer, EtcdOperation operation)
+    private static void Write(ref StrictWriter writer, EtcdOperation operation)
     {
         switch (operation)
         {
@@ -99,7 +99,7 @@ internal static class EtcdCodec
         }
     }
 
-    private static void Write(ref MessagePackWriter writer, EtcdCondition[] conditions)
+    private static void Write(ref StrictWriter writer, EtcdCondition[] conditions)
     {
         writer.Write(conditions.Length);
         foreach (EtcdCondition condition in conditions)
@@ -112,7 +112,7 @@ internal static class EtcdCodec
         }
     }
 
-    private static void Write(ref MessagePackWriter writer, EtcdOperation[] branch)
+    private static void Write(ref StrictWriter writer, EtcdOperation[] branch)
     {
         writer.Write(branch.Length);
         foreach (EtcdOperation operation in branch)
@@ -121,7 +121,7 @@ internal static class EtcdCodec
         }
     }
 
-    private static void Write(ref MessagePackWriter writer, EtcdKeys keys)
+    private static void Write(ref StrictWriter writer, EtcdKeys keys)
     {
         writer.Write(keys.Key.Span);
         writer.Write(keys.End.Span);

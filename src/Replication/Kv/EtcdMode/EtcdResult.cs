@@ -1,5 +1,4 @@
 using System.Buffers;
-using MessagePack;
 using Replication.Codecs;
 using Replication.Kv.Machine;
 
@@ -60,7 +59,7 @@ internal sealed class EtcdResult
 
     public void Write(IBufferWriter<byte> destination)
     {
-        MessagePackWriter writer = new(destination);
+        StrictWriter writer = new(destination);
         writer.Write((byte)KeyValueStatus.Done);
         writer.Write((byte)Refusal);
         Write(ref writer);
@@ -100,7 +99,7 @@ internal sealed class EtcdResult
         };
     }
 
-    private void Write(ref MessagePackWriter writer)
+    private void Write(ref StrictWriter writer)
     {
         writer.Write(Items.Count);
         foreach (KeyValueItem item in Items)

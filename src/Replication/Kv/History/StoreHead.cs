@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using MessagePack;
 using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo.State;
@@ -125,7 +124,7 @@ internal sealed record StoreHead : GroupHead
     public override byte[] Encode()
     {
         ArrayBufferWriter<byte> buffer = new();
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         NumberList.Write(ref writer,
         [
             Revision, OldestRevision, Start.Revision, Start.Timestamp.Value, Start.Offset, EndOffset, ChunkBytes,
@@ -169,7 +168,7 @@ internal sealed record StoreHead : GroupHead
         return Epochs[at].HistoryId;
     }
 
-    protected override void WriteUpgradedFields(ref MessagePackWriter writer)
+    protected override void WriteUpgradedFields(ref StrictWriter writer)
     {
         base.WriteUpgradedFields(ref writer);
         NumberList.Write(ref writer, LeaseStepTag, LeaseStep);

@@ -74,7 +74,7 @@ internal readonly record struct ImportRequest(ImportStep Step, long Id, long Sou
     public StoreCommand ToCommand()
     {
         ArrayBufferWriter<byte> body = new(Page.Length + 64);
-        MessagePackWriter writer = new(body);
+        StrictWriter writer = new(body);
         NumberList.Write(ref writer, (long)Step, Id, SourceId, SourceRevision);
         writer.Flush();
         body.Write(Page.Span);

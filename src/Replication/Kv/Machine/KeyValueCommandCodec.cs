@@ -36,7 +36,7 @@ internal static class KeyValueCommandCodec
     /// <param name="valueBytesMax">The limit that an append must keep; it travels in the command, so that replicas need
     /// not agree on it.</param>
     public static void Write(
-        ref MessagePackWriter writer, ReadOnlySpan<KeyValueOperation> operations, int valueBytesMax)
+        ref StrictWriter writer, ReadOnlySpan<KeyValueOperation> operations, int valueBytesMax)
     {
         writer.Write(KeyValueFormat.Version);
         writer.WriteArrayHeader(operations.Length);
@@ -78,7 +78,7 @@ internal static class KeyValueCommandCodec
         in CommandEnvelope envelope, ReadOnlySpan<KeyValueOperation> operations, int valueBytesMax,
         IBufferWriter<byte> buffer)
     {
-        var writer = new MessagePackWriter(buffer);
+        var writer = new StrictWriter(buffer);
         envelope.Write(ref writer);
         Write(ref writer, operations, valueBytesMax);
         writer.Flush();

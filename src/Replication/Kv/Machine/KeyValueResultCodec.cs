@@ -24,14 +24,14 @@ internal static class KeyValueResultCodec
 
     public static void WriteDeleted(IBufferWriter<byte> destination, bool found)
     {
-        var writer = new MessagePackWriter(destination);
+        var writer = new StrictWriter(destination);
         writer.Write(found);
         writer.Flush();
     }
 
     public static void WriteGot(IBufferWriter<byte> destination, bool found, ReadOnlySpan<byte> value, LogIndex version)
     {
-        var writer = new MessagePackWriter(destination);
+        var writer = new StrictWriter(destination);
         if (found)
         {
             writer.WriteArrayHeader(2);
@@ -48,7 +48,7 @@ internal static class KeyValueResultCodec
 
     public static void WriteDone(IBufferWriter<byte> destination, int operations, ReadOnlySpan<byte> answers)
     {
-        var writer = new MessagePackWriter(destination);
+        var writer = new StrictWriter(destination);
         writer.Write((byte)KeyValueStatus.Done);
         writer.WriteArrayHeader(operations);
 
@@ -60,7 +60,7 @@ internal static class KeyValueResultCodec
 
     public static void WriteFailed(IBufferWriter<byte> destination, KeyValueStatus status, int position)
     {
-        var writer = new MessagePackWriter(destination);
+        var writer = new StrictWriter(destination);
         writer.Write((byte)status);
         writer.Write(position);
         writer.Flush();

@@ -81,7 +81,7 @@ internal sealed class PutMerger(IRevisionEngine? revisions) : ICommandMerger
 
         ExactBufferWriter buffer = new();
         buffer.Begin(bytes);
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         writer.WriteRaw(stamps);
         writer.WriteRaw(_mergedHead);
         writer.WriteArrayHeader(payloads.Length);

@@ -138,7 +138,7 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
     public static StoreCommand Of(StoreCommandKind kind, params ReadOnlySpan<long> numbers)
     {
         ArrayBufferWriter<byte> body = new();
-        MessagePackWriter writer = new(body);
+        StrictWriter writer = new(body);
         NumberList.Write(ref writer, numbers);
         writer.Flush();
         return new StoreCommand(kind, body.WrittenMemory);
@@ -170,7 +170,7 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
     public byte[] ToPayload(in CommandEnvelope envelope)
     {
         ArrayBufferWriter<byte> header = new(64);
-        MessagePackWriter writer = new(header);
+        StrictWriter writer = new(header);
         envelope.Write(ref writer);
         writer.Write(StoreCommandTraits.Of(Kind).LaterFormat
             ?? (NeedsUpgrade || SetsExpiry ? GroupFormat.Upgraded : Format));

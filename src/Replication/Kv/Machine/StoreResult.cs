@@ -1,5 +1,4 @@
 using System.Buffers;
-using MessagePack;
 using Replication.Codecs;
 using Replication.Kv.History;
 using Replication.StateMachines;
@@ -19,7 +18,7 @@ internal static class StoreResult
     /// <summary>Writes a status and numbers, of which the first is the error.</summary>
     public static void Write(IBufferWriter<byte> result, ReadOnlySpan<long> numbers)
     {
-        MessagePackWriter writer = new(result);
+        StrictWriter writer = new(result);
         writer.Write((byte)((StoreError)numbers[0] == StoreError.None ? KeyValueStatus.Done : KeyValueStatus.Refused));
         NumberList.Write(ref writer, numbers);
         writer.Flush();

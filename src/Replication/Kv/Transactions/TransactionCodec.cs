@@ -17,7 +17,7 @@ internal static class TransactionCodec
     public static StoreCommand ToCommand(KeyValueTransaction transaction, KeyValueLimits limits)
     {
         ArrayBufferWriter<byte> body = new(TransactionChecks.Check(transaction, limits));
-        MessagePackWriter writer = new(body);
+        StrictWriter writer = new(body);
         writer.Write(transaction.Conditions.Count);
         foreach (TxnCondition condition in transaction.Conditions)
         {
@@ -75,7 +75,7 @@ internal static class TransactionCodec
 
     public static void WriteResult(IBufferWriter<byte> destination, bool succeeded, List<TxnOperationResult> results)
     {
-        MessagePackWriter writer = new(destination);
+        StrictWriter writer = new(destination);
         writer.Write((byte)KeyValueStatus.Done);
         writer.Write(succeeded);
         writer.Write(results.Count);
@@ -118,7 +118,7 @@ internal static class TransactionCodec
         return results;
     }
 
-    private static void Write(ref MessagePackWriter writer, IReadOnlyList<TxnOperation> operations)
+    private static void Write(ref StrictWriter writer, IReadOnlyList<TxnOperation> operations)
     {
         writer.Write(operations.Count);
         foreach (TxnOperation operation in operations)

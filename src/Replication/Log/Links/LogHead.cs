@@ -1,5 +1,4 @@
 using System.Buffers;
-using MessagePack;
 using Replication.Codecs;
 using Replication.Geo.State;
 using Replication.Kv.History;
@@ -162,7 +161,7 @@ internal sealed record LogHead : GroupHead
     public override byte[] Encode()
     {
         ArrayBufferWriter<byte> buffer = new();
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         foreach (long number in new[] { Bounds.FirstStored, Bounds.First, Bounds.Next, WrittenThrough, Incarnation })
         {
             writer.Write(number);
@@ -175,7 +174,7 @@ internal sealed record LogHead : GroupHead
         return buffer.WrittenSpan.ToArray();
     }
 
-    protected override void WriteUpgradedFields(ref MessagePackWriter writer)
+    protected override void WriteUpgradedFields(ref StrictWriter writer)
     {
         NumberList.Write(ref writer, SizeTag, Size.CountedFrom, Size.Bytes, Size.NextOffset, OldestAt);
         NumberList.Write(ref writer, [SettingsTag, .. Settings.Encode()]);

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using MessagePack;
 using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Errors;
@@ -86,7 +85,7 @@ internal ref struct LogBatch
     {
         int size = Check(records, condition, maxRecordBytes);
         buffer.Begin(envelope.SizeBytes() + size);
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         envelope.Write(ref writer);
         writer.Flush();
 

@@ -88,7 +88,7 @@ internal static class LogCommandCodec
     public static byte[] AppendPayload(in CommandEnvelope envelope, ReadOnlySpan<byte> record, ExactBufferWriter buffer)
     {
         buffer.Begin(checked(envelope.SizeBytes() + HeadBytes + record.Length));
-        var writer = new MessagePackWriter(buffer);
+        var writer = new StrictWriter(buffer);
         envelope.Write(ref writer);
         writer.Write(Version);
         writer.Write((byte)LogCommandKind.Append);
@@ -100,7 +100,7 @@ internal static class LogCommandCodec
     public static byte[] TrimPayload(in CommandEnvelope envelope, long before, ExactBufferWriter buffer)
     {
         buffer.Begin(envelope.SizeBytes() + HeadBytes + MessagePackSize.OfInteger(before));
-        var writer = new MessagePackWriter(buffer);
+        var writer = new StrictWriter(buffer);
         envelope.Write(ref writer);
         writer.Write(Version);
         writer.Write((byte)LogCommandKind.Trim);

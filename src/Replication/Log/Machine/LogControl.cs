@@ -143,7 +143,7 @@ internal sealed record LogControl(LogCommandKind Kind)
     public byte[] ToPayload()
     {
         ArrayBufferWriter<byte> buffer = new();
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         writer.Write(Name);
         writer.Write(Instance);
         writer.Write(TimeoutMilliseconds);
@@ -172,7 +172,7 @@ internal sealed record LogControl(LogCommandKind Kind)
             _ => LogStart.Beginning,
         };
 
-    private void WriteStart(ref MessagePackWriter writer)
+    private void WriteStart(ref StrictWriter writer)
     {
         writer.Write((int)(Start switch
         {

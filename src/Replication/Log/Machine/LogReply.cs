@@ -71,7 +71,7 @@ internal readonly record struct LogReply(LogStatus Status, long Position = 0)
 
     public void Write(IBufferWriter<byte> destination, LogHead? head)
     {
-        MessagePackWriter writer = new(destination);
+        StrictWriter writer = new(destination);
         writer.Write((byte)Status);
         writer.Write(Position);
         if (head is not null)

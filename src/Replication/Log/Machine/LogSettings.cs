@@ -19,7 +19,7 @@ internal sealed record LogSettings(LogRetention Retention, StoredConsumer[] Cons
     public static LogCursor ReadCursor(ref StrictReader reader) =>
         new(ReadNumber(ref reader), reader.ReadInRange(0, long.MaxValue - 1), new(ReadNumber(ref reader)));
 
-    public static void Write(ref MessagePackWriter writer, LogCursor cursor)
+    public static void Write(ref StrictWriter writer, LogCursor cursor)
     {
         writer.Write(cursor.HistoryId);
         writer.Write(cursor.Position);
@@ -33,7 +33,7 @@ internal sealed record LogSettings(LogRetention Retention, StoredConsumer[] Cons
         WaitUpToBytes = ReadNumber(ref reader) switch { 0 => null, NoWaitBytes => 0, long wait => wait },
     };
 
-    public static void Write(ref MessagePackWriter writer, LogRetention retention)
+    public static void Write(ref StrictWriter writer, LogRetention retention)
     {
         writer.Write(retention.MaxAge?.Ticks ?? 0);
         writer.Write(retention.MaxBytes ?? 0);
@@ -88,7 +88,7 @@ internal sealed record LogSettings(LogRetention Retention, StoredConsumer[] Cons
         }
 
         ArrayBufferWriter<byte> buffer = new();
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         Write(ref writer, Retention);
         foreach (StoredConsumer consumer in Consumers)
         {

@@ -1,4 +1,3 @@
-using MessagePack;
 using Replication.Codecs;
 
 namespace Replication.Log.Machine;
@@ -36,7 +35,7 @@ internal sealed record RetentionClock(long CheckedAt, (long From, long To)[] Gap
         return new(checkedAt, gaps);
     }
 
-    public void Write(ref MessagePackWriter writer)
+    public void Write(ref StrictWriter writer)
     {
         writer.Write(CheckedAt);
         writer.Write(Gaps.Length);

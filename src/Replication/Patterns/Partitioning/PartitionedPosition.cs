@@ -85,7 +85,7 @@ public sealed class PartitionedPosition : IEquatable<PartitionedPosition>
         }
 
         ArrayBufferWriter<byte> buffer = new();
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         NumberList.Write(ref writer, numbers.ToArray());
         writer.Flush();
         uint checksum = Crc32.HashToUInt32(buffer.WrittenSpan);

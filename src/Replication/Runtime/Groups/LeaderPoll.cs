@@ -1,5 +1,6 @@
 using MessagePack;
 using Replication.Cluster.Levels;
+using Replication.Codecs;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
@@ -76,7 +77,7 @@ internal sealed class LeaderPoll(ITransport transport, Func<GroupId, RaftStatus?
         }
     }
 
-    private static void Write(ref MessagePackWriter writer, Packet packet)
+    private static void Write(ref StrictWriter writer, Packet packet)
     {
         WriteNumbers(ref writer, packet.Tag, packet.Round);
         WriteGroupIds(ref writer, packet.Groups);

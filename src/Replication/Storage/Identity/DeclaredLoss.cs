@@ -78,7 +78,7 @@ internal sealed record DeclaredLoss(LossStop? Stop, ImmutableSortedSet<NodeId> O
     public byte[] Encode(int incarnation)
     {
         ArrayBufferWriter<byte> buffer = new();
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         writer.Write(incarnation);
         if (Stop is null)
         {
@@ -97,7 +97,7 @@ internal sealed record DeclaredLoss(LossStop? Stop, ImmutableSortedSet<NodeId> O
         return buffer.WrittenSpan.ToArray();
     }
 
-    private static void WriteNodes(ref MessagePackWriter writer, ImmutableSortedSet<NodeId> nodes)
+    private static void WriteNodes(ref StrictWriter writer, ImmutableSortedSet<NodeId> nodes)
     {
         writer.WriteArrayHeader(nodes.Count);
         foreach (NodeId node in nodes)
@@ -119,7 +119,7 @@ internal sealed record DeclaredLoss(LossStop? Stop, ImmutableSortedSet<NodeId> O
         return [.. nodes];
     }
 
-    private static void WriteNames(ref MessagePackWriter writer, IReadOnlyList<string>? names)
+    private static void WriteNames(ref StrictWriter writer, IReadOnlyList<string>? names)
     {
         if (names is null)
         {

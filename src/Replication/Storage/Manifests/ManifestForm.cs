@@ -30,7 +30,7 @@ internal static class ManifestForm
     public static ReadOnlyMemory<byte> Write(Manifest manifest, int expectedBytes = 0)
     {
         ArrayBufferWriter<byte> buffer = new(expectedBytes + 1);
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         NumberList.Write(
             ref writer, manifest.Generation, manifest.LastNumber, manifest.Id.Term.Value, manifest.Id.Index.Value,
             manifest.Timestamp.Value, manifest.Format, manifest.IsSwapped ? 1 : 0, manifest.LargestValueBytes,
@@ -101,7 +101,7 @@ internal static class ManifestForm
         }
     }
 
-    private static void WriteTables(ref MessagePackWriter writer, Table[] tables)
+    private static void WriteTables(ref StrictWriter writer, Table[] tables)
     {
         writer.WriteArrayHeader(tables.Length);
         foreach (Table table in tables)
@@ -120,13 +120,13 @@ internal static class ManifestForm
     private static byte[] Encode(TableInfo info)
     {
         ArrayBufferWriter<byte> buffer = new();
-        MessagePackWriter writer = new(buffer);
+        StrictWriter writer = new(buffer);
         WriteTable(ref writer, info);
         writer.Flush();
         return buffer.WrittenSpan.ToArray();
     }
 
-    private static void WriteTable(ref MessagePackWriter writer, TableInfo info)
+    private static void WriteTable(ref StrictWriter writer, TableInfo info)
     {
         NumberList.Write(
             ref writer, info.Number, info.Length, info.Root.Offset, info.Root.Length, info.Filter.Offset,

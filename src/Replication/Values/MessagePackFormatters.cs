@@ -1,0 +1,67 @@
+using System.Diagnostics.CodeAnalysis;
+using MessagePack;
+using SerializerFoundation;
+
+namespace Replication.Values;
+
+/// <summary>Chooses the formatters of users' values, so that every stored value reads as it did when written.</summary>
+[RequiresUnreferencedCode("Uses reflection."), RequiresDynamicCode("Uses reflection.")]
+internal sealed class MessagePackFormatters : MessagePackFormatterFactory
+{
+    // Stored values can have members of the two types whose factories are obsolete.
+#pragma warning disable CS0618
+    private readonly MessagePackFormatterFactory _standard =
+        Combine(new TypeFormatterFactory(), new ExpandoObjectFormatterFactory(), Default.WithContractless());
+#pragma warning restore CS0618
+
+    private readonly ReflectionFormatterFactory _reflection = new(annotatedOnly: true);
+
+    /// <summary>Gets options that also accept null in any member, and values that lack a later member.</summary>
+    public static MessagePackSerializerOptions Options { get; } = new(
+        new MessagePackFormatterResolver(new MessagePackFormatters())
+        {
+            ValidateNullableAnnotations = false,
+            ValidateRequiredMembers = false,
+        });
+
+    public override object? CreateFormatter<TWriteBuffer, TReadBuffer>(Type type) => Wrap(
+        FactoryOf(type).CreateFormatter<TWriteBuffer, TReadBuffer>(type),
+        typeof(TWriteBuffer), typeof(TReadBuffer), type);
+
+    public override object? CreateFormatter(Type writeBufferType, Type readBufferType, Type valueType) => Wrap(
+        FactoryOf(valueType).CreateFormatter(writeBufferType, readBufferType, valueType),
+        writeBufferType, readBufferType, valueType);
+
+    // A generated formatter ignores the initializer of an init member that the stored value lacks.
+    private MessagePackFormatterFactory FactoryOf(Type type) =>
+        !type.IsAbstract && type.IsDefined(typeof(MessagePackObjectAttribute), inherit: false)
+            && !type.IsDefined(typeof(MessagePackFormatterAttribute), inherit: false)
+            ? _reflection
+            : _standard;
+
+    // The package has faster paths for its own formatters of primitives and strings.
+    private static object? Wrap(object? formatter, Type writeBuffer, Type readBuffer, Type type) =>
+        formatter is null || Type.GetTypeCode(type) != TypeCode.Object
+            ? formatter
+            : Activator.CreateInstance(typeof(Replacing<,,>).MakeGenericType(writeBuffer, readBuffer, type), formatter);
+
+    /// <summary>Reads into a new object. The package fills the one from a member's initializer, and if that is a shared
+    /// default, one read changes every value that has it.</summary>
+    private sealed class Replacing<TWriteBuffer, TReadBuffer, T>(
+        IMessagePackFormatter<TWriteBuffer, TReadBuffer, T> formatter)
+        : IMessagePackFormatter<TWriteBuffer, TReadBuffer, T>
+        where TWriteBuffer : struct, IWriteBuffer, allows ref struct
+        where TReadBuffer : struct, IReadBuffer, allows ref struct
+    {
+        public void Initialize(MessagePackFormatterResolver resolver) => formatter.Initialize(resolver);
+
+        public void Serialize(ref TWriteBuffer buffer, ref SerializeState state, T value) =>
+            formatter.Serialize(ref buffer, ref state, value);
+
+        public void Deserialize(ref TReadBuffer buffer, ref DeserializeState state, ref T value)
+        {
+            value = default!;
+            formatter.Deserialize(ref buffer, ref state, ref value);
+        }
+    }
+}
