@@ -18,7 +18,7 @@ jobs:
     outputs:
       arguments: ${{ steps.list.outputs.arguments }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       # Without arguments, .ci/run runs the small system tests, which no part repeats.
@@ -45,20 +45,20 @@ jobs:
     steps:
       # The runner mounts the socket of its own engine, which cannot see this container's files or processes.
       - run: umount /var/run/docker.sock && rm -f /var/run/docker.sock
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # Upgrade tests build earlier releases.
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/setup-dotnet@v5
+      - uses: actions/setup-dotnet@v6
         with:
           global-json-file: global.json
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: .ci/run ${{ matrix.arguments }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
           name: results-${{ strategy.job-index }}
