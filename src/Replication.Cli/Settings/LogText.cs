@@ -76,9 +76,9 @@ internal static class LogText
         List<byte[]> lines = [];
         for (int number = 1; text.ReadLine() is { } line; number++)
         {
-            if (line.AsSpan().ContainsAny('\0', (char)ImportText.Substitute))
+            if (line.AsSpan().IndexOfAny('\0', (char)ImportText.Substitute) is >= 0 and int at)
             {
-                throw ImportFormatException.BadText(number);
+                throw line[at] == '\0' ? ImportFormatException.HasNul(number) : ImportFormatException.BadText(number);
             }
 
             if (line.Length > 0)

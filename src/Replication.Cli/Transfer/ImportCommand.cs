@@ -99,6 +99,11 @@ internal static class ImportCommand
         await using Stream decoded = await ImportText.OpenAsync(input, encoding, default);
         (byte[] sample, Stream whole) = await ImportText.PeekAsync(decoded, SampleBytes, default);
         await using Stream text = whole;
+        if (sample.AsSpan().StartsWith("```"u8))
+        {
+            throw new ImportFormatException(1, "The input is a Markdown code block. Remove the lines with ```.");
+        }
+
         bool startsAsJson = sample.AsSpan().TrimStart(" \t\r\n"u8) is [] or [(byte)'{' or (byte)'[' or (byte)'/', ..];
         if (!(isCsv ?? (csv.NoHeader || !startsAsJson)))
         {

@@ -13,7 +13,10 @@ public sealed class ImportFormatException : FormatException
 
     internal static ImportFormatException BadText(long line, Exception? cause = null) => new(
         line, "The text is not valid in its encoding. Save the file as UTF-8, or give the tool its encoding, as in "
-        + "--encoding windows-1252 or --encoding utf-16.", cause);
+        + "--encoding windows-1252.", cause);
+
+    internal static ImportFormatException HasNul(long line) => new(
+        line, "The text has a NUL character. If it is UTF-16, save it as UTF-8, or give the tool --encoding utf-16.");
 
     internal static ImportFormatException ValueTooLarge(long line, long? bytes = null) => new(
         line, $"The value has {(bytes is null ? "more than 2 MiB" : $"{bytes} bytes")}. The limit "

@@ -44,7 +44,7 @@ internal static class ImportText
             new MemoryStream(start, 0, Math.Min(start.Length, HeadBytes)), given ?? Encoding.UTF8);
         if (reader.ReadToEnd().Contains('\0', StringComparison.Ordinal))
         {
-            throw ImportFormatException.BadText(1);
+            throw ImportFormatException.HasNul(1);
         }
 
         var encoding = (Encoding)reader.CurrentEncoding.Clone();

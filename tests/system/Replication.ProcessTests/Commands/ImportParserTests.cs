@@ -135,6 +135,7 @@ public sealed class ImportParserTests
     [InlineData("id,a\n1,5\nTotal,5\n\n", 3, "like a total")]
     [InlineData("i\0d\0\n\01\0", 1, "--encoding utf-16")]
     [InlineData("\u00FF\u00FEi\0d\0\n\0\0\u00D8x\0", 2, "--encoding")]
+    [InlineData("```json\n{\"id\":1}\n```", 1, "Markdown")]
     [InlineData("PK\u0003\u0004", 1, "workbook")]
     [InlineData("", 1, "empty")]
     public async Task A_bad_or_ambiguous_table_is_refused_with_its_line(string text, long line, string message)
