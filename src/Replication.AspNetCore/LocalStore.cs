@@ -100,9 +100,6 @@ public sealed class LocalStore : DelegatingKeyValueStore, IAsyncDisposable
             KeyValueStores = { name },
         };
         definition.Options.StoreOverrides[name] = options;
-
-        // Its callers have no host options with which to confirm a conversion.
-        definition.Options.ConvertStorage = true;
         ReplicaHost host = await ReplicaHost.StartAsync(definition, cancellationToken).ConfigureAwait(false);
         if (host.UnconfirmedClockJump is { } jump)
         {

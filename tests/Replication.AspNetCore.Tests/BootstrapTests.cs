@@ -123,11 +123,9 @@ public sealed class BootstrapTests : Applications
     }
 
     [Theory]
-    [InlineData(4, 4, 4)]
-    [InlineData(4, 2, 2)]
-    [InlineData(4, 0, 1)]
-    [InlineData(4, null, 0)]
-    [InlineData(2, null, 2)]
+    [InlineData(6, 6, 6)]
+    [InlineData(6, 5, 5)]
+    [InlineData(6, null, 0)]
     public void The_level_is_the_lowest_that_the_founders_report(int first, int? second, int level) =>
         Assert.Equal(level, (int)BootstrapRules.LevelOf([(ClusterLevel)first, (ClusterLevel?)second]));
 
@@ -141,7 +139,7 @@ public sealed class BootstrapTests : Applications
 
         await ReadyAsync(apps);
         Assert.All(apps, app => Assert.Equal(
-            ClusterLevel.Revisions, FoundingLevel.Read(Node(app).Host.Definition.Directory.Files)));
+            ClusterLevel.Standby, FoundingLevel.Read(Node(app).Host.Definition.Directory.Files)));
     }
 
     [Fact]

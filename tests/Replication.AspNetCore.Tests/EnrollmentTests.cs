@@ -222,17 +222,6 @@ public sealed class EnrollmentTests : Applications
             "requires a certificate", channel.AssignAsync(new(cluster, new(1), Guid.NewGuid()), [], false, default));
     }
 
-    [Fact]
-    public async Task A_founder_that_holds_the_upgrade_keeps_the_cluster_from_allocating_ids()
-    {
-        IHost founder = await StartSharedAsync(1, "Host:HoldUpgrade=true Host:ReadTimeout=2s");
-        using ReplicationClient client = Client(1);
-        await client.BootstrapAsync();
-        await ReadyAsync(founder);
-
-        await RefusedAsync("node add ID=ADDRESS", client.Cluster.AddNodeAsync(Address(2)));
-    }
-
     [Theory]
     [InlineData("node{id}.pfx", "NodeId=1")]
     [InlineData("node{id}.pfx", "")]

@@ -56,8 +56,8 @@ public sealed class StoreConfigurationTests(SharedCluster.Nodes cluster) : Appli
         Assert.Null(configuration["Old"]);
     }
 
-    [Theory, InlineData(false), InlineData(true)]
-    public async Task An_embedded_store_is_loaded_at_start_and_followed(bool revisions)
+    [Fact]
+    public async Task An_embedded_store_is_loaded_at_start_and_followed()
     {
         foreach ((string? before, string after) in new[] { (null, "1"), ("1", "2") })
         {
@@ -65,7 +65,7 @@ public sealed class StoreConfigurationTests(SharedCluster.Nodes cluster) : Appli
                 new() { EnvironmentName = "Development", ContentRootPath = Root.Path });
             builder.AddKeyValueConfiguration("config/");
             builder.Services.AddReplicationNode(builder.Configuration.GetSection("Replication"))
-                .AddKeyValueStore("settings", store => store.EnableRevisions = revisions);
+                .AddKeyValueStore("settings");
             using IHost app = builder.Build();
             await app.StartAsync();
 

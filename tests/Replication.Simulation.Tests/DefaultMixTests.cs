@@ -33,7 +33,6 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         [nameof(ReplicaHostOptions.MemoryLimitBytes)] = nameof(SimulationConfig.IndexBytesMax),
         [nameof(KeyValueEngineOptions.CompactionDeadRatio)] = nameof(SimulationConfig.CompactionDeadPercent),
         [nameof(KeyValueLimits.KeyBytesMax)] = nameof(SimulationConfig.KeyPaddingBytes),
-        [nameof(KeyValueStoreOptions.EnableRevisions)] = nameof(SimulationConfig.Revisions),
     };
 
     private static readonly string[] OptionsNotVaried =
@@ -44,11 +43,8 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         nameof(ReplicaHostOptions.CommitRuleSection), nameof(ReplicaHostOptions.GroupCommitRulesSection),
         nameof(ReplicaHostOptions.StoreDefaults), nameof(ReplicaHostOptions.StoreOverrides),
 
-        // Follows from the seed; see RollingUpgrade.Holds.
+        // Follows from the seed; see ClusterUpgrade.Holds.
         nameof(ReplicaHostOptions.HoldUpgrade),
-
-        // Only permits converting the directory of an earlier release.
-        nameof(ReplicaHostOptions.ConvertStorage),
 
         // The profile "encryption" gives each node its own keys.
         nameof(ReplicaHostOptions.EncryptionKey), nameof(ReplicaHostOptions.KeyWrapper),

@@ -8,7 +8,6 @@ using Replication.Cluster.Record.Shell;
 using Replication.Errors;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Migration;
@@ -110,9 +109,7 @@ internal sealed class NodeLifetime(
         {
             using (directory)
             {
-                ClusterLevel allowed = HostLevel.Allowed(
-                    _options.Host,
-                    services.GetService<IKeyValueEngineFactory>() ?? ReplicaHostDefinition.DefaultEngines);
+                ClusterLevel allowed = HostLevel.Allowed(_options.Host);
                 await GrpcTransport.WaitForBootstrapAsync(
                     _options.Transport, directory, allowed, loggers, TimeProvider.System, OnListening, _stopping.Token)
                     .ConfigureAwait(false);

@@ -61,7 +61,7 @@ internal sealed record HelpTopic(string Title, string[] Common, string[] Rare)
             "log-flushes-max",
         ]),
         new("etcd clients", ["etcd"], ["etcd-store", "etcd-advertise", "etcd-passwords", "etcd-token-lifetime"]),
-        new("Upgrades", ["hold-upgrade"], ["convert-storage", "enable-revisions"]),
+        new("Upgrades", ["hold-upgrade"], []),
         new("Self-healing and moves", [],
         [
             "self-healing", "replace-voter-after", "move-leader-after", "max-concurrent-moves",

@@ -107,8 +107,6 @@ internal static class SettingTable
             (s, t) => s.Host.ClockDriftMax = Ratio(t)),
         new("HoldUpgrade", "BOOL", "keep the present formats, so that nodes can be rolled back (false)",
             (s, t) => s.Host.HoldUpgrade = Flag(t)),
-        new("ConvertStorage", "BOOL", "convert an older data directory although an upgrade is held (false)",
-            (s, t) => s.Host.ConvertStorage = Flag(t)),
         new("AllowSynchronousContinuations", "BOOL", "respond on the thread that completes a call (true)", (s, t) =>
             s.Host.AllowSynchronousContinuations = Flag(t)),
         new("ForwardWrites", "BOOL", "forward a write to the leader (true)", (s, t) => s.Host.ForwardWrites = Flag(t)),

@@ -12,8 +12,6 @@ internal static class StoreSettings
 
     private static readonly Row[] Rows =
     [
-        new("EnableRevisions", "BOOL", "turn revisions on once all members agree; this ends rollback to 0.1 (true)",
-            (o, t) => o.EnableRevisions = SettingText.Flag(t)),
         new("DefaultConsistency", "LEVELS", "level of reads that name none (linearizable)", (o, t) =>
         {
             _ = ReadConsistency.Parse(t);

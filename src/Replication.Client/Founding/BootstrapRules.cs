@@ -50,13 +50,9 @@ internal static class BootstrapRules
     }
 
     /// <summary>Gets the level to found the cluster at; none leaves it to the nodes, as after <c>init</c>.</summary>
-    /// <param name="allowed">Each member's level: none from a release before 0.4, and null if it is unknown.</param>
-    public static ClusterLevel LevelOf(IReadOnlyCollection<ClusterLevel?> allowed) => allowed.Min() switch
-    {
-        ClusterLevel.None => ClusterLevel.First,
-        { } lowest when !lowest.Allows(Feature.Record) || !allowed.Contains(null) => lowest,
-        _ => ClusterLevel.None,
-    };
+    /// <param name="allowed">Each member's level; null if it is unknown.</param>
+    public static ClusterLevel LevelOf(IReadOnlyCollection<ClusterLevel?> allowed) =>
+        allowed.Contains(null) ? ClusterLevel.None : allowed.Min() ?? ClusterLevel.None;
 
     private static string Describe(BootstrapState state) =>
         $"Node {state.NodeId} has cluster {state.ClusterId} and members {state.Members}.";

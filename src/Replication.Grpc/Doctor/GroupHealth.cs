@@ -49,11 +49,6 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     /// <summary>Gets whether the cluster has placed groups, and fewer than three nodes to hold them.</summary>
     public bool LacksNodes => after.Placement.Nodes.Count(node => !node.Member.IsWitness) is 1 or 2;
 
-    /// <summary>Gets whether the group keeps an older format although it has a leader and all its members work.
-    /// </summary>
-    public bool IsUpgradeHeld => _earlier is { UpgradeWaitsFor.Length: > 0 } && view.UpgradeWaitsFor.Length > 0
-        && KnowsLeader(view) && Members.All(member => ProblemOf(member) is null);
-
     /// <summary>Gets the members that can help to commit a write.</summary>
     public int[] WorkingNodes => field ??= [.. Members.Where(m => ProblemOf(m) is null).Select(m => m.NodeId)];
 

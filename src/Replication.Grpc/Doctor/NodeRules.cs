@@ -21,7 +21,7 @@ internal static class NodeRules
             .SelectMany(node => Running(node, after).Concat(Disk(node)).Concat(Certificates(node)).Concat(Jump(node))
                 .Concat(FileRules.Check(node)).Concat(Encryption(node)).Concat(EtcdPort(node))
                 .Select(finding => finding with { Nodes = [node.Id] }))
-            .Concat(Clocks(before, after)).Concat(Versions(after, groups)).Concat(Outsiders(before, after))
+            .Concat(Clocks(before, after)).Concat(Versions(after)).Concat(Outsiders(before, after))
             .Concat(MixedEncryption(after));
 
     /// <summary>Lists the nodes that run but do not tell enough to be checked.</summary>
@@ -252,7 +252,7 @@ internal static class NodeRules
         { Nodes = [node.Id] };
     }
 
-    private static IEnumerable<Finding> Versions(Survey survey, IReadOnlyList<GroupHealth> groups)
+    private static IEnumerable<Finding> Versions(Survey survey)
     {
         IGrouping<(int Protocol, string Version), int>[] versions =
         [
@@ -266,19 +266,11 @@ internal static class NodeRules
                 nodes => $"{nodes.Key.Version} (protocol {nodes.Key.Protocol}) on {Amounts.Nodes(nodes)}");
             yield return new(
                 FindingKind.MixedVersions, Severity.Warning, $"The nodes run {string.Join("; ", parts)}.",
-                "Finish the rolling upgrade, one node at a time. New features wait until every node has them.")
+                versions[0].Key.Protocol < Transport.PeerMessageCodec.Version
+                    ? $"This release refuses peers before 0.5. Stop {Amounts.Nodes(versions[0])}, and start this "
+                        + "release on the same directories."
+                    : "Finish the rolling upgrade, one node at a time. New features wait until every node has them.")
             { Stops = [.. versions[..^1].SelectMany(nodes => nodes)] };
-            yield break;
-        }
-
-        foreach (var held in groups.Where(group => group.IsUpgradeHeld).GroupBy(group => group.View.UpgradeWaitsFor))
-        {
-            yield return new(
-                FindingKind.UpgradePending, Severity.Warning,
-                $"The format upgrade waits for {held.Key}. New features are refused, and rollback is still possible.",
-                "To finish it, restart every node without '--hold-upgrade true' and '--enable-revisions false', one at "
-                    + "a time.")
-            { Groups = [.. held.Select(group => group.Name)], Stops = [.. survey.Nodes.Select(node => node.Id)] };
         }
     }
 }

@@ -14,9 +14,8 @@ internal static class RecordRules
 
     public static IEnumerable<Finding> Check(Survey before, Survey after, IReadOnlyList<GroupHealth> groups)
     {
-        // Those findings have the same remedy.
-        bool isExplained = groups.Any(group => group.IsUpgradeHeld)
-            || after.Nodes.Select(node => node.Report?.Protocol).OfType<int>().Distinct().Count() > 1;
+        // The finding about mixed versions has the same remedy.
+        bool isExplained = after.Nodes.Select(node => node.Report?.Protocol).OfType<int>().Distinct().Count() > 1;
         HashSet<string> excluded =
             [.. after.Groups.Select(group => group.Status.Group).Except(groups.Select(group => group.Name))];
         return FindingsOf(after).IntersectBy(FindingsOf(before).Select(each => each.Evidence), each => each.Evidence)
@@ -176,7 +175,6 @@ internal static class RecordRules
         { ChangesCluster = true };
     }
 
-    // A cluster with a custom engine or transport never passes the gate, which is no fault.
     private static IEnumerable<Finding> Gate(Survey survey)
     {
         int[] waiting = [.. NodesBy(survey, record => record.GateWaitsFor).Select(nodes => nodes.Key).Order()];
@@ -186,8 +184,8 @@ internal static class RecordRules
         int[] blocking =
             [.. waiting.Where(id => holding.Contains(id) || (isSettled && survey.Find(id)?.Report?.Record is null))];
         bool hasRecord = RecordOf(survey) is not null;
-        string release = FormatLevels.ReleaseOf(hasRecord ? FormatLevels.Newest : ClusterLevel.Record);
-        if (blocking.Length > 0 && !survey.Nodes.Any(node => node.Report?.Record is { IsUnsupported: true }))
+        string release = FormatLevels.ReleaseOf(FormatLevels.Newest);
+        if (blocking.Length > 0)
         {
             yield return new(
                 FindingKind.UpgradePending, Severity.Warning,
@@ -195,8 +193,8 @@ internal static class RecordRules
                     ? "the cluster keeps its old formats, and what needs the new ones stays off."
                     : "the cluster has no record of its nodes and groups."),
                 holding.Length > 0
-                    ? $"To finish it, restart {Amounts.Nodes(holding)} without '--hold-upgrade true' and "
-                        + "'--enable-revisions false'. Define or remove any dormant group that has no name."
+                    ? $"To finish it, restart {Amounts.Nodes(holding)} without '--hold-upgrade true'. "
+                        + "Define or remove any dormant group that has no name."
                     : $"Run release {release} there without '--hold-upgrade true', or remove a lost node with "
                         + "'replication node remove ID'.")
             { Nodes = blocking, Stops = holding.Length > 0 ? holding : blocking };

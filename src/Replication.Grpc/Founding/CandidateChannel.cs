@@ -100,7 +100,7 @@ internal sealed class CandidateChannel : ICandidateChannel
             {
                 StatusCode.Cancelled or StatusCode.Internal when e.IsFromServer =>
                     Refusal($"It does not reply like a node, so check the address. {e.Status.Detail}"),
-                StatusCode.Unimplemented => Refusal("It is not a node of release 0.4 or later. Check the address."),
+                StatusCode.Unimplemented => Refusal("It is not a node, or runs an old release. Check the address."),
                 StatusCode.Unauthenticated when _channel.Address.Scheme == "http" => Refusal(
                     "Under an access policy, it accepts an id only over TLS. Use 'replication node add ID=ADDRESS'."),
                 StatusCode.FailedPrecondition or StatusCode.PermissionDenied or StatusCode.Unauthenticated =>

@@ -57,7 +57,7 @@ internal sealed class LeaderSearch(NodeId self)
     private bool IsLedElsewhere(GroupStatus group, LeaderReply[] replies) => replies.Any(reply =>
         reply.AsVoter.Contains(IdOf(group.Name)) || (IsMember(group) && reply.AsLearner.Contains(IdOf(group.Name))));
 
-    // A peer that is slow or runs release 0.3 does not reply. It must not hold up a new or a damaged group's node.
+    // A peer that is slow does not reply. It must not hold up a new or a damaged group's node.
     private bool MayBeLedElsewhere(GroupStatus group, LeaderReply[] replies)
     {
         NodeId[] silent = [.. OtherVoters(group).Select(voter => voter.Id).Except(replies.Select(reply => reply.Peer))];

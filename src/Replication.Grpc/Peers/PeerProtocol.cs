@@ -16,7 +16,7 @@ namespace Replication.Grpc.Peers;
 /// and is answered with an empty frame, which comes without a question too while much arrives. Two connections of this
 /// form lead to each peer, so that entries never delay votes and heartbeats.
 /// If true follows the text of a refusal, two more frames come before the end: the hello, and a notice of the recovery
-/// from lost nodes, which may be empty. Releases before 0.5 read only the text.
+/// from lost nodes, which may be empty.
 /// </remarks>
 internal static class PeerProtocol
 {

@@ -199,12 +199,6 @@ internal sealed class NodeReporter(
             HasDroppedTables = group.Client.Repair is { Drop.IsDropped: true },
             SnapshotError = group.Client.Snapshots?.Failure?.Message ?? "",
             Log = group.Client.IsWitness ? null : group.Log?.LocalInfo?.ToApi(),
-
-            // After a restart, the upgrade may be among the entries that are not yet replayed.
-            UpgradeWaitsFor = group is { Engine: LsmEngine, Gate: { IsNegotiating: true } gate }
-                && status.AppliedId.Term == status.Raft.CurrentTerm
-                ? gate.NameMissing(status.Raft.Leader)
-                : "",
         };
         if (group.Links?.Replica.State is { Role: GeoRole.Fenced, IsFailingBack: false, StoppedAfter: long cut })
         {

@@ -1,15 +1,11 @@
-using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
-using Replication.Cluster.Record.Shell;
 using Replication.Groups;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
-using Replication.Transport;
 using CatalogState = Replication.Cluster.Record.CatalogState;
 using CopyRule = Replication.Raft.Quorums.CopyRule;
 
@@ -28,10 +24,7 @@ internal static class RecordReporter
         {
             Version = state.HasRecord ? state.Version : 0,
             GateWaitsFor = { host.Record.WaitingFor.Select(node => node.Value) },
-            HoldsGate = host.Dormant.HoldsGate
-                || HostLevel.Allowed(definition.Options, definition.Engines) < FormatLevels.Newest,
-            IsUnsupported =
-                definition.Engines is not LsmEngineFactory || !host.Network.Supports(host.NodeId, Feature.Record),
+            HoldsGate = host.Dormant.HoldsGate || definition.Options.HoldUpgrade,
             Voters = state.HasRecord ? state.Roster.ActiveMembers().Members.Count(node => node.Votes) : 0,
             CrowdedRegions = { state.HasRecord ? FindCrowded(state, definition.Options.CommitRule) : [] },
             Pinned = { pinned.Select(group => group.Name).Where(isVisible) },

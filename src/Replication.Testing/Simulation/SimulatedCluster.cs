@@ -54,7 +54,7 @@ internal sealed class SimulatedCluster
         Nodes = [.. Enumerable.Range(1, config.Nodes).Select(id => new SimulatedNode(this, id))];
         Workload = subject.CreateWorkload(this, run.Calls);
         Injector = new FaultInjector(this, run.Plan);
-        Upgrade = new RollingUpgrade(this);
+        Upgrade = new ClusterUpgrade(this);
         Healing = new HealingOracle(this, run.Plan);
         Repairs = new RepairOracle(this);
         Placement = config.IsPlaced ? new PlacementOracle(this) : null;
@@ -91,7 +91,7 @@ internal sealed class SimulatedCluster
 
     public FaultInjector Injector { get; }
 
-    public RollingUpgrade Upgrade { get; }
+    public ClusterUpgrade Upgrade { get; }
 
     public HealingOracle Healing { get; }
 

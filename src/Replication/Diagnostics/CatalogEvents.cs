@@ -13,15 +13,12 @@ internal static partial class CatalogEvents
     [LoggerMessage(5401, LogLevel.Warning, "This node could not {Work}, and keeps trying. {Reason}")]
     public static partial void CatalogWorkFailed(this ILogger logger, string work, string reason);
 
-    [LoggerMessage(5402, LogLevel.Information, "The catalog's members follow the other groups: {Members}.")]
-    public static partial void CatalogMembersChanged(this ILogger logger, string members);
-
     [LoggerMessage(5403, LogLevel.Warning, "A catalog message from node {Peer} was ignored. {Reason}")]
     public static partial void CatalogMessageIgnored(this ILogger logger, int peer, string reason);
 
     [LoggerMessage(3960, LogLevel.Error,
         "The quorum recovery lost '{GroupName}', because this node has no complete replica of it. It stays "
-        + "unavailable. Run 'replication recover' with --fill or --empty. Before the upgrade gate of release 0.4, "
+        + "unavailable. Run 'replication recover' with --fill or --empty. If the cluster has no record yet, "
         + "export what remains of '{Store}', delete it, create it again, and import the data.")]
     public static partial void PlacedGroupLost(this ILogger logger, string groupName, string store);
 }

@@ -49,7 +49,7 @@ internal static partial class StorageEvents
 
     [LoggerMessage(3011, LogLevel.Warning, "Group {GroupName}: new keys are rejected. Its keys take {IndexBytes} bytes "
         + "of memory, and the quota of node {NodeId} allows {AllowedBytes}. Delete keys, trim logs, or give that node "
-        + "more memory (MemoryLimitBytes). From release 0.3 on, only custom engines have this quota.")]
+        + "more memory (MemoryLimitBytes). Only custom engines have this quota.")]
     public static partial void MemoryIsFull(
         this ILogger logger, string groupName, long indexBytes, long allowedBytes, int nodeId);
 
@@ -60,15 +60,11 @@ internal static partial class StorageEvents
     [LoggerMessage(3013, LogLevel.Information, "Group {GroupName}: new keys are accepted again.")]
     public static partial void MemoryIsAvailable(this ILogger logger, string groupName);
 
-    [LoggerMessage(3014, LogLevel.Information, "Store {GroupName}: all members support revisions, so they are being "
-        + "turned on. Release 0.1 can no longer open this store.")]
-    public static partial void EnablingRevisions(this ILogger logger, string groupName);
-
     [LoggerMessage(3015, LogLevel.Warning, "Group {GroupName} has a newer format and ignores node {NodeId}, which "
         + "runs an older release or cannot be reached. Upgrade or remove that node.")]
     public static partial void OldMemberIgnored(this ILogger logger, string groupName, int nodeId);
 
-    [LoggerMessage(3016, LogLevel.Information, "Group {GroupName}: all members support format {Format}, so it is "
-        + "being upgraded. Releases without that format can no longer open this group.")]
+    [LoggerMessage(3016, LogLevel.Information, "Group {GroupName} is being upgraded to format {Format}. Releases "
+        + "without that format can no longer open this group.")]
     public static partial void UpgradingFormat(this ILogger logger, string groupName, int format);
 }

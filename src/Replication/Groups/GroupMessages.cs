@@ -19,7 +19,7 @@ internal static class GroupMessages
         {
             case SnapshotOffer or RepairEntries when RecoveryTerms.IsHold(group.Raft.CurrentTerm):
             case var _ when group.IsIsolated:
-            case var _ when duties?.Intercept(group, turn, from, message) == true:
+            case var _ when duties?.Ignores(group, turn, from) == true:
                 break;
             case RaftPeerMessage { HasCommands: true }
                 when turn.IsDiskExhausted || group.Repair?.RefusesCommands() == true:

@@ -1,7 +1,6 @@
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Groups;
 
@@ -9,6 +8,10 @@ namespace Replication.Groups;
 /// Stepped by the group's executor.</summary>
 internal interface IGroupDuties
 {
+    /// <summary>Gets whether the published state is in a format that does not serve, so no lease may cover it.
+    /// </summary>
+    bool AwaitsFormat { get; }
+
     /// <summary>Runs at the end of each turn, and returns when it wants the next one.</summary>
     Instant Run(ReplicaGroup group, TurnContext turn);
 
@@ -22,8 +25,8 @@ internal interface IGroupDuties
     /// may pass writes that wait. Called for every small proposal.</summary>
     bool IsUrgent(ReadOnlySpan<byte> payload);
 
-    /// <summary>Sees each peer message first. Returns true if the group must ignore it.</summary>
-    bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message);
+    /// <summary>Tells whether the group must ignore a peer's messages.</summary>
+    bool Ignores(ReplicaGroup group, TurnContext turn, NodeId peer);
 
     /// <summary>Tells which timestamp an entry should exceed, and whether its proposer wants a response as soon as it
     /// is appended.</summary>

@@ -251,7 +251,7 @@ internal sealed class ReplicaGroup : IDisposable
     {
         if (Applying.Apply(Proposals.Acknowledgements, mayPause: isAlone))
         {
-            Lease.Published(AppliedId.Index);
+            Lease.Published(_duties is { AwaitsFormat: true } ? LogIndex.Zero : AppliedId.Index);
             Proposals.Queue.EntriesApplied();
         }
 

@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels.Legacy.Shell;
 using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record.Shell;
@@ -22,19 +21,18 @@ internal sealed class ControlPlane : IAsyncDisposable
     {
         Agent = new CatalogAgent(host, runtime, _stop.Token);
         (CatalogReplica replica, CatalogClient client) = (Agent.Replica, Agent.Client);
-        PlacementGate gate = new(host, Agent.Survey);
         _placing = new PlacementLoop(host, runtime, replica, client, Agent.TryAsync);
         CatalogWaits waits = new(host, _placing);
-        PlacedStores placed = new(host, replica, client, waits, Agent.Survey, gate);
-        Calls = new CatalogCalls(host, replica, client, waits, placed, Agent.Survey);
-        Placement = new HostPlacement(host, replica, client, gate, _placing.Agent);
+        PlacedStores placed = new(host, replica, client, Agent.Survey);
+        Calls = new CatalogCalls(host, replica, client, placed, Agent.Survey);
+        Placement = new HostPlacement(host, replica, client, _placing.Agent);
         PlacementDescription description = new(host, Placement);
         NodeChanges nodes = new(
             host, replica, waits, description.IsReachable, id => Placement.View.Placement.Draining.Contains(id));
         NodeIntents intents = new(host, client, _placing, waits);
         DormantCheck dormant = new(Placement, Agent.Survey);
         Cluster = new ClusterCalls(host, Placement, description, nodes, intents, dormant, waits, client);
-        Calls.Counts = new ReplicaCounts(host, client, Placement, Agent.Survey, Cluster, () => Agent.Record);
+        Calls.Counts = new ReplicaCounts(host, client, Placement, Agent.Survey, Cluster);
         _recovering = new RecoveryLoop(host, runtime, Placement, Agent.TryAsync);
         _placing.IsPaused = () => _recovering.Progress.IsUnfinished;
         Recovery = new RecoveryCalls(host, _recovering, client);

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
+using Replication.Errors;
 using Replication.Runtime;
 using Replication.Runtime.Scrubbing;
 using Replication.Storage.Encrypting;
@@ -30,6 +31,14 @@ internal static class HostStartup
         }
 
         definition.Directory.RequireLogOfKnownNode(DirectoryLayout.Log);
+        if (definition.Options.HoldUpgrade && definition.Directory.Boots.Count > 0
+            && CatalogVote.AdmitsOldReleases(definition.Directory.View))
+        {
+            throw new DataDirectoryException(
+                "HoldUpgrade is set, but the data directory is below the level of release 0.5, and this release cannot "
+                + "serve in older formats. Stop all nodes, take a copy of their directories, and start them without "
+                + "HoldUpgrade. Nothing was changed.");
+        }
     }
 
     /// <summary>Has all parts of the host reach the disk through one <see cref="NodeFiles"/>.</summary>

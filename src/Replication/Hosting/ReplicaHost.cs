@@ -235,17 +235,17 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <param name="cancellationToken">Stops the wait; the group may still be created.</param>
     /// <returns>The new or existing group, once it serves on this node.</returns>
     /// <exception cref="ArgumentException">The name or the kind is invalid.</exception>
-    /// <exception cref="CatalogException">The name is taken, a limit is reached, or this is the cluster's first such
-    /// call and some member is down or runs an older release.</exception>
+    /// <exception cref="CatalogException">The name is taken, a limit is reached, or the cluster has no record
+    /// yet.</exception>
     /// <exception cref="QuorumUnavailableException">No majority responded, or this node is a witness.</exception>
-    /// <remarks>The first call ends the rollback to release 0.1. A group of this name and kind from
-    /// <see cref="CreateGroupAsync"/> or a restore is added to the catalog with its data.</remarks>
+    /// <remarks>A group of this name and kind from <see cref="CreateGroupAsync"/> or a restore is added to the catalog
+    /// with its data.</remarks>
     public Task<StoreInfo> CreateStoreAsync(
         string name, GroupKind kind = GroupKind.KeyValueStore, CancellationToken cancellationToken = default) =>
         Catalog.CreateAsync(name, kind, approve: null, cancellationToken);
 
     /// <summary>Creates a store or log on some of the nodes, and returns when all its partitions serve. Safe to retry.
-    /// The first such call needs every member to run release 0.3, and ends the rollback to 0.2.</summary>
+    /// </summary>
     /// <exception cref="ArgumentException">The name, kind or layout is invalid.</exception>
     /// <exception cref="CatalogException">The cluster refused; see <see cref="CatalogError"/>.</exception>
     /// <exception cref="QuorumUnavailableException">No majority responded. The store may still be created.</exception>
@@ -268,8 +268,8 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <param name="progress">Receives the placement up to five times a second while replicas move.</param>
     /// <param name="cancellationToken">Stops the wait; a recorded change continues.</param>
     /// <exception cref="ArgumentException">The name or the count is invalid.</exception>
-    /// <exception cref="CatalogException">The name is unknown, too few nodes can hold the group, or the cluster is not
-    /// upgraded to release 0.4.</exception>
+    /// <exception cref="CatalogException">The name is unknown, too few nodes can hold the group, or the cluster has
+    /// no record yet.</exception>
     /// <exception cref="ClusterException">The group cannot be placed, or the change is blocked or was replaced.
     /// </exception>
     /// <exception cref="QuorumUnavailableException">No majority responded, or this node is not a member.</exception>

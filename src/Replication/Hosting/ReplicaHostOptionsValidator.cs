@@ -61,11 +61,6 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
         CheckEngine(options, failures);
         failures.AddRange(options.Backup.Problems());
         failures.AddRange(options.Standby.Problems());
-        if (options.Standby.IsEnabled && !options.StoreDefaults.EnableRevisions)
-        {
-            failures.Add("Standby needs revisions. Leave EnableRevisions on.");
-        }
-
         failures.AddRange(options.StoreDefaults.Problems(nameof(options.StoreDefaults)));
         failures.AddRange(options.StoreOverrides.SelectMany(
             store => store.Value.Problems($"{nameof(options.StoreOverrides)}[{store.Key}]")));

@@ -8,11 +8,6 @@ public sealed class KeyValueStoreOptions
 {
     private const long DefaultHistoryBytes = 256L << 20;
 
-    /// <summary>Gets or sets whether this node agrees to turn revisions on. That happens once all members agree, is
-    /// permanent, and ends rollback to release 0.1.</summary>
-    /// <value>The default value is true.</value>
-    public bool EnableRevisions { get; set; } = true;
-
     /// <summary>Gets or sets the level of reads that name none, in the syntax of
     /// <see cref="ReadConsistency.Parse"/>.</summary>
     /// <value>The default value is linearizable.</value>

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups.Clocks;
@@ -175,7 +174,7 @@ internal sealed class HostClock(
 
     private void Send(NodeId peer, bool wantsReply)
     {
-        if (parts.Transport.Supports(peer, Feature.ClockReports))
+        if (parts.Transport.IsConnectedTo(peer))
         {
             parts.Transport.Send(peer, new ClockReport(Math.Max(0, clock.UtcUnixMilliseconds), wantsReply));
         }

@@ -80,6 +80,7 @@ internal sealed class HostRuntime : IAsyncDisposable
                 _logger.TornTailCut(cutFile, report.CutOffset, report.CutBytes);
             }
 
+            parts.Catalog.Vote.LockOutOldReleases(parts.Files, parts.Directory.Incarnation);
             parts.Directory.Begin(new Boot(_log.Report.BootCount, bootId));
             FreeCommand.FinishInterrupted(_log, parts.Files, parts.Catalog.Freed.Concat(parts.Catalog.Groups));
             Dormant = new DormantGroups(parts, _log, _logger, Faulted);

@@ -44,7 +44,6 @@ internal sealed class StorageConversion(ReplicaHostDefinition definition, Cancel
             return Task.CompletedTask;
         }
 
-        RequireConsent();
         definition.Directory.RequireLogOfLastStart(DirectoryLayout.Log);
         return definition.Transport is ILivenessServer server
             ? server.ServeDuringAsync("converting its data directory", StartAsync, cancellationToken)
@@ -56,20 +55,6 @@ internal sealed class StorageConversion(ReplicaHostDefinition definition, Cancel
 
     private static GroupId IdOf(string folder) =>
         new(long.Parse(FilePath.Name(folder), NumberStyles.HexNumber, CultureInfo.InvariantCulture));
-
-    private void RequireConsent()
-    {
-        ReplicaHostOptions options = definition.Options;
-        bool hasRevisions = options.StoreOverrides.Values.Append(options.StoreDefaults).All(s => s.EnableRevisions);
-        if (definition.Directory.HasOldFormat && !options.ConvertStorage && (options.HoldUpgrade || !hasRevisions))
-        {
-            throw new DataDirectoryException(
-                "This release must convert the data directory, and earlier releases cannot open it afterwards. "
-                + (options.HoldUpgrade ? "HoldUpgrade is set" : "EnableRevisions is false")
-                + ", so confirm the conversion with ConvertStorage ('--convert-storage true'). To roll back after it, "
-                + "replace this node with an empty node of the earlier release. Nothing was changed.");
-        }
-    }
 
     private void Convert(string[] folders)
     {

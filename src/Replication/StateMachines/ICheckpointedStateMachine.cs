@@ -115,10 +115,6 @@ public interface ICheckpointedStateMachine : IDisposable
     /// <summary>Gets whether its keys need no memory here, so that only the quotas of other members apply.</summary>
     internal bool HasKeysOnDisk => false;
 
-    /// <summary>Gets whether its keys are on disk in a group that may have members of release 0.1. Thread-safe.
-    /// </summary>
-    internal bool IsInFirstFormat => false;
-
     /// <summary>Gets the memory that counts against the quota.</summary>
     internal long IndexBytes => 0;
 

@@ -95,9 +95,6 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     public bool HasKeysOnDisk => _machine.HasKeysOnDisk;
 
     /// <inheritdoc/>
-    public bool IsInFirstFormat => _machine.IsInFirstFormat;
-
-    /// <inheritdoc/>
     public long IndexBytes => _machine.IndexBytes;
 
     /// <inheritdoc/>

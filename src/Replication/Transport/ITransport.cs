@@ -44,8 +44,9 @@ public interface ITransport : IAsyncDisposable
     /// <summary>Gets the protocol version agreed with a peer. The host sends it no message of a later
     /// version.</summary>
     /// <param name="peer">The peer. For this node's own id, return <see cref="PeerMessageCodec.VersionMax"/>;
-    /// otherwise stores get no revisions.</param>
-    /// <returns>The version from <see cref="PeerHandshake.Judge"/>; 1 if it is not known.</returns>
+    /// otherwise the cluster never finishes an upgrade.</param>
+    /// <returns>The version from <see cref="PeerHandshake.Judge"/>; <see cref="PeerMessageCodec.Version"/> if it is
+    /// not known.</returns>
     /// <remarks>Called on executors; never blocks or throws.</remarks>
     int ProtocolVersionOf(NodeId peer);
 

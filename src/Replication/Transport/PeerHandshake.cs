@@ -143,11 +143,13 @@ public sealed class PeerHandshake
                 + "not: restore every member into an empty directory with the same plan"
             : null;
 
-    private string? JudgeVersion(in PeerHello hello) =>
-        Math.Min(hello.VersionMax, Hello.VersionMax) >= Math.Max(hello.VersionMin, Hello.VersionMin)
-            ? null
-            : $"the peer speaks protocol versions {hello.VersionMin} to {hello.VersionMax}, this node "
-                + $"{Hello.VersionMin} to {Hello.VersionMax}: update the older one";
+    private string? JudgeVersion(in PeerHello hello) => hello.VersionMax < Hello.VersionMin
+        ? $"node {hello.Identity.NodeId} runs a release before 0.5 (peer protocol {hello.VersionMax}): stop all nodes "
+            + "of that release, and start this one on their directories"
+        : hello.VersionMin > Math.Min(hello.VersionMax, Hello.VersionMax)
+            ? $"the peer speaks protocol versions {hello.VersionMin} to {hello.VersionMax}, this node "
+                + $"{Hello.VersionMin} to {Hello.VersionMax}: update the older one"
+            : null;
 
     private string? JudgeCluster(NodeIdentity peer)
     {

@@ -17,11 +17,9 @@ namespace Replication.Transport;
 public static class PeerMessageCodec
 {
     /// <summary>The oldest supported protocol version; peers agree on one at the handshake.</summary>
-    public const int Version = 1;
+    public const int Version = 8;
 
-    /// <summary>Gets the newest protocol version. Version 2 adds resource reports, 3 format reports, 4 says that
-    /// the node can apply the commands of links, 5 adds the replicated catalog, 6 and 7 say that the node
-    /// supports the formats of releases 0.3 and 0.4, and 8 adds cancelling a recovery.</summary>
+    /// <summary>Gets the newest protocol version.</summary>
     public static int VersionMax => FormatLevels.Rows[^1].Protocol;
 
     /// <summary>Writes a message.</summary>

@@ -15,7 +15,7 @@ internal static partial class PeerMessageForm
     private const int ProposalFields = HeadFields + 4;
     private const int ProposalReplyFields = HeadFields + 9;
     private const int ResourceReportFields = HeadFields + 3;
-    private const int FormatReportFields = HeadFields + 3;
+    private const int FormatPollFields = HeadFields + 3;
 
     public static void Write(ref StrictWriter writer, PeerMessage message)
     {
@@ -47,12 +47,6 @@ internal static partial class PeerMessageForm
                 break;
             case ForwardedProposalReply reply:
                 WriteProposalReply(ref writer, reply);
-                break;
-            case FormatReport formats:
-                WriteHead(ref writer, PeerMessageKind.FormatReport, formats.Group, FormatReportFields);
-                writer.Write(formats.AskedAt);
-                writer.Write(formats.Format);
-                NumberList.Write(ref writer, formats.WaitingFor);
                 break;
             case CatalogMessage catalog:
                 WriteHead(ref writer, PeerMessageKind.Catalog, catalog.Group, HeadFields + 1);
@@ -105,8 +99,9 @@ internal static partial class PeerMessageForm
                 return ReadHealthReport(ref reader, group);
             case PeerMessageKind.ForwardedProposalReply:
                 return ReadProposalReply(ref reader, group);
-            case PeerMessageKind.FormatReport:
-                return new FormatReport(group, reader.ReadInt64(), reader.ReadByte(), NumberList.Read(ref reader));
+            case PeerMessageKind.FormatPoll:
+                _ = (reader.ReadInt64(), reader.ReadByte(), NumberList.Read(ref reader));
+                return new FormatPoll(group);
             case PeerMessageKind.Catalog:
                 return new CatalogMessage(reader.ReadBytesArray());
             case PeerMessageKind.Recovery:
@@ -162,7 +157,7 @@ internal static partial class PeerMessageForm
             PeerMessageKind.SnapshotRefusal => SnapshotRefusalFields,
             PeerMessageKind.ResourceReport when fields == ResourceReportFields + 1 => fields,
             PeerMessageKind.ResourceReport => ResourceReportFields,
-            PeerMessageKind.FormatReport => FormatReportFields,
+            PeerMessageKind.FormatPoll => FormatPollFields,
             PeerMessageKind.Catalog or PeerMessageKind.Placement or PeerMessageKind.Recovery => HeadFields + 1,
             _ => throw new MalformedMessageException(
                 $"Peer message kind {(byte)kind} is unknown in protocol version {PeerMessageCodec.VersionMax}."),

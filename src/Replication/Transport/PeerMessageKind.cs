@@ -19,7 +19,7 @@ internal enum PeerMessageKind : byte
     SnapshotChunk = 36,
     SnapshotRefusal = 37,
     ResourceReport = 38,
-    FormatReport = 39,
+    FormatPoll = 39,
     Catalog = 40,
     ShipmentOffer = 41,
     HealthReport = 44,

@@ -3,8 +3,6 @@ namespace Replication.Architecture.Tests.Layers;
 /// <summary>Dependencies between the folders of the package Replication point down.</summary>
 public sealed class FolderLayerTests
 {
-    private const string Legacy = "Cluster/Levels/Legacy";
-
     /// <summary>The layers, lowest first. Folders of one layer do not use each other, unless a plus joins them. A file
     /// belongs to the longest folder that holds it.</summary>
     private static readonly string[] Layers =
@@ -27,7 +25,6 @@ public sealed class FolderLayerTests
         "Invoking/Routing",
         "Backup/Shell",
         "Cluster/Recovery/Shell Cluster/Standby/Shell",
-        Legacy,
         "Hosting",
     ];
 
@@ -40,12 +37,6 @@ public sealed class FolderLayerTests
 
         // QuorumRecovery, which is released, lists the placed groups that it would lose.
         ("Cluster/Record/StoredCatalog.cs", ["Storage/Inspection/"]),
-
-        // Every place that still makes the exchanges of older releases.
-        (Legacy + "/FormatNegotiation.cs", ["Cluster/Levels/Gates/FormatGate.cs"]),
-        (Legacy + "/Shell/PlacementGate.cs", ["Cluster/Placement/Shell/"]),
-        (Legacy + "/Shell/UpgradeEvidence.cs", ["Runtime/Groups/HostedGroup.cs"]),
-        (Legacy + "/Shell/UpgradedNodes.cs", ["Runtime/Groups/", "Cluster/Record/Shell/CatalogEpochs.cs"]),
     ];
 
     private static readonly (string From, string To, UsedMember Use)[] Uses = [.. SourceFolders.UsesIn("Replication")];
@@ -71,7 +62,6 @@ public sealed class FolderLayerTests
     [InlineData("Cluster/Nodes/A.cs", "Cluster/Placement/B.cs", true)]
     [InlineData("Cluster/Nodes/A.cs", "Cluster/Nodes/Shell/B.cs", false)]
     [InlineData("Cluster/Nodes/Shell/A.cs", "Hosting/B.cs", false)]
-    [InlineData("Runtime/A.cs", Legacy + "/FormatNegotiation.cs", false)]
     [InlineData("Hosting/A.cs", "Kv/B.cs", true)]
     [InlineData("NewFolder/A.cs", "Errors/B.cs", false)]
     public void The_rule_knows_up_from_down(string from, string to, bool isAllowed) =>

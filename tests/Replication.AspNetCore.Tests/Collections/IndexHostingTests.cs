@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Replication.Cluster.Levels;
 using Replication.Geo;
 using Replication.Grpc;
 using Replication.Kv;
@@ -104,7 +103,7 @@ public sealed class IndexHostingTests : Applications
 
         static ReplicationNodeBuilder AtLevelOf05(ReplicationNodeBuilder node)
         {
-            node.Services.Configure<ReplicationNodeOptions>(options => options.Host.MaxLevel = ClusterLevel.Standby);
+            node.Services.Configure<ReplicationNodeOptions>(options => options.Host.HoldUpgrade = true);
             return node;
         }
     }

@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
-using Replication.Cluster.Levels;
 using Replication.Geo;
 using Replication.Grpc;
 using Replication.Hosting;
@@ -28,7 +27,7 @@ public sealed class StandbyOutboxTests : Applications
 
     private readonly IHost[] _sites = new IHost[3];
     private string _settings = "";
-    private ClusterLevel _level = FormatLevels.Newest;
+    private bool _holdsUpgrade;
 
     [Fact]
     public async Task The_log_has_no_event_of_a_write_that_the_store_lost_until_the_write_is_imported()
@@ -245,7 +244,7 @@ public sealed class StandbyOutboxTests : Applications
     public async Task A_log_whose_copy_has_stopped_keeps_no_events_in_the_store()
     {
         // Before the gate a deletion has no proof, so the standby stops instead of following it.
-        _level = ClusterLevel.Standby;
+        _holdsUpgrade = true;
         await StartPairAsync();
         using ReplicationClient east = Client(East);
         await east.CreateStoreAsync("audit", GroupKind.ReplicatedLog);
@@ -434,7 +433,7 @@ public sealed class StandbyOutboxTests : Applications
             + "Transport:ConnectTimeout=00:00:30 Transport:StopGrace=00:00:00.1 "
             + $"Host:WriteTimeout=00:01:00 Host:ReadTimeout=00:01:00 {_settings}",
             (services, section) => services
-                .Configure<ReplicationNodeOptions>(options => options.Host.MaxLevel = _level)
+                .Configure<ReplicationNodeOptions>(options => options.Host.HoldUpgrade = _holdsUpgrade)
                 .AddReplicationNode(section).AddKeyValueStore(Orders).AddReplicatedLog(Events));
         await _sites[site].StartAsync();
         using ReplicationClient client = Client(site);

@@ -114,30 +114,20 @@ public sealed class ReleasedDataTests : IDisposable
     }
 
     [Theory]
-    [InlineData("ec0e7bde.tar.gz", false)]
-    [InlineData("9b31b873.tar.gz", true)]
-    public async Task A_node_that_holds_a_gate_converts_only_when_told_to(string fixture, bool hasRevisions)
+    [InlineData("ec0e7bde.tar.gz")]
+    [InlineData("9b31b873.tar.gz")]
+    [InlineData("4b21e51e.tar.gz")]
+    [InlineData("10761f4c.tar.gz")]
+    public async Task HoldUpgrade_fails_the_start_before_release_0_5_and_modifies_no_file(string fixture)
     {
-        FixtureManifest manifest = Extract(fixture);
-        bool converts = false;
-        await using FixtureCluster cluster = new(_root, day: 1)
-        {
-            Configure = options =>
-            {
-                options.HoldUpgrade = options.StoreDefaults.EnableRevisions = hasRevisions;
-                options.ConvertStorage = converts;
-            },
-        };
+        Extract(fixture);
+        await using FixtureCluster cluster = new(_root, day: 1) { Configure = options => options.HoldUpgrade = true };
         string[] before = HashFiles();
 
         Exception error = await Assert.ThrowsAsync<DataDirectoryException>(cluster.StartAsync);
 
-        Assert.Matches("--convert-storage true", error.Message);
-        Assert.Empty(DataDirectoryInspection.Read(cluster.FilesOf(Nodes[0])).Findings);
+        Assert.Matches("without HoldUpgrade", error.Message);
         Assert.Equal(before, HashFiles());
-        converts = true;
-        await cluster.StartAsync();
-        await AssertContentsAsync(cluster, manifest.Contents);
     }
 
     [Fact]

@@ -46,6 +46,14 @@ public sealed class CombinedFindingTests
     }
 
     [Fact]
+    public void A_node_of_a_release_before_0_5_is_named()
+    {
+        Node(3).Protocol = 7;
+
+        Assert.Matches("refuses peers before 0.5. Stop node 3,", RemedyOf(MixedVersions));
+    }
+
+    [Fact]
     public void A_restart_is_checked_against_groups_that_are_not_examined()
     {
         Node(2).HasOpenEtcdPort = true;
@@ -162,7 +170,7 @@ public sealed class CombinedFindingTests
         return new()
         {
             NodeId = id,
-            Protocol = 7,
+            Protocol = 9,
             UptimeMs = 60_000,
             MaxIndexBytes = long.MaxValue,
             Record = new() { Version = 1 },

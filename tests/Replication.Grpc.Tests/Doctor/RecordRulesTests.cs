@@ -18,7 +18,6 @@ public sealed class RecordRulesTests
         Assert.Equal("UpgradePending 2", Check(waiting, new(waiting) { HoldsGate = true }));
         Assert.Equal("UpgradePending 2", Check(waiting, null));
         Assert.Equal("", Check(waiting, waiting));
-        Assert.Equal("", Check(waiting, new(waiting) { HoldsGate = true, IsUnsupported = true }));
         Assert.Equal("ConflictingGroup 2", Check(waiting, conflict));
         Assert.Equal("ConcentratedVoters ", Check(new() { Version = 2, CrowdedRegions = { "a" } }, null));
         Assert.Equal("UnfinishedRecovery 2", Check(new() { Version = 2 }, new() { Version = 2, IsRecovering = true }));

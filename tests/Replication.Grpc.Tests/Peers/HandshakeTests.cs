@@ -120,7 +120,7 @@ public class HandshakeTests
             await new TestNode(2, members, judge: new MemoryJudge(2, versionMin: 1, versionMax: 2)).StartAsync();
         await one.ConnectedTo(2);
         Assert.Equal(2, one.Transport.ProtocolVersionOf(two.Id));
-        Assert.Equal(1, one.Transport.ProtocolVersionOf(new NodeId(9)));
+        Assert.Equal(Transport.PeerMessageCodec.Version, one.Transport.ProtocolVersionOf(new NodeId(9)));
         Assert.Contains("version 2", await one.Log.LineAsync(2030), StringComparison.Ordinal);
     }
 

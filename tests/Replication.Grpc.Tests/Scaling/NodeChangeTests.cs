@@ -70,16 +70,14 @@ public sealed class NodeChangeTests
     }
 
     [Theory]
-    [InlineData(true, true)]
-    [InlineData(false, true)]
-    [InlineData(false, false)]
-    public async Task Nodes_change_with_and_without_a_catalog(bool forwardsWrites, bool holdsUpgrade)
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Nodes_change_with_and_without_forwarding(bool forwardsWrites)
     {
         await using TestCluster cluster = await StartAsync(4, node =>
         {
             node.KeyValueStores.Add("other");
             node.Options.ForwardWrites = forwardsWrites;
-            node.Options.HoldUpgrade = holdsUpgrade;
         });
 
         await cluster.AddAsync(4);
@@ -88,7 +86,6 @@ public sealed class NodeChangeTests
 
         await Wait.UntilAsync(() =>
             cluster[4].ListGroups().All(group => group.Status.Raft.Membership.ToString() == "(1 3 4)"));
-        Assert.Equal(holdsUpgrade, cluster[1].CatalogGroup is null);
     }
 
     [Fact]

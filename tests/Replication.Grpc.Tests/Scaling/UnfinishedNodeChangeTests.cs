@@ -12,16 +12,13 @@ public sealed class UnfinishedNodeChangeTests
 
     private readonly ClusterMember[] _members = TestCluster.OnLoopback(3);
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_canceled_addition_leaves_no_learner(bool holdsUpgrade)
+    [Fact]
+    public async Task A_canceled_addition_leaves_no_learner()
     {
         await using TestCluster cluster = new(_members)
         {
             Founders = 1,
-            Define = node => (node.Options.ReadTimeout, node.Options.WriteTimeout, node.Options.HoldUpgrade) =
-                (Patience, Patience, holdsUpgrade),
+            Define = node => (node.Options.ReadTimeout, node.Options.WriteTimeout) = (Patience, Patience),
         };
         await cluster.StartNodesAsync(1, 2);
         using CancellationTokenSource interrupt = new();
@@ -37,27 +34,21 @@ public sealed class UnfinishedNodeChangeTests
     }
 
     [Fact]
-    public async Task A_learner_that_cannot_catch_up_is_named_and_can_be_removed()
+    public async Task A_learner_that_cannot_catch_up_in_a_per_node_group_is_named_and_can_be_removed()
     {
         SkippingClock clock = new();
-        await using TestCluster cluster = new(_members)
-        {
-            Founders = 1,
-            TimeOf = _ => clock,
-
-            // With the record, node 3 would host the store anyway.
-            Define = node => (node.KeyValueStores[0], node.Options.HoldUpgrade) =
-                (node.Options.NodeId.Value == 3 ? "misspelled" : Store, true),
-        };
+        await using TestCluster cluster =
+            new(_members) { Founders = 1, TimeOf = _ => clock, Define = node => node.KeyValueStores.Clear() };
         await cluster.StartNodesAsync(1, 2, 3);
-        await RepeatAsync(() => cluster[1].ChangeMembershipAsync(Store, new() { Learners = _members[1..] }));
-        await UntilAsync(() =>
-            _members.Skip(1).All(node => cluster.Transports[1].IsConnectedTo(node.NodeId)));
+        await cluster[1].CreateGroupAsync(new(Store, GroupKind.KeyValueStore));
+        await cluster[2].CreateGroupAsync(new(Store, GroupKind.KeyValueStore));
+        await RepeatAsync(() => cluster[1].Cluster.AddNodeAsync(_members[1]));
 
-        // With three nodes, both learners are to vote.
+        // With three nodes, both learners are to vote, but node 3 lacks the group.
         Task refused = RefusedAsync(
             ClusterError.Refused, "3 is to vote in 'kv'", () => cluster[1].Cluster.AddNodeAsync(_members[2]));
-        while (!await EndsWithinAsync(refused, 250))
+        await UntilAsync(() => MembersOf(cluster).Contains('3', StringComparison.Ordinal));
+        while (!await EndsWithinAsync(refused, 1_000))
         {
             clock.Skip(TimeSpan.FromMinutes(3));
         }
@@ -116,28 +107,13 @@ public sealed class UnfinishedNodeChangeTests
         await Assert.ThrowsAsync<QuorumUnavailableException>(() => cluster[2].OpenPartitionedStoreAsync("orders"));
     }
 
-    [Fact]
-    public async Task A_cluster_that_holds_its_upgrade_can_drain_and_remove_a_node()
-    {
-        await using TestCluster cluster =
-            new(_members) { Founders = 1, Define = node => node.Options.HoldUpgrade = true };
-        await cluster.StartNodesAsync(1, 2);
-        await RepeatAsync(() => cluster[1].Cluster.AddNodeAsync(_members[1]));
-
-        await RepeatAsync(() => cluster[1].Cluster.DrainNodeAsync(new(2)));
-        await RepeatAsync(() => cluster[1].Cluster.RemoveNodeAsync(new(2)));
-
-        Assert.Equal("(1)", MembersOf(cluster));
-        Assert.Null(cluster[1].CatalogGroup);
-    }
-
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
-    public async Task Unreachable_learners_can_be_listed_and_removed_while_the_upgrade_is_held(int learners)
+    public async Task Unreachable_learners_can_be_listed_and_removed_before_the_record(int learners)
     {
         await using TestCluster cluster =
-            new(_members) { Founders = 1, Define = node => node.Options.HoldUpgrade = true };
+            new(_members) { Founders = 1, Define = node => node.Options.RefusesRecord = true };
         await cluster.StartNodesAsync(1);
         ClusterMember[] absent = _members[1..(1 + learners)];
         await RepeatAsync(() => cluster[1].ChangeMembershipAsync(Store, new() { Learners = absent }));
@@ -150,15 +126,15 @@ public sealed class UnfinishedNodeChangeTests
         }
 
         Assert.Equal(Store, Assert.Single(await client.ListStoresAsync()).Name);
-        await RepeatAsync(() => client.Cluster.RemoveNodeAsync(new(2)));
+        await RepeatAsync(() => cluster[1].ChangeMembershipAsync(Store, new() { Removed = [new(2)] }));
         Assert.DoesNotContain('2', MembersOf(cluster));
         Assert.Null(cluster[1].CatalogGroup);
     }
 
     [Fact]
-    public async Task Without_a_majority_of_voters_a_held_cluster_lists_the_nodes_that_it_knows()
+    public async Task Without_a_majority_of_voters_a_cluster_without_the_record_lists_the_nodes_that_it_knows()
     {
-        await using TestCluster cluster = new(_members) { Define = node => node.Options.HoldUpgrade = true };
+        await using TestCluster cluster = new(_members) { Define = node => node.Options.RefusesRecord = true };
         await cluster.StartNodesAsync(1, 2, 3);
         await Task.WhenAll(cluster[2].DisposeAsync().AsTask(), cluster[3].DisposeAsync().AsTask());
 

@@ -1,14 +1,11 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
-using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Federation;
 using Replication.Grpc.Tests.Stores;
 using Replication.Kv;
-using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Grpc.Tests.Telemetry;
 
@@ -21,11 +18,9 @@ public sealed class TraceTests : IAsyncLifetime
 
     private readonly ClusterMember[] _members = TestCluster.OnLoopback(2);
     private readonly ConcurrentQueue<Activity> _spans = new();
-    private readonly ConcurrentQueue<ForwardedProposal> _forwarded = new();
     private readonly ActivityListener _listener;
     private readonly TestCluster _cluster;
     private readonly ReplicationClient _follower;
-    private int _peerVersion = PeerMessageCodec.VersionMax;
 
     public TraceTests()
     {
@@ -39,11 +34,7 @@ public sealed class TraceTests : IAsyncLifetime
             ActivityStopped = _spans.Enqueue,
         };
         ActivitySource.AddActivityListener(_listener);
-        _cluster = new(_members)
-        {
-            WrapTransport = transport => new ObservedTransport(transport, this),
-            Define = TestCluster.PreferFirstNode,
-        };
+        _cluster = new(_members) { Define = TestCluster.PreferFirstNode };
         _follower = Connect(_members[1].Address);
     }
 
@@ -70,19 +61,6 @@ public sealed class TraceTests : IAsyncLifetime
         // Concurrent small writes share a stream, and each keeps its own trace. A large write is a unary call.
         await Task.WhenAll(Enumerable.Repeat(1, 8).Append(200_000).Select(
             bytes => AssertChainAsync(() => store.FillAsync(Secret, bytes), expected)));
-    }
-
-    [Fact]
-    public async Task A_leader_with_an_older_protocol_gets_the_write_without_its_trace()
-    {
-        KeyValueStore store = _cluster[2].KeyValueStore("kv");
-        _peerVersion = FormatLevels.RowOf(Feature.TracedProposals).Protocol - 1;
-        await AssertChainAsync(() => store.FillAsync(Secret), "write kv on 2");
-        Assert.All(_forwarded, proposal => Assert.Null(proposal.TraceParent));
-
-        _peerVersion = FormatLevels.RowOf(Feature.TracedProposals).Protocol;
-        await AssertChainAsync(() => store.FillAsync(Secret), "write kv on 2", "commit kv on 1");
-        Assert.NotNull(_forwarded.Last().TraceParent);
     }
 
     [Fact]
@@ -159,21 +137,5 @@ public sealed class TraceTests : IAsyncLifetime
         public ValueTask<string> ExplainAsync(
             ReadOnlyMemory<byte> key, GatewayRead read, CancellationToken cancellationToken) =>
             throw new NotSupportedException();
-    }
-
-    private sealed class ObservedTransport(ITransport inner, TraceTests test) : DelegatingTransport(inner)
-    {
-        public override void Send(NodeId receiver, PeerMessage message)
-        {
-            if (message is ForwardedProposal proposal)
-            {
-                test._forwarded.Enqueue(proposal);
-            }
-
-            base.Send(receiver, message);
-        }
-
-        public override int ProtocolVersionOf(NodeId peer) =>
-            Math.Min(base.ProtocolVersionOf(peer), Volatile.Read(ref test._peerVersion));
     }
 }

@@ -50,15 +50,11 @@ internal sealed class RecoveryController(RecoveryProcess process, PlacementState
     public IEnumerable<NodeId> Peers => Hosted.All.Select(replica => replica.Group.Raft.Membership)
         .Where(members => members.Find(Id) is not null).SelectMany(members => members.Ids()).Distinct();
 
-    public IEnumerable<GroupId> ReferenceGroups => [];
-
     private RecoveryReplicas Hosted => process.Hosted;
 
     public FlushSummary ReadFlushes(Instant now) => default;
 
     public bool IsDormant(UnplacedGroup group) => false;
-
-    public void CatchUp(IReadOnlyList<GroupId> groups, Action done) => done();
 
     public GroupStatus? StatusOf(GroupId group) => Hosted.Find(group)?.Group.Status;
 

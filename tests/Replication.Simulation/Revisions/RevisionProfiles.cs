@@ -29,7 +29,7 @@ internal static class RevisionProfiles
         int chunkBytesMin = config.HasSizedValues ? ChunkBytesMax : Math.Max(128, config.PaddingBytes / 2);
         config = config with
         {
-            Revisions = random.Chance(0.25) ? RevisionMode.Rolling : RevisionMode.On,
+            Revisions = random.Chance(0.25) ? RevisionMode.FromOldData : RevisionMode.On,
             HistoryChunkBytes = random.Chance(0.2)
                 ? ChunkBytesMax : (int)random.LogBetween(chunkBytesMin, ChunkBytesMax),
             MaxHistoryAgeMilliseconds = random.Chance(0.5) ? random.LogBetween(1_000, 30_000) : 3_600_000,

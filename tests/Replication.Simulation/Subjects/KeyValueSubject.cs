@@ -47,7 +47,8 @@ internal sealed class KeyValueSubject : SimulationSubject
         IKeyValueEngine engine = OpenEngine(replica, config, files, records);
         KvStateMachine machine = new(engine, files);
         Replica opened = new(
-            replica, engine, machine, config.Revisions == RevisionMode.Off ? null : DutiesOf(replica, machine, config));
+            replica, engine, machine,
+            replica.Process.Node.Cluster.Upgrade.HasGate ? DutiesOf(replica, machine, config) : null);
         Opened?.Invoke(replica, opened.Store, machine);
         return opened;
     }
@@ -140,7 +141,6 @@ internal sealed class KeyValueSubject : SimulationSubject
         SimulatedNode node = replica.Process.Node;
         KeyValueStoreOptions options = new()
         {
-            EnableRevisions = node.Cluster.Upgrade.HasEnabled(node.Number),
             ChunkBytes = config.HistoryChunkBytes,
             MaxHistoryAge = TimeSpan.FromMilliseconds(config.MaxHistoryAgeMilliseconds),
             MaxHistoryBytes = config.MaxHistoryBytes,
@@ -154,7 +154,6 @@ internal sealed class KeyValueSubject : SimulationSubject
         RandomStream entropy = new(config.Seed, RandomPurpose.HistoryId, stream);
         StoreEnvironment environment = new(new NodeId(node.Number), entropy.Below(long.MaxValue))
         {
-            HoldsUpgrade = node.Cluster.Upgrade.Holds(node),
             ClockDrift = config.ClockDriftMax,
             DiskReserveBytes = config.DiskReserveBytes,
         };

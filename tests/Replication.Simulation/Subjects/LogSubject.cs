@@ -40,17 +40,14 @@ internal sealed class LogSubject : SimulationSubject
         TimeSpan sessionTimeout = TimeSpan.FromMilliseconds(config.SessionTimeoutMilliseconds);
         if (Links?.Invoke(replica.Process) is not { } environment)
         {
-            LogDuties? gate = config.HasTightDisks || config.HasPayloadFiles
-                ? new(machine, new(replica.Process.Node.Number), () => 1, 1)
-                : null;
-            gate?.Level.Recorded = config.HasPayloadFiles ? ClusterLevel.Standby : ClusterLevel.Record;
+            LogDuties? gate = config.HasTightDisks || config.HasPayloadFiles ? new(machine, () => 1, 1) : null;
             return new Replica(
                 replica, machine, new(client, machine, LogCommandCodec.RecordBytesMax, sessionTimeout), gate);
         }
 
         SimulatedNode node = replica.Process.Node;
         RandomStream entropy = new(config.Seed, RandomPurpose.HistoryId, ((long)node.Boots << 32) + node.Number);
-        LogDuties duties = new(machine, new(node.Number), () => 1, entropy.Below(long.MaxValue))
+        LogDuties duties = new(machine, () => 1, entropy.Below(long.MaxValue))
         {
             // The default wait of retention needs the newest format in both clusters, which would be rare by chance.
             Level = config.Subject == SubjectKind.Streams && config.Seed % 4 != 3

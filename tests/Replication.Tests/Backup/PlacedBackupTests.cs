@@ -259,7 +259,7 @@ public sealed class PlacedBackupTests
         NodeId allowed = default;
         await using TestCluster cluster =
             await PlacedCluster.StartAsync(3, wrap: transport => new OneRegion(transport, () => allowed));
-        await RetryAsync(() => cluster.Node(1).Placement.FoundAsync(default));
+        await RetryAsync(() => cluster.Node(1).Placement.RequireRecordAsync([], default));
         NodeId leader = cluster.Node(1).CatalogGroup!.Client.Status.Raft.Leader;
         ReplicaHost inside = cluster.Hosts.First(host => host.NodeId != leader);
         allowed = inside.NodeId;

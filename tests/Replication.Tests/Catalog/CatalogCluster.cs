@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
@@ -18,13 +17,6 @@ internal static class CatalogCluster
         options.HeartbeatInterval = TimeSpan.FromMilliseconds(50);
         options.ElectionTimeoutMin = TimeSpan.FromMilliseconds(300);
         options.ElectionTimeoutMax = TimeSpan.FromMilliseconds(600);
-    }
-
-    /// <summary>Also keeps the cluster at the level of release 0.3.</summary>
-    public static void WithoutRecord(ReplicaHostOptions options)
-    {
-        Configure(options);
-        options.MaxLevel = ClusterLevel.Placement;
     }
 
     public static ReplicaHost Node(this TestCluster cluster, int id) =>

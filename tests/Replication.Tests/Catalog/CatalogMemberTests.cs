@@ -8,12 +8,10 @@ namespace Replication.Tests.Catalog;
 
 public sealed class CatalogMemberTests
 {
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task The_catalog_works_after_every_founder_is_replaced(bool holdsUpgrade)
+    [Fact]
+    public async Task The_catalog_works_after_every_founder_is_replaced()
     {
-        await using TestCluster cluster = await StartNodesAsync(3, holdsUpgrade);
+        await using TestCluster cluster = await CatalogCluster.StartAsync();
         await CreateAsync(cluster.Node(1), "a");
         await PutAsync(cluster.Node(1), "a", "kept");
 
@@ -30,12 +28,10 @@ public sealed class CatalogMemberTests
         Assert.Equal("kept", await GetAsync(last, "a"));
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_node_can_be_stopped_as_soon_as_it_has_removed_itself(bool holdsUpgrade)
+    [Fact]
+    public async Task A_node_can_be_stopped_as_soon_as_it_has_removed_itself()
     {
-        await using TestCluster cluster = await StartNodesAsync(2, holdsUpgrade);
+        await using TestCluster cluster = await CatalogCluster.StartAsync(Member(1), Member(2));
         await CreateAsync(cluster.Node(1), "a");
 
         await ChangeAllAsync(cluster.Node(2), new() { Removed = [new(2)] });
@@ -102,12 +98,4 @@ public sealed class CatalogMemberTests
         Assert.Equal("a*", await ListAsync(two));
         Assert.Equal("value", await GetAsync(two, "a"));
     }
-
-    private static Task<TestCluster> StartNodesAsync(int nodes, bool holdsUpgrade) => TestCluster.StartAsync(
-        options =>
-        {
-            CatalogCluster.Configure(options);
-            options.HoldUpgrade = holdsUpgrade;
-        },
-        founders: InMemory(nodes));
 }

@@ -19,10 +19,10 @@ public sealed class CatalogStateTests
         new FoundingRequest(9, 10, Own),
         new FoundingReply(9, new(11, 10, Own), null, [1, 2]),
         new StoreQuery(9, "a"),
-        new StoreReport(9, true, false, [new(new(8), 2, true, 3)]),
+        new StoreReport(9, false, [new(new(8), 2, true, 3)]),
         new CatalogSync(Own, 5, 3, Partitions(8, "a", 1)),
         new StoreQuery(9, "a") { AsksDeclared = true },
-        new StoreReport(9, false, false, []) { IsDeclared = true },
+        new StoreReport(9, false, []) { IsDeclared = true },
     ];
 
     [Fact]
@@ -106,13 +106,6 @@ public sealed class CatalogStateTests
 
         Assert.Equal((3073, 3072), (machine.State.Groups.Count, machine.Placement.Count));
         Assert.Equal(1025, machine.State.PageAt(0, 16).Count);
-    }
-
-    [Fact]
-    public void A_snapshot_keeps_the_older_format_until_placement_is_used()
-    {
-        Assert.Equal(1, CatalogMachine.Seed([Creation(1, "a"), new(new(new(1), "a", null), 1)])[0]);
-        Assert.Equal(3, CatalogMachine.Seed(Partitions(1, "a", 1))[0]);
     }
 
     private static CatalogChange[] Partitions(long firstId, string store, int count) =>

@@ -13,33 +13,9 @@ namespace Replication.Tests.Catalog;
 public sealed class CatalogTests
 {
     [Fact]
-    public async Task Before_the_gate_the_first_use_needs_every_member_and_a_refusal_writes_nothing()
+    public async Task Concurrent_calls_in_a_new_cluster_use_one_catalog()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync(options =>
-        {
-            WithoutRecord(options);
-            options.WriteTimeout = TimeSpan.FromSeconds(3);
-        });
-        ReplicaHost one = cluster.Node(1);
-        await cluster.StopNodeAsync(cluster.Node(3));
-
-        CatalogException error = await Assert.ThrowsAsync<CatalogException>(() => one.CreateStoreAsync("a"));
-
-        Assert.Equal(CatalogError.MembersNotReady, error.Error);
-        Assert.Contains("Waiting for node 3.", error.Message, StringComparison.Ordinal);
-        Assert.Equal("audit orders", await ListAsync(one));
-        Assert.False(await one.DeleteStoreAsync("a"));
-        Assert.All([1, 2], node => AssertUnused(cluster.DiskOf(node)));
-
-        await cluster.StartNodeAsync(3);
-        await CreateAsync(one, "a");
-        Assert.Equal("a* audit orders", await ListAsync(cluster.Node(3)));
-    }
-
-    [Fact]
-    public async Task Concurrent_first_calls_found_one_catalog()
-    {
-        await using TestCluster cluster = await TestCluster.StartAsync(WithoutRecord);
+        await using TestCluster cluster = await CatalogCluster.StartAsync();
 
         Task<StoreInfo[]> own = Task.WhenAll(cluster.Hosts.Select(host => CreateAsync(host, $"n{host.NodeId}")));
         StoreInfo[] shared = await Task.WhenAll(cluster.Hosts.Select(host => CreateAsync(host, "a")));
@@ -150,13 +126,10 @@ public sealed class CatalogTests
         }
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Bad_calls_are_refused_and_do_not_found_the_catalog(bool hasRecord)
+    [Fact]
+    public async Task Bad_calls_are_refused()
     {
-        await using TestCluster cluster =
-            await TestCluster.StartAsync(hasRecord ? CatalogCluster.Configure : WithoutRecord, founders: [Member(1)]);
+        await using TestCluster cluster = await CatalogCluster.StartAsync(Member(1));
         ReplicaHost host = cluster.Node(1);
 
         foreach (string name in (string[])["", "-a", "a b", "(catalog)", "a\n", new('a', 129)])
@@ -169,7 +142,6 @@ public sealed class CatalogTests
         await AssertConflictAsync("startup definition", host.DeleteStoreAsync(Store));
         Assert.All(await host.ListStoresAsync(), store => Assert.True(store.IsDeclared));
         await AssertConflictAsync("as a ReplicatedLog", host.CreateStoreAsync("audit"));
-        Assert.Equal(hasRecord, cluster.DiskOf(1).List("").Contains("catalog-vote"));
 
         await host.CreateStoreAsync(new('a', 128));
         await AssertConflictAsync("as a KeyValueStore", host.CreateStoreAsync(new('a', 128), GroupKind.ReplicatedLog));
@@ -210,9 +182,6 @@ public sealed class CatalogTests
         Assert.True(await host.DeleteStoreAsync("a"));
         Assert.DoesNotContain("a", host.Groups);
     }
-
-    private static void AssertUnused(InMemoryFileSystem disk) =>
-        Assert.DoesNotContain("catalog-vote", disk.List(""));
 
     private static async Task AssertConflictAsync(string text, Task call)
     {

@@ -243,7 +243,10 @@ public sealed class DeclaredGroupTests : IAsyncLifetime
     public async Task The_gate_waits_for_the_last_node_and_adopts_a_one_copy_store_as_pinned()
     {
         _holds = true;
-        await StartGrownAsync();
+        await StartAsync(1);
+        await _cluster.StartJoinerAsync(2);
+        await _cluster.StartJoinerAsync(3);
+        await CatalogCluster.ChangeAllAsync(Node(1), new() { Voters = [Member(2), Member(3)] });
         await (await DeployAsync(1, isNextVersion: true)).KeyValueStore(Added).PutStringAsync("1", "paid");
 
         _holds = false;
@@ -283,7 +286,7 @@ public sealed class DeclaredGroupTests : IAsyncLifetime
     private async Task StartAsync(int founders)
     {
         _cluster = await TestCluster.StartAsync(
-            options => options.HoldUpgrade = _holds, Define, founders: InMemory(founders));
+            options => options.RefusesRecord = _holds, Define, founders: InMemory(founders));
         await (_holds ? _cluster.LeaderAsync() : _cluster.UntilRecordedAsync());
     }
 

@@ -54,10 +54,10 @@ public sealed class FoundingLevelTests
     public async Task A_late_founder_that_held_the_upgrade_in_the_bootstrap_keeps_the_level_down()
     {
         await using TestCluster cluster = await StartAsync(CatalogCluster.Configure, founders: []);
-        await cluster.StartNodeAsync(1, Prepare(1, ClusterLevel.Revisions));
-        await cluster.StartNodeAsync(2, Prepare(2, ClusterLevel.Revisions));
+        await cluster.StartNodeAsync(1, Prepare(1, ClusterLevel.Standby));
+        await cluster.StartNodeAsync(2, Prepare(2, ClusterLevel.Standby));
 
-        Assert.Equal(GroupFormat.First, await WriteAsync(cluster));
+        Assert.Equal(GroupFormat.Segmented, await WriteAsync(cluster));
         Assert.Equal([new(3)], cluster.Node(1).Record.WaitingFor);
     }
 

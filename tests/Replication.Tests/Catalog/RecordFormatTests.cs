@@ -34,10 +34,10 @@ public sealed class RecordFormatTests
         Assert.Null(TryRewrite(name, [.. whole, 0]));
         for (int length = 0; length < whole.Length; length++)
         {
-            // Where the new fields begin, the rest is a value of release 0.3. Only its version differs.
+            // Where the new fields begin, the rest is a value that an earlier release wrote.
             if (TryRewrite(name, whole[..length]) is { } older)
             {
-                Assert.Equal(whole[1..length], older[1..]);
+                Assert.Equal(whole[1..length], older[1..length]);
             }
         }
     }

@@ -58,7 +58,7 @@ internal static class RecordSamples
                     new(Machine, GroupSource.PerNode, true, false),
                 ],
                 [Machine.Id])),
-            ["dormant-report"] = Of(new StoreReport(5, false, false, [ReplicaReport.OfDormant(Machine.Id)])),
+            ["dormant-report"] = Of(new StoreReport(5, false, [ReplicaReport.OfDormant(Machine.Id)])),
             ["catalog-sync"] = Of(new CatalogSync(GroupRecord.OfCatalog(new(7), Nodes), 5, 0, Changes)),
             ["catalog-deletions"] = Of(new CatalogSync(GroupRecord.OfCatalog(new(7), Nodes), 3, 0,
             [

@@ -156,7 +156,6 @@ public sealed class EpochTests
         byte[] bytes = CatalogCodec.WriteChanges([new(store, 1), new(store with { Kind = null, Epoch = 4 }, 1)]);
         CatalogState state = CatalogState.Empty.WithPage(0, CatalogCodec.ReadChanges(bytes));
 
-        Assert.Equal(3, bytes[0]);
         Assert.Equal(CatalogVerdict.Obsolete, state.Judge(new(store with { Id = new(2), Epoch = 4 }, 1)));
         Assert.Equal(CatalogVerdict.Accepted, state.Judge(new(store with { Id = new(2), Epoch = 5 }, 1)));
     }

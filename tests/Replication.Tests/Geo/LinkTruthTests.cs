@@ -125,7 +125,7 @@ public sealed class LinkTruthTests : IAsyncLifetime
     public async Task A_cluster_that_holds_the_upgrade_is_linked_in_both_directions()
     {
         Site east = await _sites.AddAsync("east");
-        Site west = await _sites.AddAsync("west", configure: at => at.MaxLevel = Cluster.Levels.ClusterLevel.Standby);
+        Site west = await _sites.AddAsync("west", configure: at => at.HoldUpgrade = true);
         await west.FollowAsync(east);
 
         foreach ((Site from, Site to) in ((Site, Site)[])[(east, west), (west, east), (east, west)])

@@ -2,7 +2,6 @@ using Replication.Groups;
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Tests.Groups;
 
@@ -248,13 +247,15 @@ public sealed class OverloadTests
 
     private sealed class Renewals : IGroupDuties
     {
+        public bool AwaitsFormat => false;
+
         public bool IsUrgent(ReadOnlySpan<byte> payload) => payload.SequenceEqual("renew"u8);
 
         public Instant Run(ReplicaGroup group, TurnContext turn) => Instant.Never;
 
         public bool HoldsWrites(ReplicaGroup group, TurnContext turn) => false;
 
-        public bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message) => false;
+        public bool Ignores(ReplicaGroup group, TurnContext turn, NodeId peer) => false;
 
         public (HybridTimestamp After, bool IsTentative) Inspect(ReadOnlyMemory<byte> payload) => default;
     }

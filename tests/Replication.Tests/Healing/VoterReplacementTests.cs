@@ -22,16 +22,15 @@ public sealed class VoterReplacementTests
     private const int ReplaceSeconds = 20;
 
     [Fact]
-    public void Nodes_of_an_older_release_are_sent_nothing_and_a_dead_one_is_replaced()
+    public void A_dead_voter_is_replaced_after_the_delay()
     {
-        Leader leader = new() { PeerVersion = 4 };
+        Leader leader = new();
 
         leader.Run(ReplaceSeconds);
         Assert.Empty(leader.Proposed);
         leader.Run(5);
 
         Assert.Equal("(1 2 3 4:Learner) to (1 2 4)", Assert.Single(leader.Proposed));
-        Assert.Equal(0, leader.Sent);
     }
 
     [Fact]
@@ -171,8 +170,6 @@ public sealed class VoterReplacementTests
 
         public List<string> Lines { get; } = [];
 
-        public int PeerVersion { get; init; } = PeerMessageCodec.VersionMax;
-
         public bool IsPlaced { get; init; }
 
         public bool IsAllowed { get; init; } = true;
@@ -188,8 +185,6 @@ public sealed class VoterReplacementTests
         public GroupId CatalogId => default;
 
         public IEnumerable<NodeId> Peers => Members.Select(member => member.Id);
-
-        public IEnumerable<GroupId> ReferenceGroups => Groups;
 
         public int RefusedCopies => 0;
 
@@ -248,8 +243,6 @@ public sealed class VoterReplacementTests
 
         public bool IsDormant(UnplacedGroup group) => false;
 
-        public void CatchUp(IReadOnlyList<GroupId> groups, Action done) => throw new NotSupportedException();
-
         public void ProposeToCatalog(IReadOnlyList<PlacementCommand> commands) => throw new NotSupportedException();
 
         public void Found(PlacedGroup group) => throw new NotSupportedException();
@@ -265,7 +258,7 @@ public sealed class VoterReplacementTests
 
         public void TransferLeadership(GroupId group, NodeId target) => Proposed.Add($"leader {target}");
 
-        public int ProtocolVersionOf(NodeId peer) => PeerVersion;
+        public int ProtocolVersionOf(NodeId peer) => PeerMessageCodec.VersionMax;
 
         public void Send(NodeId receiver, PeerMessage message) => Sent++;
 

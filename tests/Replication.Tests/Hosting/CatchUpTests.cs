@@ -30,39 +30,6 @@ public sealed class CatchUpTests
         Assert.True(learner.Status(group).CheckpointId.Index >= leader.Status(group).Raft.MembershipIndex);
     }
 
-    [Fact]
-    public async Task Checkpoints_go_on_while_a_group_that_is_not_upgraded_exports_its_state()
-    {
-        using ManualResetEventSlim exporting = new();
-        using ManualResetEventSlim released = new();
-        await using TestCluster cluster = new()
-        {
-            Configure = options => (options.CheckpointLogBytes, options.HoldUpgrade) = (64 << 10, true),
-        };
-        ReplicaHost leader = await StartLeaderAsync(cluster, Store, change =>
-        {
-            if (change.EndsWith("/sending", StringComparison.Ordinal))
-            {
-                exporting.Set();
-                released.Wait();
-            }
-        });
-        await WriteCheckpointsAsync(leader, Store);
-        ReplicaHost learner;
-        try
-        {
-            learner = await AddLearnerAsync(cluster, leader, Store);
-            await UntilAsync(() => exporting.IsSet);
-            await WriteCheckpointsAsync(leader, Store);
-        }
-        finally
-        {
-            released.Set();
-        }
-
-        await AssertCaughtUpAsync(leader, learner, Store);
-    }
-
     private static async Task<ReplicaHost> StartLeaderAsync(TestCluster cluster, string group, Action<string> before)
     {
         InMemoryFileSystem disk = new();

@@ -18,9 +18,13 @@ public sealed class CheckpointShareTests
     [InlineData(10, 4)]
     public async Task Each_group_gets_an_equal_share_and_at_least_a_quarter(int added, int shares)
     {
-        await using TestCluster cluster = await TestCluster.StartAsync(
-            options => (options.CheckpointLogBytes, options.StoreDefaults.EnableRevisions) = (Puts * ValueBytes, false),
-            definition => Enumerable.Range(0, added).ToList().ForEach(i => definition.KeyValueStores.Add($"more{i}")));
+        // The built-in engine also counts the history of each put.
+        await using TestCluster cluster = await new TestCluster([.. TestCluster.InMemory(3)])
+        {
+            Engines = new Kv.Revisions.RevisionGateTests.CustomEngines(),
+            Configure = options => options.CheckpointLogBytes = Puts * ValueBytes,
+            Define = node => Enumerable.Range(0, added).ToList().ForEach(i => node.KeyValueStores.Add($"more{i}")),
+        }.StartAllAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
         KeyValueStore store = leader.KeyValueStore(TestCluster.Store);
 

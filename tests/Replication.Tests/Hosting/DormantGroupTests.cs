@@ -116,10 +116,10 @@ public sealed class DormantGroupTests : IDisposable
     public async Task A_group_without_a_record_holds_the_gate_until_it_is_defined(bool isCreatedAtRunTime)
     {
         // Release 0.3 stores no record for a declared group.
-        _node.EnableRevisions = false;
+        _node.RefusesRecord = true;
         await _node.RunAsync(GroupKind.ReplicatedLog, [1]);
         _node.Files.Delete($"{DirectoryLayout.Catalog}/{Id}");
-        _node.EnableRevisions = true;
+        _node.RefusesRecord = false;
 
         await using (ReplicaHost host = await _node.StartAsync(node => node.KeyValueStores.Add(Store)))
         {

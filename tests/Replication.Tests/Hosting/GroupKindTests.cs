@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Log.Machine;
@@ -39,7 +38,7 @@ public sealed class GroupKindTests : IDisposable
     [InlineData(GroupKind.StateMachine, true)]
     public async Task A_checkpoint_alone_proves_the_kind(GroupKind kind, bool customEngine)
     {
-        _node.MaxLevel = ClusterLevel.Placement;
+        _node.RefusesRecord = true;
         _node.Engines = customEngine ? new NestedEngines() : _node.Engines;
         await _node.RunAsync(kind, new byte[70_000], key: LogKeys.OfRecord(1));
         ForgetKinds();
@@ -56,8 +55,10 @@ public sealed class GroupKindTests : IDisposable
     [MemberData(nameof(Kinds))]
     public async Task Opening_an_older_empty_group_as_the_wrong_kind_does_not_lock_out_the_right_one(GroupKind kind)
     {
-        _node.MaxLevel = ClusterLevel.Placement;
-        _node.EnableRevisions = false;
+        _node.RefusesRecord = true;
+
+        // Only on a custom engine does a group get no entry of its kind.
+        _node.Engines = new Kv.Revisions.RevisionGateTests.CustomEngines();
         await _node.RunAsync(kind);
         ForgetKinds();
         foreach (GroupKind wrong in Others(kind))
@@ -76,7 +77,7 @@ public sealed class GroupKindTests : IDisposable
     [InlineData(new byte[] { 1, 0x90 })]
     public async Task A_machine_whose_commands_look_like_those_of_a_log_or_store_stays_a_machine(byte[] command)
     {
-        _node.MaxLevel = ClusterLevel.Placement;
+        _node.RefusesRecord = true;
         await _node.RunAsync(GroupKind.StateMachine, command);
         ForgetKinds();
 
@@ -87,8 +88,10 @@ public sealed class GroupKindTests : IDisposable
     [Fact]
     public async Task An_older_group_that_two_kinds_wrote_to_opens_as_either()
     {
-        _node.MaxLevel = ClusterLevel.Placement;
-        _node.EnableRevisions = false;
+        _node.RefusesRecord = true;
+
+        // Only on a custom engine does a group get no entry of its kind.
+        _node.Engines = new Kv.Revisions.RevisionGateTests.CustomEngines();
         await _node.RunAsync(GroupKind.KeyValueStore, [5]);
         ForgetKinds();
         GroupKindsFile.Write(_node.Files, new Dictionary<GroupId, RecordedKind>

@@ -51,19 +51,6 @@ public sealed class MemoryQuotaTests
         await UntilAsync(async () => (await store.TryWriteAsync(Puts(BatchesMax))).Outcome == WriteOutcome.Committed);
     }
 
-    [Fact]
-    public async Task A_member_of_the_first_release_is_assumed_to_have_the_leaders_memory()
-    {
-        int started = 0;
-        await using TestCluster cluster = await StartAsync(o => o.MemoryLimitBytes = SmallLimit, wrap: inner =>
-        {
-            int self = ++started;
-            return new OlderPeers(inner, () => null, node => node.Value != self);
-        });
-
-        Assert.InRange(await FillAsync((await cluster.LeaderAsync()).KeyValueStore(Store)), 20_000, 28_000);
-    }
-
     private static async Task<int> FillAsync(KeyValueStore store)
     {
         for (int batch = 0; batch < BatchesMax; batch++)

@@ -40,7 +40,7 @@ public sealed class PlacedReplicaTests : IAsyncLifetime
                 (options.CheckpointLogBytes, options.ElectionTimeoutMax) = (64 << 10, TimeSpan.FromSeconds(4));
 
                 // The tests take the catalog's part, and place a group that no record lists.
-                options.MaxLevel = ClusterLevel.Placement;
+                options.RefusesRecord = true;
             },
             definition =>
             {
@@ -103,7 +103,7 @@ public sealed class PlacedReplicaTests : IAsyncLifetime
     public async Task A_late_founder_neither_delays_the_format_nor_looks_empty()
     {
         await _leader.Changes.PlaceAsync(_record);
-        await UntilAsync(() => _leader.FindGroup(Name)!.Gate!.Format == GroupFormat.Upgraded);
+        await UntilAsync(() => _leader.FindGroup(Name)!.Gate!.Format == GroupFormat.Segmented);
         await PutAsync("v");
         LogId removal = await RemoveAsync();
         await _cluster.StopNodeAsync(_leader);

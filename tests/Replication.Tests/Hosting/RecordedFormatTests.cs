@@ -4,7 +4,6 @@ using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
-using Replication.Log;
 using Replication.Log.Links;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
@@ -93,8 +92,7 @@ public sealed class RecordedFormatTests : BackupTestBase
         await using TestCluster restored = new() { Configure = options => options.HoldUpgrade = isHeld };
         ReplicaHost host = await restored.StartNodeAsync(1, disk);
         await WriteAsync(host);
-        Assert.Equal((4, 4), FormatsOf(host));
-        Assert.Equal((true, false), (await ChainsAsync(Source), await ChainsAsync(host)));
+        Assert.Equal((6, 6), FormatsOf(host));
 
         isHeld = false;
         await restored.StopNodeAsync(host);
@@ -137,14 +135,6 @@ public sealed class RecordedFormatTests : BackupTestBase
         await host.ReplicatedLog(LogSites.Name).AppendAsync(TestCluster.Bytes("a"));
         await host.ReadBarrierAsync(TestCluster.Store);
         await host.ReadBarrierAsync(LogSites.Name);
-    }
-
-    private static async Task<bool> ChainsAsync(ReplicaHost host)
-    {
-        ReplicatedLog log = host.ReplicatedLog(LogSites.Name);
-        LogAppendResult result = await log.AppendBatchAsync(
-            [new(new byte[1])], new() { IsChained = true }, (await log.OpenSessionAsync()).Next());
-        return result.EnsureCommitted().IsChained;
     }
 
     private static (int Store, int Log) FormatsOf(ReplicaHost host) =>

@@ -75,7 +75,7 @@ public sealed class RestartWorkTests
     public async Task Overwrites_of_rows_on_disk_start_a_checkpoint_long_before_the_memtable_is_full()
     {
         const int CheckpointBytes = 256 << 10;
-        using SingleNode node = new() { EnableRevisions = false };
+        using SingleNode node = new();
         KeyValueBatch rows = new();
         for (int key = 0; key < 500; key++)
         {

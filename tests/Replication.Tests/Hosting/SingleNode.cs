@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -20,9 +19,7 @@ internal sealed class SingleNode : IDisposable
 
     public IKeyValueEngineFactory Engines { get; set; } = ReplicaHostDefinition.DefaultEngines;
 
-    public bool EnableRevisions { get; set; } = true;
-
-    public ClusterLevel MaxLevel { get; set; } = FormatLevels.Newest;
+    public bool RefusesRecord { get; set; }
 
     public static void Configure(ReplicaHostOptions options) =>
         (options.ClusterId, options.NodeId, options.CheckpointLogBytes) = (TestCluster.ClusterId, Id, 64 << 10);
@@ -43,7 +40,7 @@ internal sealed class SingleNode : IDisposable
         Configure = options =>
         {
             Configure(options);
-            (options.StoreDefaults.EnableRevisions, options.MaxLevel) = (EnableRevisions, MaxLevel);
+            options.RefusesRecord = RefusesRecord;
         },
         Define = TestCluster.DefineNothing + define,
     }.StartNodeAsync(1, Initialize());

@@ -6,26 +6,15 @@ namespace Replication.Tests.Levels;
 public sealed class FormatLevelTests
 {
     [Fact]
-    public void The_table_is_ordered_and_has_every_level_and_feature_once()
+    public void The_table_has_the_previous_release_and_this_one()
     {
-        FormatLevel[] levels = [.. FormatLevels.Rows.Where(row => row.Level is not null)];
-
-        Assert.Equal(Enumerable.Range(1, PeerMessageCodec.VersionMax), FormatLevels.Rows.Select(row => row.Protocol));
-        Assert.Equal(Enum.GetValues<ClusterLevel>()[1..], levels.Select(row => row.Level!.Value));
-        Assert.Equal(levels.Select(row => row.GroupFormat).Order(), levels.Select(row => row.GroupFormat));
-        Assert.Equal(Enum.GetValues<Feature>(), FormatLevels.Rows.SelectMany(row => row.Features).Order());
+        Assert.Equal(
+            [(8, "0.5", 5, 6), (9, "0.6", 6, 7)],
+            FormatLevels.Rows.Select(row => (row.Protocol, row.Release, (int)row.Level, row.GroupFormat)));
+        Assert.Equal(PeerMessageCodec.Version, FormatLevels.Rows[0].Protocol);
     }
 
-    [Theory]
-    [InlineData("0.1", 1, 1, 1)]
-    [InlineData("0.2", 5, 2, 2)]
-    [InlineData("0.3", 6, 3, 4)]
-    [InlineData("0.4", 7, 4, 5)]
-    [InlineData("0.5", 8, 5, 6)]
-    public void Released_rows_keep_their_numbers(string release, int protocol, int level, int groupFormat)
-    {
-        Assert.Equal(protocol, FormatLevels.Rows.Last(row => row.Release == release).Protocol);
-        Assert.Equal(level, (int)FormatLevels.LevelAt(protocol));
-        Assert.Equal(groupFormat, FormatLevels.GroupFormatOf((ClusterLevel)level));
-    }
+    [Fact]
+    public void Groups_take_the_previous_releases_format_without_a_record_and_at_an_older_level() => Assert.Equal(
+        [6, 6, 6, 7], Enum.GetValues<ClusterLevel>().Select(FormatLevels.GroupFormatOf));
 }

@@ -20,6 +20,7 @@ public sealed class NextLevelTests
     private readonly Membership _members = new(TestCluster.InMemory(3).Select(member => member.InGroup()));
     private readonly SortedDictionary<int, Node> _nodes = [];
     private Instant _now;
+    private bool _isFounding = true;
 
     [Fact]
     public void A_rolling_upgrade_raises_the_level_after_the_last_node()
@@ -45,7 +46,7 @@ public sealed class NextLevelTests
         Found();
         Start(1, Next);
         Start(2, Next);
-        Start(3, Next, allowed: ClusterLevel.Revisions);
+        Start(3, Next, allowed: Present);
         Run();
 
         AssertLevel(Present);
@@ -107,6 +108,38 @@ public sealed class NextLevelTests
         AssertLevel(Present);
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void An_existing_cluster_gets_its_record_without_a_dead_node_only_once_that_is_being_removed(int asked)
+    {
+        _isFounding = false;
+        Start(1, Present);
+        Start(2, Present);
+        Run();
+        AssertLevel(ClusterLevel.None);
+
+        _nodes[asked].Agent.Excuse([new(3)]);
+        Run();
+
+        AssertLevel(Present);
+    }
+
+    [Fact]
+    public void The_record_never_leaves_out_a_majority_or_a_node_that_responds()
+    {
+        _isFounding = false;
+        Start(1, Present);
+        _nodes[1].Agent.Excuse([new(2), new(3)]);
+        Run();
+        AssertLevel(ClusterLevel.None);
+
+        Start(2, Present, allowed: ClusterLevel.None);
+        Run();
+
+        AssertLevel(ClusterLevel.None);
+    }
+
     [Fact]
     public void New_groups_keep_the_recorded_format_while_a_later_level_is_only_promised() =>
         Assert.Equal(Present, new NodeLevel { Recorded = Present, Promised = Next }.OfNewGroups);
@@ -144,7 +177,7 @@ public sealed class NextLevelTests
         public Node(NextLevelTests test, NodeId id, ClusterLevel release, ClusterLevel allowed, ClusterLevel promised)
         {
             (_test, Id, _release, Level.Promised) = (test, id, release, promised);
-            Agent = new(this, Level, new(allowed, IsFounding: true, TimeSpan.FromSeconds(2)));
+            Agent = new(this, Level, new(allowed, test._isFounding, TimeSpan.FromSeconds(2)));
         }
 
         public NodeLevel Level { get; } = new();
@@ -184,11 +217,11 @@ public sealed class NextLevelTests
         public int GroupsVersion => 0;
 
         public ClusterLevel LevelOf(NodeId node) =>
-            _test._nodes.GetValueOrDefault(node.Value)?._release ?? ClusterLevel.First;
+            _test._nodes.GetValueOrDefault(node.Value)?._release ?? ClusterLevel.None;
 
         public bool IsConnectedTo(NodeId peer) => _test._nodes.ContainsKey(peer.Value);
 
-        public int ProtocolVersionOf(NodeId peer) => IsConnectedTo(peer) ? PeerMessageCodec.VersionMax : 1;
+        public int ProtocolVersionOf(NodeId peer) => PeerMessageCodec.VersionMax;
 
         public IReadOnlyList<HeldGroup> ListGroups() => [];
 

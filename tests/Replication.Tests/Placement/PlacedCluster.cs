@@ -67,7 +67,7 @@ internal static class PlacedCluster
 
     public static Task AddCatalogLearnerAsync(this ReplicaHost via, int id) => RetryAsync(async () =>
     {
-        await via.Placement.FoundAsync(default);
+        await via.Placement.RequireRecordAsync([], default);
         MembershipChange change = new() { Learners = [Member(id)] };
         await via.ClusterCalls.ChangeNodeListAsync(change, default);
         return true;

@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Cluster.Placement;
 using Replication.Errors;
 using Replication.Hosting;
@@ -42,14 +41,11 @@ public sealed class PlacedCreationTests
         await UntilAsync(() => cluster.Hosts.All(host => host.Groups is ["wide"]));
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Bad_layouts_and_taken_names_are_refused(bool hasRecord)
+    [Fact]
+    public async Task Bad_layouts_and_taken_names_are_refused()
     {
-        ClusterLevel level = hasRecord ? ClusterLevel.Record : ClusterLevel.Placement;
-        await using TestCluster cluster = await PlacedCluster.StartAsync(1, options =>
-            (options.GroupCommitRules["safe"], options.MaxLevel) = (new CopyRule(2), level));
+        await using TestCluster cluster =
+            await PlacedCluster.StartAsync(1, options => options.GroupCommitRules["safe"] = new CopyRule(2));
         ReplicaHost host = cluster.Node(1);
         foreach ((int length, int replicas, int partitions) in
             new[] { (1, 0, 1), (1, 10, 1), (1, 1, 0), (1, 1, 1025), (119, 1, 1) })
@@ -60,7 +56,6 @@ public sealed class PlacedCreationTests
 
         await RefusedAsync(CatalogError.TooFewNodes, "needs 2", () => cluster.CreatePlacedAsync("a", 2));
         await RefusedAsync(CatalogError.TooFewNodes, "commit rule", () => cluster.CreatePlacedAsync("safe", 1));
-        Assert.Equal(hasRecord, host.CatalogGroup is not null);
         Assert.Equal(1, (await cluster.CreatePlacedAsync("a", 1, 2)).Replicas);
         await CreateAsync(host, "wide");
         await host.CreateGroupAsync(new("own", GroupKind.KeyValueStore));
@@ -119,33 +114,6 @@ public sealed class PlacedCreationTests
         Assert.Equal(
             [1, 2], cluster.Node(3).Placement.View.FindGroup("a#2/3")!.Members.Select(m => m.Id.Value).Order());
         Assert.Equal("(1 2 3:Witness)", MembersOfCatalog(cluster.Node(1)));
-    }
-
-    [Fact]
-    public async Task Placement_waits_for_every_member_to_upgrade_and_then_shuts_older_nodes_out()
-    {
-        bool holds = true;
-        int older = 2;
-        await using TestCluster cluster = await PlacedCluster.StartAsync(
-            3, options => options.HoldUpgrade = holds && options.NodeId.Value == 3,
-            transport => new FilteredPeers(transport) { IsOlder = node => node.Value == Volatile.Read(ref older) });
-        Task Create() => cluster.CreatePlacedAsync("a", 1);
-
-        await RefusedAsync(CatalogError.MembersNotReady, "Node 2 is unreachable or runs an older release", Create);
-        Volatile.Write(ref older, 4);
-        await RefusedAsync(CatalogError.MembersNotReady, "Node 3 holds the upgrade", Create);
-        Assert.All(cluster.Hosts, host => Assert.Null(host.CatalogGroup));
-        holds = false;
-        await cluster.StopNodeAsync(cluster.Node(3));
-        await cluster.StartNodeAsync(3);
-        await Create();
-
-        ReplicaHost old = await cluster.StartJoinerAsync(4);
-        await cluster.Node(1).AddCatalogLearnerAsync(4);
-        await CreateAsync(cluster.Node(1), "wide");
-        Assert.Null(old.CatalogGroup);
-        Volatile.Write(ref older, 0);
-        await UntilAsync(() => old.Placement.View.FindStore("a") is not null);
     }
 
     [Fact]

@@ -159,12 +159,12 @@ public sealed class StoreUpdateTests
     }
 
     [Fact]
-    public async Task A_held_upgrade_refuses_the_change()
+    public async Task A_cluster_without_the_record_refuses_the_change()
     {
         await using TestCluster cluster =
-            await TestCluster.StartAsync(options => options.HoldUpgrade = true, founders: [Member(1)]);
+            await TestCluster.StartAsync(options => options.RefusesRecord = true, founders: [Member(1)]);
 
-        await RefusedAsync<CatalogException>(cluster, Store, 1, "without HoldUpgrade");
+        await RefusedAsync<CatalogException>(cluster, Store, 1, "no record yet");
 
         Assert.Null(cluster.Node(1).CatalogGroup);
     }

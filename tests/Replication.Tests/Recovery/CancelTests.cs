@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Cluster.Recovery;
 using Replication.Errors;
 using Replication.Hosting;
@@ -65,23 +64,6 @@ public sealed class CancelTests
         await cluster.StartNodeAsync(1, disk);
 
         await NotCancelledAsync(cluster.Node(2), "no longer be cancelled");
-    }
-
-    [Fact]
-    public async Task A_cancel_names_a_survivor_that_runs_release_0_4()
-    {
-        Interruption interruption = new(RecoveryStage.Fence);
-        await using TestCluster cluster = await PlacedCluster.StartAsync(
-            3, options => options.MaxLevel = ClusterLevel.Record,
-            inner => interruption.Wrap(new FilteredPeers(inner) { IsOlder = IsOlder, OlderVersion = 7 }));
-        await LoseAsync(cluster, 3);
-        ReplicaHost one = await cluster.StartNodeAsync(1, await interruption.CrashAsync(cluster, Request(3)));
-
-        await NotCancelledAsync(one, "Upgrade node 2 first");
-
-        await one.Recovery.RecoverAsync(Request(3), default);
-
-        static bool IsOlder(NodeId peer) => peer.Value == 2;
     }
 
     [Fact]

@@ -352,7 +352,7 @@ public sealed class LostNodesTests : IDisposable
     [Fact]
     public async Task A_cluster_without_the_record_is_referred_to_the_offline_command()
     {
-        await using TestCluster cluster = await PlacedCluster.StartAsync(1, options => options.HoldUpgrade = true);
+        await using TestCluster cluster = await PlacedCluster.StartAsync(1, options => options.RefusesRecord = true);
 
         await RefusedAsync(cluster.Node(1), Request(), "recover-quorum");
     }

@@ -1,5 +1,3 @@
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Tests.Hosting;
 using static Replication.TestSupport.TestCluster;
@@ -58,30 +56,5 @@ public sealed class PeerRepairTests : RepairTest
             await ServesAsync(3);
             await UntilAsync(() => !Disk(3).List(FolderOf(Store)).Contains(old));
         }
-    }
-
-    [Fact]
-    public async Task Beside_an_older_leader_a_damaged_replica_acknowledges_until_its_log_is_full()
-    {
-        int version = 5;
-        WrapTransport = inner => new UpgradeGateTests.OlderSecondNode(inner, () => Volatile.Read(ref version));
-        Configure = options => (options.CheckpointLogBytes, options.LogBytesMax, options.WriteTimeout) =
-            (256 << 10, options.NodeId.Value == 1 ? 1 << 20 : 1 << 30, TimeSpan.FromSeconds(2));
-        await StartAsync(2);
-        Flip(1, ValueFile(1));
-        await FindsDamageAsync(1);
-
-        await PutAsync(2, "later", Value);
-        await UntilAsync(async () =>
-        {
-            await StoreAt(2).TryPutAsync(Bytes("later"), Value);
-            return Node(1).Status(Store).LogBytes > 1 << 20;
-        });
-
-        KeyValueWriteResult refused = await StoreAt(2).TryPutAsync(Bytes("later"), Value);
-        Assert.NotEqual(WriteOutcome.Committed, refused.Outcome);
-
-        Volatile.Write(ref version, 6);
-        await ServesAsync(1, "later");
     }
 }

@@ -58,23 +58,6 @@ public sealed class TableDropTests : RepairTest
     }
 
     [Fact]
-    public async Task A_held_upgrade_allows_no_grant()
-    {
-        Configure += options => options.HoldUpgrade = true;
-        await FallBehindAsync(Store);
-
-        await RestartAsync(3);
-        await UntilAsync(() => ClientAt(3, Store).Snapshots!.RefusedBytes > 0);
-        long refused = ClientAt(3, Store).Snapshots!.RefusedBytes;
-        LeaveRoom(refused - (RepairAt(3, Store).Engine.Store.FileBytes / 2));
-        await Task.Delay(TimeSpan.FromSeconds(3));
-
-        Assert.Null(RepairAt(1, Store).Grants.Current);
-        Assert.False(RepairAt(3, Store).Drop.IsDropped);
-        Assert.NotEqual(0, ClientAt(3, Store).Snapshots!.RefusedBytes);
-    }
-
-    [Fact]
     public async Task An_emptied_replica_keeps_its_log_and_is_never_taken_for_one_with_data()
     {
         await FallBehindAsync(Store);

@@ -30,9 +30,10 @@ public sealed class PeerMessageCodecTests
         IEnumerable<Type> known = typeof(RaftMessage).Assembly.GetTypes()
             .Where(t => t.IsSubclassOf(typeof(RaftMessage)))
             .Concat(typeof(PeerMessage).Assembly.GetTypes()
-                .Where(t => t.IsSubclassOf(typeof(PeerMessage)) && t != typeof(RaftPeerMessage)));
+                .Where(t => t.IsSubclassOf(typeof(PeerMessage)) && t != typeof(RaftPeerMessage)))
+            .Except([typeof(FormatPoll)]);
         Assert.All(known, t => Assert.Contains(t, sampled));
-        Assert.Equal(26, sampled.Count);
+        Assert.Equal(25, sampled.Count);
     }
 
     [Fact]
@@ -44,6 +45,10 @@ public sealed class PeerMessageCodecTests
             "peer-messages.golden.txt",
             PeerMessageSamples.All().Select(s => $"{s.Name} {Convert.ToHexStringLower(Encode(s.Message))}"));
     }
+
+    [Fact]
+    public void A_format_poll_of_the_previous_release_is_read() => Assert.IsType<FormatPoll>(
+        PeerMessageCodec.Read(new(Convert.FromHexString("9527cf11223344556677880700920203"))));
 
     [Fact]
     public void Payloads_are_copies_that_outlive_the_source()
@@ -175,7 +180,7 @@ public sealed class PeerMessageCodecTests
             Assert.Equal((offer.File, offer.Term), (((SnapshotOffer)actual).File, ((SnapshotOffer)actual).Term));
             Assert.Equal(offer.ManifestBytes, ((SnapshotOffer)actual).ManifestBytes);
         }
-        else if (expected is ResourceReport or FormatReport or HealthReport or ClockReport or CatalogMessage)
+        else if (expected is ResourceReport or HealthReport or ClockReport or CatalogMessage)
         {
             Assert.Equivalent(expected, actual);
         }

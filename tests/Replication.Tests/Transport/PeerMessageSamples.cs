@@ -115,7 +115,6 @@ internal static class PeerMessageSamples
         yield return ("snapshot-refusal", new SnapshotRefusal(Group, file));
         yield return ("resource-report", new ResourceReport(Group, 64 << 20, isDiskFull: true, wantsReply: false));
         yield return ("resource-report-low-disk", new ResourceReport(Group, 1, false, false) { IsDiskLow = true });
-        yield return ("format-report", new FormatReport(Group, askedAt: 7, format: 0, waitingFor: [2, 3]));
         yield return ("clock-report", new ClockReport(1L << 40, wantsReply: true));
         yield return ("clock-reading",
             new ClockReading(Group, new(3), serial: 500, askedAt: 7) { IsReply = true, Wall = 1L << 40, Steady = 9 });

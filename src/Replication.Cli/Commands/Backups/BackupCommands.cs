@@ -274,13 +274,6 @@ internal static class BackupCommands
                 + "and then 'replication rebalance'.");
         }
 
-        if (groups.Where(group => !group.IsInCatalog).Select(group => group.Name).ToArray() is [_, ..] names)
-        {
-            await Console.Error.WriteLineAsync(DataText.Printable(
-                "If you start with --hold-upgrade, new members must define these groups (--stores, --logs): "
-                + string.Join(", ", names)));
-        }
-
         return ExitCode.Stopped;
     }
 

@@ -37,7 +37,7 @@ internal static partial class BootstrapWait
         settings.Network.Listen = settings.Listen ??= ListenAddress.Of(directory.Founder!.Address);
         try
         {
-            ClusterLevel allowed = HostLevel.Allowed(settings.Host, ReplicaHostDefinition.DefaultEngines);
+            ClusterLevel allowed = HostLevel.Allowed(settings.Host);
             await GrpcTransport.WaitForBootstrapAsync(
                 settings.Network, directory, allowed, loggers, TimeProvider.System, OnListening, signals.Requested);
             settings.Host.NodeId = directory.Identity.NodeId;

@@ -30,7 +30,7 @@ internal sealed class Deployments(SimulatedCluster cluster)
     /// <summary>Tells whether a founder has yet to be installed.</summary>
     public bool IsAway(int node) => node == LateFounder && _isLateAway && !cluster.Workload.IsStopped;
 
-    /// <summary>Tells whether a node starts with the upgrade held. Node 2 of some clusters does until a deploy.
+    /// <summary>Tells whether a node holds the gate, as for a dormant group. Node 2 sometimes does until a deploy.
     /// </summary>
     public bool Holds(SimulatedNode node) =>
         node is { Number: 2, Boots: 0 } && !cluster.Config.HasLateFounder && cluster.Config.Seed % 4 == 0;

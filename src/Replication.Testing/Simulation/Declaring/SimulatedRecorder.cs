@@ -50,7 +50,7 @@ internal sealed class SimulatedRecorder : IRecordNode
         }
 
         bool isWilling = !Cluster.Deployments!.Holds(process.Node);
-        ClusterLevel allowed = isWilling ? FormatLevels.Newest : ClusterLevel.Revisions;
+        ClusterLevel allowed = isWilling ? FormatLevels.Newest : ClusterLevel.None;
         _agent = new RecordAgent(this, _level, new(allowed, isWilling, TimeSpan.FromSeconds(2)));
         SimulatedCallback.After(process, StepNanoseconds, Step);
     }

@@ -178,8 +178,18 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
 
     private void NoteStoreCommand(in ApplyContext context, ReadOnlyMemory<byte> payload)
     {
-        if (replica.Subject.Duties is null || !CommandEnvelope.TryRead(payload, out _, out ReadOnlyMemory<byte> body)
-            || !StoreCommand.TryRead(body, out StoreCommand command))
+        if (replica.Subject.Duties is null || !CommandEnvelope.TryRead(payload, out _, out ReadOnlyMemory<byte> body))
+        {
+            return;
+        }
+
+        bool isKnown = StoreCommand.TryRead(body, out StoreCommand command);
+        if (!isKnown || command.GateFormat == 0)
+        {
+            replica.Process.Node.Cluster.Upgrade.CommandApplied(replica, context.Id);
+        }
+
+        if (!isKnown)
         {
             return;
         }

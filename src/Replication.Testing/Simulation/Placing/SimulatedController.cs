@@ -93,9 +93,6 @@ internal sealed class SimulatedController : IPlacementNode, ILogger
     public IEnumerable<NodeId> Peers => _process.Replicas.Select(replica => replica.Group.Raft.Membership)
         .Where(members => members.Find(Id) is not null).SelectMany(members => members.Ids());
 
-    // No run changes an unplaced group while it has a catalog without the record.
-    public IEnumerable<GroupId> ReferenceGroups => [];
-
     private SimulatedCluster Cluster => _process.Node.Cluster;
 
     public void Received(NodeId from, PeerMessage message)
@@ -126,9 +123,6 @@ internal sealed class SimulatedController : IPlacementNode, ILogger
     public FlushSummary ReadFlushes(Instant now) => _process.Executor.Turn.Disk.Flushes.Read(now);
 
     public bool IsDormant(UnplacedGroup group) => Cluster.Deployments is null && ReplicaOf(group.Id) is null;
-
-    public void CatchUp(IReadOnlyList<GroupId> groups, Action done) =>
-        throw new NotSupportedException("The catalog follows no group here.");
 
     /// <summary>Models a host on which one group's executor hangs while the catalog's runs. The replica exchanges no
     /// messages and is not freed, and the agent keeps seeing its last status.</summary>

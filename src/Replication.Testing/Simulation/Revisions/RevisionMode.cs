@@ -1,14 +1,14 @@
 namespace Replication.Testing.Simulation.Revisions;
 
-/// <summary>When the nodes of a run agree to turn revisions on.</summary>
+/// <summary>When the stores of a run get their format gate, and with it revisions.</summary>
 internal enum RevisionMode
 {
-    /// <summary>Never. Stores keep the formats of release 0.1.</summary>
+    /// <summary>Never. Stores stay in the first format, as on a custom engine.</summary>
     Off,
 
     /// <summary>From their first start.</summary>
     On,
 
-    /// <summary>After their restart in a <see cref="RollingUpgrade"/>.</summary>
-    Rolling,
+    /// <summary>When <see cref="ClusterUpgrade"/> restarts all nodes on the data of the first format.</summary>
+    FromOldData,
 }

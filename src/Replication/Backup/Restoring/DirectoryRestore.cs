@@ -92,6 +92,9 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
         ClockFile.Write(
             files, Math.Min(takenAt.ToUnixTimeMilliseconds(), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()));
 
+        // Without it, the directory would look like one of an old release, which cannot hold the upgrade.
+        CatalogVote.None.Write(files, identity.Incarnation);
+
         // A recorded start keeps the node from waiting for a bootstrap.
         IdentityFile.Write(files, identity with { Boots = BootHistory.None.With(WriteLog(batch)) });
         return restored;

@@ -4,19 +4,10 @@ namespace Replication.Cluster.Levels;
 /// The numbers are stored. <c>FormatLevels</c> has the versions that each level allows.</summary>
 internal enum ClusterLevel : byte
 {
-    /// <summary>The catalog records no level, so each group negotiates its own format.</summary>
+    /// <summary>The catalog has no record yet.</summary>
     None = 0,
 
-    /// <summary>Release 0.1.</summary>
-    First = 1,
-
-    /// <summary>Release 0.2: revisions, links and the catalog.</summary>
-    Revisions = 2,
-
-    /// <summary>Release 0.3: placement, event streams and etcd mode.</summary>
-    Placement = 3,
-
-    /// <summary>Release 0.4: the catalog records the nodes, the level and every group.</summary>
+    /// <summary>Release 0.4 stored this level with the record. No node agrees to it any more.</summary>
     Record = 4,
 
     /// <summary>Release 0.5: histories have an identity.</summary>

@@ -1,19 +1,9 @@
 namespace Replication.Cluster.Levels;
 
-/// <summary>What release 0.1 cannot store or send. <see cref="FormatLevels"/> says what each one needs.</summary>
+/// <summary>What depends on a group's format or the cluster's level. <see cref="FormatLevels"/> says which.
+/// </summary>
 internal enum Feature
 {
-    ResourceReports,
-    Revisions,
-    Links,
-    Catalog,
-    HealthReports,
-    TracedProposals,
-
-    Placement,
-    ClockReports,
-    Repair,
-    FileShipping,
     Deadlines,
     KeyStamps,
     EtcdMode,
@@ -35,26 +25,12 @@ internal enum Feature
     /// <summary>Link messages 2: updates of links, lag limits and the handover of leases.</summary>
     ExtendedLinks,
 
-    Record,
-    Recovery,
-    LeaderPolls,
-    TableDrops,
     StampedWrites,
-    ChainedBatches,
     ImportedBatches,
     ConsumerStarts,
-    RestoredCopies,
 
     /// <summary>A range delete in etcd mode does not count against the limits of an entry.</summary>
     LargeDeletes,
-
-    RecoveryCancel,
-
-    /// <summary>A history has an identity that no rollback can fake.</summary>
-    HistorySegments,
-
-    /// <summary>Links remember predecessors, abandoned switchovers and why a standby stopped.</summary>
-    LinkRecords,
 
     /// <summary>A store that has only locks, seed marks and cache entries can become a standby.</summary>
     DisposableKeys,

@@ -10,10 +10,11 @@ internal static class GroupFormat
     /// <summary>The format of release 0.3.</summary>
     public const byte Upgraded = 4;
 
-    /// <summary>The format of release 0.4. Only the cluster's record allows it; members do not negotiate it.</summary>
+    /// <summary>The format of release 0.4.</summary>
     public const byte Recorded = 5;
 
-    /// <summary>The format of release 0.5, whose history has segments.</summary>
+    /// <summary>The format of release 0.5, whose history has segments. No group serves in an older one.
+    /// </summary>
     public const byte Segmented = 6;
 
     /// <summary>The format of release 0.6.</summary>

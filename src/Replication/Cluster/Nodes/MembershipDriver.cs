@@ -8,7 +8,7 @@ using Replication.Raft.Primitives;
 namespace Replication.Cluster.Nodes;
 
 /// <summary>Changes one group's members, one proposal at a time. Every change goes through it: those that the
-/// record or an <see cref="ImpliedRecord"/> asks for, and a caller's. Stepped, with one owner.</summary>
+/// record asks for, and a caller's. Stepped, with one owner.</summary>
 /// <param name="term">The term in which this node leads. With zero, proposals go to whichever node leads.</param>
 /// <param name="send">Passes a proposal to the group.</param>
 internal sealed class MembershipDriver(Term term, Action<MembersProposal> send)

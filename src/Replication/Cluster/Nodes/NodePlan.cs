@@ -61,7 +61,7 @@ internal sealed class NodePlan(PlacementView view, IPlacementNode node, Placemen
         // Only the node's contacts know the address that it announces. Other nodes and clients could not reach it.
         (node.Transport as IFallbackTransport)?.FallbackAddressOf(added.Id) is { } actual && added.Member.HoldsData
             ? $"Node {added.Id} does not respond at {added.Member.Address}, but at {actual}. Check the address."
-        : !node.Transport.Supports(added.Id, view.State.Level)
+        : node.Transport.IsOlderThan(added.Id, view.State.Level)
             ? $"Node {added.Id} runs an older release. Upgrade it, and add it again."
         : added.Replaces.IsNone || !added.Member.HoldsData ? null
         : view.State.Draining.Contains(added.Id)
@@ -240,6 +240,7 @@ internal sealed class NodePlan(PlacementView view, IPlacementNode node, Placemen
     private bool IsChosen(NodeId id) => Roster.Find(id) is { IsChosen: true };
 
     // An operator has added it to the groups, and it has not connected. It may not exist, or run an older release.
-    private bool IsAbsent(NodeId id) =>
-        !node.Transport.Supports(id, view.State.Level) && Roster.Groups.Values.Any(group => group.Lists(id));
+    private bool IsAbsent(NodeId id) => id != node.Id
+        && (!node.Transport.IsConnectedTo(id) || node.Transport.LevelOf(id) < view.State.Level)
+        && Roster.Groups.Values.Any(group => group.Lists(id));
 }

@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
-using Replication.Cluster.Levels;
 using Replication.Cluster.Placement;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Cluster.Nodes;
 
@@ -104,8 +102,7 @@ internal sealed class NodeTracker(PlacementContext context)
             Peer peer = peers.GetValueOrDefault(id, Unheard);
             bool isSelf = id == context.Self;
             bool isReachable = isSelf || (peer.Silence <= context.Settings.ReportLifetime
-                && context.Node.Transport.IsConnectedTo(id)
-                && context.Node.Transport.Supports(id, Feature.Placement));
+                && context.Node.Transport.IsConnectedTo(id));
             return new NodeHealth(id, members.Find(id))
             {
                 IsReachable = isReachable,

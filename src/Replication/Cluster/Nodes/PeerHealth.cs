@@ -55,7 +55,7 @@ internal sealed class PeerHealth(NodeId id, PlacementSettings settings, TimeSpan
     public long Leaders => (long)(Report?.Leaders ?? 0) + _handovers.Count;
 
     /// <summary>Gets the groups that it was just handed, and the placed ones that it leads. It lists those while it
-    /// leads at least two groups fewer than this node, unless it runs release 0.3.</summary>
+    /// leads at least two groups fewer than this node.</summary>
     public IEnumerable<GroupId> Led => _handovers.Select(each => each.Group).Union(Placement?.Led ?? []);
 
     /// <summary>Gets whether it leads at least two groups more than this node, and so may hand some over.</summary>

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Replication.Cluster.Levels;
 using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
@@ -7,7 +6,7 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Nodes;
 
-/// <summary>The nodes of a cluster at <see cref="ClusterLevel.Record"/>, and its unplaced groups. Immutable.</summary>
+/// <summary>The nodes of a cluster with the record, and its unplaced groups. Immutable.</summary>
 internal sealed record Roster
 {
     public static Roster Empty { get; } = new();

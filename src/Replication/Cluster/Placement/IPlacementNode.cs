@@ -46,16 +46,10 @@ internal interface IPlacementNode
     /// <summary>Gets the members of all groups that this node belongs to, in any order.</summary>
     IEnumerable<NodeId> Peers { get; }
 
-    /// <summary>Gets the groups whose members imply the node list if there is no record. Thread-safe.</summary>
-    IEnumerable<GroupId> ReferenceGroups { get; }
-
     FlushSummary ReadFlushes(Instant now);
 
     /// <summary>Tells whether this node cannot run a group, such as for lack of its code. Thread-safe.</summary>
     bool IsDormant(UnplacedGroup group);
-
-    /// <summary>Calls back, on any thread, once the replicas here have all that their groups had committed.</summary>
-    void CatchUp(IReadOnlyList<GroupId> groups, Action done);
 
     /// <summary>Gets the status as of the group's last turn; null if no replica runs here.</summary>
     GroupStatus? StatusOf(GroupId group);

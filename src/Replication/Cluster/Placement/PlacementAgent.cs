@@ -27,7 +27,6 @@ internal sealed class PlacementAgent
     private readonly LocalReplicas _replicas;
     private readonly LedGroups _led;
     private readonly UnplacedGroups _unplaced;
-    private readonly ImpliedRecord _implied;
     private readonly LeaderBalancer _balancer;
     private readonly LeaderTransfers _transfers;
     private readonly SelfHealing? _healing;
@@ -55,7 +54,6 @@ internal sealed class PlacementAgent
         _replicas = new LocalReplicas(_context);
         _led = new LedGroups(_context);
         _unplaced = new UnplacedGroups(_context);
-        _implied = new ImpliedRecord(_context);
         _balancer = new LeaderBalancer(_context, _tracker);
         _transfers = new LeaderTransfers(_context, _balancer);
         _healing = settings.IsAutomatic || settings.IsDryRun ? new(_context, _tracker, _balancer, _unplaced) : null;
@@ -126,7 +124,7 @@ internal sealed class PlacementAgent
             _context.IsNewInterval = Clock >= _intervalEndsAt;
             _intervalEndsAt = _context.IsNewInterval ? Clock + Interval : _intervalEndsAt;
             Act(now);
-            bool isBusy = _led.IsBusy || _replicas.IsBusy || _unplaced.IsBusy || _implied.IsBusy || _transfers.IsBusy
+            bool isBusy = _led.IsBusy || _replicas.IsBusy || _unplaced.IsBusy || _transfers.IsBusy
                 || _catalog?.IsBusy == true || _healing?.IsBusy == true;
             int polls = isBusy && Clock - _changedAt < 2 * Interval ? FastPollsPerInterval
                 : isBusy || !State.Unspread.IsEmpty ? SlowPollsPerInterval
@@ -223,7 +221,6 @@ internal sealed class PlacementAgent
 
     private void FollowNodeList(PlacementState state, GroupStatus? catalog)
     {
-        _implied.IsBusy = !state.HasRecord && (_implied.IsBusy || _changed.Contains(_node.CatalogId.Value));
         if (state.HasRecord)
         {
             foreach (long group in _changed)
@@ -238,10 +235,6 @@ internal sealed class PlacementAgent
             }
 
             _catalog?.Step(_context.Plan, catalog!);
-        }
-        else if (catalog is not null)
-        {
-            _implied.Step(catalog);
         }
 
         _changed.Clear();

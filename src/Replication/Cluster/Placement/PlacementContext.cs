@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes;
 using Replication.Raft.Primitives;
 using Replication.Transport;
@@ -41,7 +40,7 @@ internal sealed class PlacementContext(IPlacementNode node, PlacementSettings se
 
     public void Send(NodeId peer, PlacementPacket packet)
     {
-        if (node.Transport.Supports(peer, Feature.Placement))
+        if (node.Transport.IsConnectedTo(peer))
         {
             node.Transport.Send(peer, new PlacementMessage(PlacementPacketCodec.Write(packet)));
         }

@@ -21,7 +21,7 @@ internal sealed record PlacementState
     /// <summary>Gets the level that the catalog has recorded.</summary>
     public ClusterLevel Level { get; init; }
 
-    public bool HasRecord => Level.Allows(Feature.Record);
+    public bool HasRecord => Level != ClusterLevel.None;
 
     /// <summary>Gets the nodes and the unplaced groups; empty unless <see cref="HasRecord"/>.</summary>
     public Roster Roster { get; init; } = Roster.Empty;

@@ -140,7 +140,7 @@ internal sealed class PlacementView(
         new(planned, groups, Allows)
         {
             CommitRuleOf = commitRuleOf,
-            FreeBytesOf = node => state.HasRecord ? Sizes.FreeBytesOf(HealthOf(node), state) : null,
+            FreeBytesOf = node => Sizes.FreeBytesOf(HealthOf(node), state),
         };
 
     private IEnumerable<PlannerGroup> PlannerGroups() => state.Groups.Where(group => group.Nodes.Count > 0)

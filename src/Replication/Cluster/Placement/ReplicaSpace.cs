@@ -61,7 +61,7 @@ internal sealed class ReplicaSpace(IPlacementNode node, TimeSpan refillAfter)
     /// <summary>Measures the moving groups, and the next few of this node's other placed groups.</summary>
     public SpaceReport? Report(PlacementState state, IReadOnlyList<PlacedGroup> local, TimeSpan clock)
     {
-        if (!state.HasRecord || node.FreeBytes is not long free)
+        if (node.FreeBytes is not long free)
         {
             return null;
         }

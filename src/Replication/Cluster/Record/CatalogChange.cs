@@ -43,7 +43,7 @@ internal sealed record CatalogChange(GroupRecord Group, int Incarnation)
     /// <summary>Gets whether only the nodes that ask for the group host it.</summary>
     public bool IsLocal => Source == GroupSource.PerNode || Group.Kind == GroupKind.StateMachine;
 
-    /// <summary>Gets whether release 0.3 cannot read it.</summary>
+    /// <summary>Gets whether it is stored with the fields of the record.</summary>
     public bool NeedsRecord =>
         Source != GroupSource.Created || Level != ClusterLevel.None || Group.Origin is not null || History is not null;
 

@@ -15,9 +15,8 @@ namespace Replication.Cluster.Record;
 /// version.</summary>
 internal static class CatalogCodec
 {
-    private const byte Version = 1;
+    private const byte FirstVersion = 1;
     private const byte UpgradedVersion = 3;
-    private const byte RecordVersion = 4;
     private const byte StandbyVersion = 5;
     private const byte GuardedVersion = 6;
     private const int RecordFields = 13;
@@ -41,7 +40,7 @@ internal static class CatalogCodec
     {
         ArrayBufferWriter<byte> buffer = new();
         StrictWriter writer = new(buffer);
-        writer.Write(Math.Max(VersionOf(changes), placement.IsEmpty ? Version : UpgradedVersion));
+        writer.Write(VersionOf(changes));
         Write(ref writer, changes);
         if (!placement.IsEmpty)
         {
@@ -69,11 +68,7 @@ internal static class CatalogCodec
     {
         ArrayBufferWriter<byte> buffer = new();
         StrictWriter writer = new(buffer);
-        writer.Write(
-            packet is StandbyPacket ? StandbyVersion
-            : packet is RecordReport or StoreQuery { AsksDeclared: true } or StoreReport { IsDeclared: true }
-                ? RecordVersion
-            : packet is StoreQuery or StoreReport ? UpgradedVersion : VersionOf((packet as CatalogSync)?.Page ?? []));
+        writer.Write(VersionOf((packet as CatalogSync)?.Page ?? []));
         switch (packet)
         {
             case CatalogSync sync:
@@ -116,7 +111,9 @@ internal static class CatalogCodec
             case StoreReport report:
                 writer.Write(report.IsDeclared ? DeclaredReportTag : ReportTag);
                 writer.Write(report.Round);
-                writer.Write(report.HoldsUpgrade);
+
+                // Release 0.5 expects a flag that only held an upgrade to 0.3.
+                writer.Write(false);
                 writer.Write(report.IsDiskFull);
                 WriteReplicas(ref writer, report.Replicas);
                 break;
@@ -146,11 +143,7 @@ internal static class CatalogCodec
             {
                 AsksDeclared = tag == DeclaredQueryTag,
             },
-            ReportTag or DeclaredReportTag => new StoreReport(
-                reader.ReadInt64(), reader.ReadBoolean(), reader.ReadBoolean(), ReadReplicas(ref reader))
-            {
-                IsDeclared = tag == DeclaredReportTag,
-            },
+            ReportTag or DeclaredReportTag => ReadStoreReport(ref reader, isDeclared: tag == DeclaredReportTag),
             _ => throw Malformed("an unknown kind"),
         };
         return reader.End ? packet : throw Malformed("trailing bytes");
@@ -158,19 +151,15 @@ internal static class CatalogCodec
 
     public static MessagePackSerializationException Malformed(string what) => new($"Catalog data has {what}.");
 
-    // Release 0.2 can read everything but epochs and placement.
     private static byte VersionOf(IReadOnlyList<CatalogChange> changes) =>
         changes.Any(change => change is { Level: >= ClusterLevel.Guarded } or { History: not null }
-            or { Source: GroupSource.Rename }) ? GuardedVersion
-        : changes.Any(change => change.Level >= ClusterLevel.Standby) ? StandbyVersion
-        : changes.Any(change => change.NeedsRecord) ? RecordVersion
-        : changes.Any(change => change.Group.Epoch > 0 || change.Replicas > 0) ? UpgradedVersion : Version;
+            or { Source: GroupSource.Rename }) ? GuardedVersion : StandbyVersion;
 
     private static StrictReader Open(ReadOnlyMemory<byte> bytes)
     {
         StrictReader reader = new(bytes);
         byte version = reader.ReadByte();
-        return version is Version or (>= UpgradedVersion and <= GuardedVersion) ? reader
+        return version is FirstVersion or (>= UpgradedVersion and <= GuardedVersion) ? reader
             : throw new NewerFormatException(
                 $"Catalog data has format {version}; this release reads up to {GuardedVersion}. Upgrade this node.");
     }
@@ -307,11 +296,8 @@ internal static class CatalogCodec
             PlacementFields.WriteNodes(ref each, group.Excluded);
         });
         PlacementFields.WriteGroupIds(ref writer, report.Pinned);
-        if (report.Level > ClusterLevel.Record)
-        {
-            writer.Write((byte)report.Allowed);
-            writer.Write((byte)report.Promised);
-        }
+        writer.Write((byte)report.Allowed);
+        writer.Write((byte)report.Promised);
     }
 
     private static RecordReport ReadReport(ref StrictReader reader)
@@ -335,6 +321,13 @@ internal static class CatalogCodec
                 Excluded = PlacementFields.ReadNodes(ref reader),
             }
             : throw Malformed("a bad group in a report");
+
+    private static StoreReport ReadStoreReport(ref StrictReader reader, bool isDeclared)
+    {
+        long round = reader.ReadInt64();
+        _ = reader.ReadBoolean();
+        return new(round, reader.ReadBoolean(), ReadReplicas(ref reader)) { IsDeclared = isDeclared };
+    }
 
     private static void WriteReplicas(ref StrictWriter writer, ReplicaReport[] replicas)
     {

@@ -169,7 +169,6 @@ internal sealed class CatalogMachine : IStateMachine
             });
     }
 
-    // Release 0.2 must be able to read the snapshot of a cluster that has never used placement.
     public static byte[] SnapshotOf(IReadOnlyList<CatalogChange> changes, PlacementState placement) =>
         CatalogCodec.WriteChanges(changes, placement.Version > 0 ? PlacementCodec.WriteState(placement) : []);
 

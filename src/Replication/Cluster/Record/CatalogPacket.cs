@@ -34,28 +34,26 @@ internal sealed record FoundingRequest(long Round, long Ballot, GroupRecord? Pro
 /// <param name="Nodes">The members of the sender's groups.</param>
 internal sealed record FoundingReply(long Round, CatalogVote Vote, GroupRecord? Catalog, long[] Nodes) : CatalogPacket;
 
-/// <summary>Asks a node about itself and its replicas of one store. Only release 0.3 reads it.</summary>
+/// <summary>Asks a node about itself and its replicas of one store.</summary>
 /// <param name="Round">Identifies the query in replies.</param>
 /// <param name="Store">The name of a store or log; empty for none.</param>
 internal sealed record StoreQuery(long Round, string Store) : CatalogPacket
 {
-    /// <summary>Gets whether it also asks if the node declares the store. Release 0.3 cannot read that.</summary>
+    /// <summary>Gets whether it also asks if the node declares the store.</summary>
     public bool AsksDeclared { get; init; }
 }
 
 /// <summary>The reply to a <see cref="StoreQuery"/>.</summary>
 /// <param name="Round">That of the query.</param>
-/// <param name="HoldsUpgrade">Whether the sender must remain able to run an older release.</param>
 /// <param name="IsDiskFull">Whether its disk is below the reserve.</param>
 /// <param name="Replicas">Its groups with the name of the store or of a partition.</param>
-internal sealed record StoreReport(long Round, bool HoldsUpgrade, bool IsDiskFull, ReplicaReport[] Replicas)
-    : CatalogPacket
+internal sealed record StoreReport(long Round, bool IsDiskFull, ReplicaReport[] Replicas) : CatalogPacket
 {
     /// <summary>Gets whether the sender was asked, and has the store in its startup definition.</summary>
     public bool IsDeclared { get; init; }
 }
 
-/// <summary>A request from one node's standby agent to another's, or the reply. Only release 0.5 reads it.</summary>
+/// <summary>A request from one node's standby agent to another's, or the reply.</summary>
 /// <param name="Round">Identifies the request in its reply.</param>
 /// <param name="IsReply">Which of them it is.</param>
 /// <param name="Message">The standby message.</param>

@@ -29,7 +29,7 @@ internal sealed record CatalogState
 
     public ClusterLevel Level { get; private init; }
 
-    public bool HasRecord => Level.Allows(Feature.Record);
+    public bool HasRecord => Level != ClusterLevel.None;
 
     /// <summary>Gets the groups that have a removal record.</summary>
     public ImmutableHashSet<GroupId> Removed { get; private init; } = [];

@@ -118,7 +118,7 @@ internal static class Declarations
     /// <returns>Null if the catalog has deleted the name, or creates the replicas by itself.</returns>
     public static GroupRecord? RecordOf(
         GroupRecord declared, ClusterLevel promised, CatalogState catalog, int incarnation) =>
-        !promised.Allows(Feature.Record) ? declared : catalog.Find(declared.Name)?.In(incarnation).Group switch
+        promised == ClusterLevel.None ? declared : catalog.Find(declared.Name)?.In(incarnation).Group switch
         {
             null => catalog.WasDeleted(declared.Name) ? null : declared with { IsSeeded = true },
             { IsPlaced: true } => null,

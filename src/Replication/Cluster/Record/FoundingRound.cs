@@ -38,7 +38,7 @@ internal sealed class FoundingRound(long id, NodeId self, IReadOnlyList<NodeId> 
 
     /// <summary>Gets whether the survey has shown that there is no catalog: a majority has accepted none.</summary>
     /// <remarks>A majority of the voters is enough, so that learners are not needed for a read. A founding needs every
-    /// node except a minority of a new cluster's founders, which all vote, so it includes one of those voters.
+    /// node except a minority. If that left out a majority of the voters, the catalog has never committed anything.
     /// </remarks>
     public bool FoundNone => Request.Ballot == 0 && Decided is null && _highestAccepted.Accepted is null
         && (HasMajorityReplied(nodes) || HasMajorityReplied(_voters));
@@ -69,7 +69,8 @@ internal sealed class FoundingRound(long id, NodeId self, IReadOnlyList<NodeId> 
         }
     }
 
-    /// <summary>Stops waiting for some founders of a new cluster. They must be a minority.</summary>
+    /// <summary>Stops waiting for absent founders, or for nodes that are being removed. They must be a minority.
+    /// </summary>
     public void Excuse(IReadOnlyList<NodeId> absent)
     {
         if (Request.Ballot == 0 && _absent.Count == 0)

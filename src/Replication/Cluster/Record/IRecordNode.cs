@@ -29,8 +29,9 @@ internal interface IRecordNode
     /// <summary>Gets a number that changes whenever a group is added or removed.</summary>
     int GroupsVersion { get; }
 
-    /// <summary>Gets the highest level that a node's release is known to support.</summary>
-    ClusterLevel LevelOf(NodeId node) => Transport.LevelOf(node);
+    /// <summary>Gets the highest level that a node's release supports; none if the node is not connected.</summary>
+    ClusterLevel LevelOf(NodeId node) =>
+        node == Id || Transport.IsConnectedTo(node) ? Transport.LevelOf(node) : ClusterLevel.None;
 
     /// <summary>Lists the unplaced groups, without the catalog.</summary>
     IReadOnlyList<HeldGroup> ListGroups();

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Levels.Gates;
 using Replication.Groups;
@@ -21,6 +22,7 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
     private readonly RecordGate _gate = new(node, settings);
     private readonly HeldGroups _held = new(node);
     private volatile RecordStatus _status = new([], [], []);
+    private ImmutableHashSet<NodeId> _leaving = [];
     private byte[] _sent = [];
     private Instant? _steppedAt;
     private TimeSpan _clock;
@@ -33,9 +35,14 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
     /// <summary>Gets the status as of the last step. Thread-safe.</summary>
     public RecordStatus Status => _status;
 
-    private bool HasPromised => level.Promised.Allows(Feature.Record);
+    private bool HasPromised => level.Promised != ClusterLevel.None;
 
     private TimeSpan Pause => _clock - _changedAt < FastFor ? FastInterval : Interval;
+
+    /// <summary>Lets the cluster get its record without these nodes, if they are silent and a minority. Only the record
+    /// can remove them. A step should follow. Thread-safe.</summary>
+    public void Excuse(IEnumerable<NodeId> leaving) =>
+        ImmutableInterlocked.Update(ref _leaving, all => all.Union(leaving));
 
     /// <summary>Handles a peer's report. A step should follow.</summary>
     public void Received(NodeId from, RecordReport report)
@@ -78,7 +85,7 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
         NodeId[] waitingFor =
             isRising ? _gate.Missing(level.Promised >= next ? GateStage.Promised : GateStage.Willing, next) : [];
         level.IsOpening = !catalog.HasRecord && Pause == FastInterval && _gate.KnowsAllNodes
-            && (_gate.IsFounding || _gate.HaveAllReached(GateStage.Willing));
+            && (_gate.IsFounding || _gate.HaveAllReached(GateStage.Willing, next));
         _status = new RecordStatus(waitingFor, _gate.Absent, _held.Conflicts);
         if (node.CatalogStatus is { } status)
         {
@@ -93,7 +100,7 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
     }
 
     private static ClusterLevel NextLevel(CatalogState catalog) =>
-        catalog.HasRecord ? catalog.Level + 1 : ClusterLevel.Record;
+        catalog.Level < FormatLevels.Oldest ? FormatLevels.Oldest : catalog.Level + 1;
 
     // Gets the highest new level that meets a condition, or else the present one.
     private static ClusterLevel HighestLevel(CatalogState catalog, ClusterLevel limit, Func<ClusterLevel, bool> isMet)
@@ -106,7 +113,7 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
         return limit >= NextLevel(catalog) ? limit : catalog.Level;
     }
 
-    private bool IsRising(CatalogState catalog) => !catalog.HasRecord || catalog.Level < node.LevelOf(node.Id);
+    private bool IsRising(CatalogState catalog) => catalog.Level < node.LevelOf(node.Id);
 
     // A node that has promised has seen that all were willing. That reaches the nodes that know only some others.
     private bool IsAgreed(ClusterLevel target) => _gate.HaveAllReached(GateStage.Willing, target)
@@ -124,7 +131,7 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
         RecordReport report =
             CreateReport(catalog, nodes) with { Allowed = settings.Allowed, Promised = level.Promised };
         _gate.Received(node.Id, report, _clock);
-        _gate.Observe(nodes, _clock);
+        _gate.Observe(nodes, Volatile.Read(ref _leaving), _clock);
         byte[] packet = CatalogCodec.WritePacket(report);
         if (!packet.AsSpan().SequenceEqual(_sent))
         {
@@ -139,7 +146,7 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
         _sendAt = _clock + Pause;
         foreach (NodeId peer in nodes.Union(_gate.Senders.Where(id => _gate.ReportOf(id)!.Nodes.Contains(node.Id))))
         {
-            if (peer != node.Id && node.LevelOf(peer) is var known && known.Allows(Feature.Record))
+            if (peer != node.Id && node.LevelOf(peer) is not ClusterLevel.None and var known)
             {
                 node.Transport.Send(peer, new CatalogMessage(CatalogCodec.WritePacket(report.UpTo(known))));
             }
@@ -174,7 +181,9 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
     // The nodes take turns, because two proposers would delay each other.
     private void FoundCatalog()
     {
-        _mayFoundSince = _gate.HaveAllReached(GateStage.Promised) ? _mayFoundSince ?? _clock : null;
+        _mayFoundSince = _gate.HaveAllReached(GateStage.Promised, FormatLevels.Oldest)
+            ? _mayFoundSince ?? _clock
+            : null;
         if (_clock - _mayFoundSince >= Interval * _gate.Senders.TakeWhile(id => id != node.Id).Count())
         {
             node.FoundCatalog();
@@ -187,7 +196,7 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
         ClusterLevel reached =
             HighestLevel(catalog, level.Promised, target => _gate.HaveAllReached(GateStage.Reporting, target));
         if (!IsProposer(catalog, raft) || status.AppliedId.Term != raft.CurrentTerm || raft.Membership.IsJoint
-            || raft.CommitIndex < raft.MembershipIndex || !reached.Allows(Feature.Record))
+            || raft.CommitIndex < raft.MembershipIndex || reached == ClusterLevel.None)
         {
             return;
         }
@@ -207,14 +216,16 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
         }
     }
 
-    // The leader may share no group with some node, and then cannot hear from all.
+    // The leader may share no group with some node, and then cannot hear from all. Nor does it know whom an
+    // operator is removing.
     private bool IsProposer(CatalogState catalog, in RaftStatus raft) => raft.Role == RaftRole.Leader
+        || (!catalog.HasRecord && _gate.Absent.Any(Volatile.Read(ref _leaving).Contains))
         || (IsRising(catalog) && _gate.ReportOf(raft.Leader)?.Nodes.Count < _gate.ReportOf(node.Id)?.Nodes.Count);
 }
 
 /// <summary>What a <see cref="RecordAgent"/> shows to other threads.</summary>
 /// <param name="WaitingFor">The nodes that keep the gate closed.</param>
-/// <param name="Absent">The founders that the gate does not wait for.</param>
+/// <param name="Absent">The silent nodes that the record does not wait for.</param>
 /// <param name="Conflicts">The names under which the catalog has another group than this node.</param>
 internal sealed record RecordStatus(
     IReadOnlyList<NodeId> WaitingFor, IReadOnlyList<NodeId> Absent, IReadOnlyList<string> Conflicts);

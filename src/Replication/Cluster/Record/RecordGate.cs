@@ -1,13 +1,12 @@
 using Replication.Cluster.Levels;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Cluster.Record;
 
 /// <summary>Collects the nodes' reports, and decides when the cluster may move to its record, or to any later
 /// level. One owner.</summary>
-/// <remarks>An existing cluster needs every node. A new one needs a majority of its founders: a group with a history
-/// is on a majority too, so one of them reports it.</remarks>
+/// <remarks>An existing cluster needs every node, except a minority that an operator is removing. A new one needs a
+/// majority of its founders. A group with a history is on a majority too, so one of them reports it.</remarks>
 internal sealed class RecordGate(IRecordNode node, RecordSettings settings)
 {
     // A node may have been rolled back since it was willing.
@@ -20,7 +19,7 @@ internal sealed class RecordGate(IRecordNode node, RecordSettings settings)
     /// <summary>Gets whether absent founders are assumed to match the others.</summary>
     public bool IsFounding { get; private set; } = settings.IsFounding;
 
-    /// <summary>Gets the founders that the gate does not wait for.</summary>
+    /// <summary>Gets the silent nodes that the record does not wait for.</summary>
     public NodeId[] Absent { get; private set; } = [];
 
     /// <summary>Gets the recent reports, in order of their senders.</summary>
@@ -48,7 +47,10 @@ internal sealed class RecordGate(IRecordNode node, RecordSettings settings)
         }
     }
 
-    public void Observe(NodeId[] nodes, TimeSpan clock)
+    /// <param name="nodes">The members of this node's groups.</param>
+    /// <param name="leaving">The nodes that an operator has asked this node to remove.</param>
+    /// <param name="clock">The time.</param>
+    public void Observe(NodeId[] nodes, IEnumerable<NodeId> leaving, TimeSpan clock)
     {
         _nodes = nodes;
         foreach (NodeId gone in nodes.Where(id => node.LevelOf(id) < ReportOf(id)?.Level))
@@ -60,7 +62,8 @@ internal sealed class RecordGate(IRecordNode node, RecordSettings settings)
         NodeId[] silent = [.. nodes.Except(_reports.Keys)];
         bool hasMajority = IsFounding && 2 * silent.Length < nodes.Length;
         _majoritySince = hasMajority ? _majoritySince ?? clock : null;
-        Absent = clock - _majoritySince >= settings.FounderWait ? silent : [];
+        NodeId[] excused = clock - _majoritySince >= settings.FounderWait ? silent : [.. silent.Intersect(leaving)];
+        Absent = 2 * excused.Length < nodes.Length ? excused : [];
     }
 
     /// <summary>Lists the nodes that must reach a stage on the way to a level, and have not.</summary>
@@ -70,22 +73,19 @@ internal sealed class RecordGate(IRecordNode node, RecordSettings settings)
             .Where(id => ReportOf(id) is not { } report || report.StageAt(level) < stage),
     ];
 
-    public bool HaveAllReached(GateStage stage, ClusterLevel level = ClusterLevel.Record) =>
-        KnowsAllNodes && Missing(stage, level).Length == 0;
+    public bool HaveAllReached(GateStage stage, ClusterLevel level) => KnowsAllNodes && Missing(stage, level) is [];
 
-    // A transport reports version 1 both for release 0.1 and for a peer that is not connected.
-    private bool IsOlder(NodeId peer)
-    {
-        ITransport network = node.Transport;
-        return network.IsConnectedTo(peer) && node.LevelOf(peer) < settings.Allowed && network.IsConnectedTo(peer);
-    }
+    // The second test rules out a connection that ended while its version was read.
+    private bool IsOlder(NodeId peer) =>
+        node.LevelOf(peer) is not ClusterLevel.None and var level && level < settings.Allowed
+        && node.LevelOf(peer) != ClusterLevel.None;
 }
 
 /// <summary>How a node takes part in the gate.</summary>
-/// <param name="Allowed">The highest level that its settings and its engine allow.</param>
+/// <param name="Allowed">The highest level that its settings allow.</param>
 /// <param name="IsFounding">Whether it is a founder of a new cluster.</param>
 /// <param name="FounderWait">How long a majority of founders waits for the others, who might object.</param>
 internal sealed record RecordSettings(ClusterLevel Allowed, bool IsFounding, TimeSpan FounderWait)
 {
-    public bool IsWilling => Allowed.Allows(Feature.Record);
+    public bool IsWilling => Allowed != ClusterLevel.None;
 }

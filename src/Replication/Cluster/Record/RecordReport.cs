@@ -19,16 +19,16 @@ internal sealed record RecordReport(
     IReadOnlyList<ReportedGroup> Groups,
     IReadOnlyList<GroupId> Pinned) : CatalogPacket
 {
-    /// <summary>Gets the highest level that the sender agrees to. It is sent only above the record.</summary>
+    /// <summary>Gets the highest level that the sender agrees to.</summary>
     public ClusterLevel Allowed { get; init; }
 
-    /// <summary>Gets the highest level that the sender has promised. It is sent only above the record.</summary>
+    /// <summary>Gets the highest level that the sender has promised.</summary>
     public ClusterLevel Promised { get; init; }
 
     /// <summary>Gets the level that a node must support to send or read this report.</summary>
-    public ClusterLevel Level => ((ClusterLevel[])[ClusterLevel.Record, Allowed, Promised]).Max();
+    public ClusterLevel Level => ((ClusterLevel[])[FormatLevels.Oldest, Allowed, Promised]).Max();
 
-    public GateStage StageAt(ClusterLevel level) => level <= ClusterLevel.Record || Promised >= level ? Stage
+    public GateStage StageAt(ClusterLevel level) => Promised >= level ? Stage
         : Allowed >= level ? GateStage.Willing : GateStage.Holding;
 
     /// <summary>Gets the report for a node that supports no higher level.</summary>
@@ -46,7 +46,7 @@ internal sealed record ReportedGroup(GroupRecord Record, GroupSource Source, boo
 /// <summary>A node's progress through the gate. The numbers are sent between nodes.</summary>
 internal enum GateStage : byte
 {
-    /// <summary>Its settings or its engine keep the level down.</summary>
+    /// <summary>Its settings, or a dormant group without a name, keep the level down.</summary>
     Holding = 0,
 
     /// <summary>It would agree, and has written nothing.</summary>

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using MessagePack;
 using Microsoft.Extensions.Logging;
-using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
@@ -81,10 +80,6 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
     public RecoveryRun StartCancel(long id) =>
         _run = new RecoveryRun(this, id, RecoveryStage.Review, [], acceptsLoss: false);
 
-    /// <summary>Tells whether a node is connected, but runs a release that cannot cancel a recovery.</summary>
-    public bool LacksCancel(NodeId peer) =>
-        node.Transport.Supports(peer, Feature.Recovery) && !node.Transport.Supports(peer, Feature.RecoveryCancel);
-
     /// <summary>Handles a peer's message. A step should follow.</summary>
     public void Received(NodeId from, RecoveryMessage message)
     {
@@ -144,7 +139,7 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
             {
                 _own.Enqueue(packet);
             }
-            else if (node.Transport.Supports(receiver, Feature.Recovery))
+            else if (node.Transport.IsConnectedTo(receiver))
             {
                 message ??= new RecoveryMessage(RecoveryCodec.Write(packet));
                 node.Transport.Send(receiver, message);

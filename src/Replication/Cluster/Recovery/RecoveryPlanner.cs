@@ -15,8 +15,8 @@ internal static class RecoveryPlanner
         if (!survivors.Placement.HasRecord || !survivors.Catalog.HasRecord)
         {
             throw Refusal(
-                "The cluster has no cluster record: it has not passed the upgrade gate of release 0.4, or uses a "
-                + "custom engine or transport. Use 'replication recover-quorum' on one stopped node instead.");
+                "The cluster has no record yet, which needs every node to run this release once. Use 'replication "
+                + "recover-quorum' on one stopped node instead.");
         }
 
         SurvivingGroup catalog = survivors.CatalogGroup is { Newest: not null } found ? found

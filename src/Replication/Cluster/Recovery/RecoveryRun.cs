@@ -128,12 +128,6 @@ internal sealed class RecoveryRun
 
         (TimeSpan now, TimeSpan unit) = (_agent.Clock, _agent.Interval > MinInterval ? _agent.Interval : MinInterval);
         NodeId[] pending = ListPending();
-        if (_request.IsCancel && Array.Find(pending, _agent.LacksCancel) is { IsNone: false } older)
-        {
-            throw RecoveryPlanner.Refusal(
-                $"A cancel needs release 0.5 or later on every survivor. Upgrade node {older} first.");
-        }
-
         NodeId[] silent = [.. _nodes.Keys.Where(node => now - _nodes[node].HeardAt > SilentIntervals * unit)];
         if (silent.Length > 0)
         {
@@ -156,7 +150,7 @@ internal sealed class RecoveryRun
         string remedy = !running.IsNone
             ? $"Node {running} runs, but may refuse this one. Send the command to it, or ask 'replication doctor'."
             : _request.IsCancel ? "Start each, and repeat the command."
-            : "Start each with release 0.4 or later, or name it as lost.";
+            : "Start each, or name it as lost.";
         return $"A {(_request.IsCancel ? "cancel" : "recovery")} needs every node that is not lost, but node "
             + $"{_agent.Node.Id} gets no response from {string.Join(", ", silent.Select(node => $"node {node}"))}. "
             + remedy;

@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Groups.Resources;
 using Replication.Primitives;
 using Replication.Raft;
@@ -82,14 +81,12 @@ internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMa
         ReadOnlyMemory<byte> entry = proposal.Entry;
         ref readonly RaftStatus status = ref group.Raft.Status;
         long requestId = _sent.Add(proposal, status.Leader);
-        bool isTraced = proposal.TraceParent is not null
-            && group.Turn.Transport.Supports(status.Leader, Feature.TracedProposals);
         ForwardedProposal message = new(group.Id, requestId, status.CurrentTerm, entry)
         {
             Acknowledgement = MembershipRequest.IsOne(proposal.Payload.Span)
                 ? proposal.Acknowledgement
                 : Acknowledgements.Combine(proposal.Acknowledgement, group.Settings.OwnCommitRule),
-            TraceParent = isTraced ? proposal.TraceParent : null,
+            TraceParent = proposal.TraceParent,
         };
         group.Turn.Messages.Send(status.Leader, message);
     }

@@ -25,8 +25,8 @@ internal sealed class DropGrants(
     /// <summary>Gets the grant in the applied state. Thread-safe.</summary>
     public DropGrant? Current => machine.Grant;
 
-    /// <summary>Gets whether the group's format has grants. Thread-safe.</summary>
-    public bool IsEnabled => engine.PublishedMetadata.Has(Feature.TableDrops);
+    /// <summary>Gets whether the group has a format that serves, and so has grants. Thread-safe.</summary>
+    public bool IsEnabled => engine.PublishedMetadata?.Format >= FormatLevels.OldestGroupFormat;
 
     private Instant Now => group.Turn.Now;
 
@@ -146,7 +146,7 @@ internal sealed class DropGrants(
 
     private void Ask(NodeId node, DropStep step, long ticket)
     {
-        if (node != group.Raft.Self && group.Turn.Transport.Supports(node, Feature.TableDrops))
+        if (node != group.Raft.Self && group.Turn.Transport.IsConnectedTo(node))
         {
             group.Turn.Messages.Send(node, new DropMessage(group.Id, step, Raft.CurrentTerm, ticket, Now));
         }

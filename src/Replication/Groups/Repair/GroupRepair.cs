@@ -249,7 +249,7 @@ internal sealed class GroupRepair
             _warnAt = Now + WarningInterval;
             string obstacle = _group.Turn.IsDiskFull || _replica.Snapshots.RefusedBytes > 0
                 ? "A repair needs free disk space."
-                : Peers.Source.IsNone ? $"No healthy member of release 0.3 or later with entry {_needed} responds. "
+                : Peers.Source.IsNone ? $"No healthy member with entry {_needed} responds. "
                     + StorageCorruptedException.WithoutPeer
                 : $"It waits for the state of node {Peers.Source}.";
             _group.Turn.Logger.StillDamaged(_group.Name, _log.Bytes, obstacle, damage.Message);

@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Groups.Persistence;
 using Replication.Primitives;
@@ -173,7 +172,7 @@ internal sealed class RepairPeers(ReplicaGroup replica, GroupContext group, Grou
 
     private void Report(NodeId peer, LogIndex? needed)
     {
-        if (group.Turn.Transport.Supports(peer, Feature.Repair)
+        if (group.Turn.Transport.IsConnectedTo(peer)
             && replica.LogWriter.DurableSequence >= _termSequence)
         {
             RepairStatus status = needed is null

@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Groups.Applying;
 using Replication.Groups.Snapshots;
@@ -48,7 +47,7 @@ internal sealed class TableDrop(ReplicaGroup replica, GroupContext group, GroupA
 
         _askAt = Now + replica.Config.ElectionTimeoutMax;
         if (replica.Raft.Leader is { IsNone: false } leader
-            && group.Turn.Transport.Supports(leader, Feature.TableDrops))
+            && group.Turn.Transport.IsConnectedTo(leader))
         {
             group.Turn.Messages.Send(
                 leader, new DropMessage(group.Id, DropStep.Request, replica.Raft.CurrentTerm, _ticket.Value, Now));

@@ -36,7 +36,6 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
     private Instant _pollAt;
     private bool _reportedDiskFull;
     private bool _hasKeysOnDisk;
-    private NodeId _firstReleaseMember;
 
     /// <summary>Gets the memory that the group's keys take on a member that keeps them in memory.</summary>
     public long IndexBytes { get; private set; }
@@ -47,9 +46,7 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
     {
         get
         {
-            (long Bytes, NodeId Node) smallest = !_hasKeysOnDisk ? (OwnAllowance, self)
-                : _firstReleaseMember.IsNone ? (long.MaxValue, self)
-                : (OwnAllowance, _firstReleaseMember);
+            (long Bytes, NodeId Node) smallest = (_hasKeysOnDisk ? long.MaxValue : OwnAllowance, self);
             foreach (PeerResources peer in _peers)
             {
                 smallest = peer.Allowance < smallest.Bytes ? (peer.Allowance, peer.Id) : smallest;
@@ -116,22 +113,6 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
     {
         turn.Memory.Entries.Update(ref _entryBytes, entryBytes);
         turn.Memory.Positions.Update(ref _positionBytes, positionBytes);
-    }
-
-    /// <summary>Looks among some peers for a running data member of release 0.1. It keeps its keys in memory and
-    /// cannot report, so it is assumed to have this node's memory.</summary>
-    public void FindFirstReleaseMember(Membership membership, IReadOnlyList<PeerStatus> peers)
-    {
-        _firstReleaseMember = NodeId.None;
-        for (int i = 0; i < peers.Count; i++)
-        {
-            // A transport that gives no version even for this node says nothing about the others.
-            if (peers[i] is { IsActive: true, Peer: var peer } && !CanReport(peer) && CanReport(self)
-                && !HasReported(peer) && membership.Find(peer) is { HoldsData: true })
-            {
-                _firstReleaseMember = peer;
-            }
-        }
     }
 
     /// <summary>Asks the members for reports, unless that was done recently.</summary>
@@ -210,10 +191,6 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
 
     private bool IsDiskFull(NodeId node) => _peers.Exists(peer => peer.Id == node && peer.IsDiskFull);
 
-    private bool HasReported(NodeId node) => _peers.Exists(peer => peer.Id == node);
-
-    private bool CanReport(NodeId node) => turn.Transport.Supports(node, Feature.ResourceReports);
-
     private void Report(Membership membership, bool wantsReply)
     {
         _reportedDiskFull = turn.IsDiskFull;
@@ -224,7 +201,7 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
             : null;
         foreach (RaftMember member in membership.Members)
         {
-            if (member.Id != self && CanReport(member.Id))
+            if (member.Id != self && turn.Transport.IsConnectedTo(member.Id))
             {
                 turn.Messages.Send(
                     member.Id,

@@ -35,7 +35,6 @@ internal sealed class WriteAdmission(
     public void Update(Membership membership, IReadOnlyList<PeerStatus> peers)
     {
         members.Poll(membership);
-        members.FindFirstReleaseMember(membership, machine.IsInFirstFormat ? peers : []);
         long allowance = members.Allowance.Bytes;
         _isMemoryFull = members.IndexBytes >= allowance;
         if (_hasWarned && !_isMemoryFull)

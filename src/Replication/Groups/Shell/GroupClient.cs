@@ -49,10 +49,6 @@ internal abstract class GroupClient
     /// <summary>Gets or sets the offset of session ids; see <see cref="Storage.Identity.GroupRecord.IdBase"/>.</summary>
     public long IdBase { get; set; }
 
-    /// <summary>Gets or sets what throws unless all members support a named feature of release 0.3.</summary>
-    public Func<string, CancellationToken, ValueTask> RequireUpgrade { get; set; } =
-        static (feature, _) => throw new NotSupportedException($"Only a hosted group supports {feature}.");
-
     /// <summary>Gets the basis for writes that begin now; none if the group does not deduplicate them.</summary>
     public virtual WriteBasis WriteBasis => default;
 

@@ -18,12 +18,11 @@ internal static class GroupSessions
         return new ClientSession(group.IdBase + index, timeout);
     }
 
-    /// <summary>Opens a session under a given number, once the group is upgraded. Returns its timeout.</summary>
+    /// <summary>Opens a session under a given number. Returns its timeout.</summary>
     public static async ValueTask<TimeSpan> OpenBoundAsync(
         GroupClient group, long id, TimeSpan timeout, CancellationToken cancellationToken)
     {
         byte[] payload = CommandEnvelope.ForOpening(CheckedTimeout(timeout), id).ToPayload([]);
-        await group.RequireUpgrade(OwnerId.Feature, cancellationToken).ConfigureAwait(false);
         await CommitOpeningAsync(group, payload, cancellationToken).ConfigureAwait(false);
         return timeout;
     }

@@ -90,10 +90,10 @@ internal sealed class GroupSnapshots : ISnapshotOwner
 
     ManifestStore? ISnapshotOwner.Store => _engine?.Store;
 
-    // The upgrade proves that every member has the built-in engine of this release.
-    bool ISnapshotOwner.ShipsFiles => HasFileFormat && AcceptsFiles(_group.Raft.Self);
+    // A format that serves proves that every member has the built-in engine.
+    bool ISnapshotOwner.ShipsFiles => HasFileFormat;
 
-    private bool HasFileFormat => (_engine?.PublishedMetadata).Has(Feature.FileShipping);
+    private bool HasFileFormat => _engine?.PublishedMetadata?.Format >= FormatLevels.OldestGroupFormat;
 
     string ISnapshotOwner.Name => _group.Name;
 
@@ -123,8 +123,6 @@ internal sealed class GroupSnapshots : ISnapshotOwner
     /// <summary>Sends a member a state that includes a committed entry. Harmless to repeat.</summary>
     public void Send(NodeId follower, Term term, LogIndex minIndex) =>
         _sender.Send(follower, term, minIndex > _logBase ? minIndex : _logBase);
-
-    public bool AcceptsFiles(NodeId peer) => _group.Turn.Transport.Supports(peer, Feature.FileShipping);
 
     /// <summary>Handles a message of a snapshot transfer.</summary>
     /// <returns>False for any other message.</returns>

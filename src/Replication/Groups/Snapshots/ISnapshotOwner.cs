@@ -41,9 +41,6 @@ internal interface ISnapshotOwner
     /// checkpoint, whose end wakes the group.</summary>
     bool RequireCheckpoint(LogIndex index);
 
-    /// <summary>Tells whether a peer is known to understand an offer of files.</summary>
-    bool AcceptsFiles(NodeId peer) => true;
-
     /// <summary>Continues on the executor once the state machine calls made so far have finished.</summary>
     void AfterMachineCalls(Action then) => then();
 

@@ -330,8 +330,7 @@ internal sealed class SnapshotSender
             // One that asks needs no offer.
             if (follower.OfferAt <= _turn.Now)
             {
-                if ((follower.OfferAt == default || _turn.Now - follower.HeardAt >= _settings.OfferInterval)
-                    && (_shipment is null || _owner.AcceptsFiles(follower.Id)))
+                if (follower.OfferAt == default || _turn.Now - follower.HeardAt >= _settings.OfferInterval)
                 {
                     _turn.Messages.Send(
                         follower.Id,

@@ -11,18 +11,13 @@ namespace Replication.Kv.Duties;
 /// <summary>The format gate of a store. Its first entry also turns revisions on.</summary>
 internal sealed class RevisionGate(
     KvStateMachine machine, KeyValueStoreOptions options, StoreEnvironment environment, HistoryRetention retention)
-    : FormatGate(environment.Node)
+    : FormatGate
 {
     private (Term Term, Instant Until) _wait;
 
     public override int Format => machine.PublishedHead?.Format ?? GroupFormat.First;
 
-    protected override int AllowedFormat =>
-        !options.EnableRevisions || !environment.AllowsRevisions || machine.RevisionEngine is null ? GroupFormat.First
-        : environment.HoldsUpgrade && !Level.IsPastRevisions ? GroupFormat.Revisions
-        : GroupFormat.Upgraded;
-
-    protected override int NextFormat => machine.PublishedHead is null ? GroupFormat.Revisions : GroupFormat.Upgraded;
+    protected override bool HasFormats => machine.RevisionEngine is not null;
 
     protected override bool IsNew => machine.LogTime == default;
 
@@ -49,9 +44,6 @@ internal sealed class RevisionGate(
         {
             GroupFormat.Guarded => StoreCommandKind.UpgradeToGuarded,
             GroupFormat.Segmented => StoreCommandKind.BeginSegment,
-            GroupFormat.Recorded => StoreCommandKind.UpgradeToRecorded,
-            GroupFormat.Upgraded => StoreCommandKind.Upgrade,
-            GroupFormat.Revisions or GroupFormat.Links => StoreCommandKind.Begin,
             _ => throw new ArgumentOutOfRangeException(nameof(format), format, "No entry migrates to this format."),
         };
         long incarnation = environment.IncarnationIn(group.Raft.CurrentTerm);

@@ -6,7 +6,6 @@ using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Transport;
 
 namespace Replication.Kv.Duties;
 
@@ -51,12 +50,15 @@ internal sealed class StoreDuties : IGroupDuties
 
     public RevisionGate Gate { get; }
 
+    public bool AwaitsFormat => Gate.AwaitsFormat;
+
     public Instant Run(ReplicaGroup group, TurnContext turn)
     {
         bool leads = GroupRoles.Leads(group, turn);
-        Instant deadline = Instant.Min(Gate.Run(group, turn, leads), _floor.Run(group, turn, leads));
-        if (Machine.PublishedHead is { } head)
+        Instant deadline = Gate.Run(group, turn, leads);
+        if (Machine.PublishedHead is { } head && !Gate.AwaitsFormat)
         {
+            deadline = Instant.Min(deadline, _floor.Run(group, turn, leads));
             bool isWritable = leads
                 ? Machine.Guard!.IsActive(head.Geo, turn.Now)
                 : head.IsPrimary && !group.Raft.Leader.IsNone;
@@ -80,11 +82,11 @@ internal sealed class StoreDuties : IGroupDuties
     }
 
     public bool HoldsWrites(ReplicaGroup group, TurnContext turn) =>
-        Gate.HoldsWrites(group, turn) || _floor.HoldsWrites() || HoldsReads(group, turn);
+        Gate.HoldsWrites(group) || _floor.HoldsWrites() || HoldsReads(group, turn);
 
     public bool HoldsReads(ReplicaGroup group, TurnContext turn) =>
         _deadlines.Holds(group, turn) || (_exact?.Holds(group, turn) ?? _downtime!.Holds(group, turn))
-        || Gate.HoldsReads(group, turn);
+        || Gate.HoldsReads(group);
 
     public bool IsUrgent(ReadOnlySpan<byte> payload) =>
         payload is [CommandEnvelope.Format, (byte)CommandKind.Command, var format, var kind, ..]
@@ -92,8 +94,7 @@ internal sealed class StoreDuties : IGroupDuties
         && (StoreCommandKind)kind is StoreCommandKind.KeepAlive or StoreCommandKind.Revoke
             or StoreCommandKind.Expire or StoreCommandKind.AdvanceLeaseClock or StoreCommandKind.TimedTick;
 
-    public bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message) =>
-        Gate.Intercept(group, turn, from, message);
+    public bool Ignores(ReplicaGroup group, TurnContext turn, NodeId peer) => Gate.Ignores(group, turn, peer);
 
     public (HybridTimestamp After, bool IsTentative) Inspect(ReadOnlyMemory<byte> payload) =>
         CommandEnvelope.TryReadKnown(payload, out _, out ReadOnlyMemory<byte> body)

@@ -15,12 +15,6 @@ internal sealed record StoreEnvironment(NodeId Node, long Entropy)
     /// <summary>Gets the lowest epoch in which the store may accept writes once it is upgraded.</summary>
     public Func<int> MinEpoch { get; init; } = () => 0;
 
-    /// <summary>Gets whether the node allows revisions for any store.</summary>
-    public bool AllowsRevisions { get; init; } = true;
-
-    /// <summary>Gets whether the node keeps its stores readable by release 0.2.</summary>
-    public bool HoldsUpgrade { get; init; }
-
     /// <summary>Gets the clock of a test, if any; see <see cref="ExactExpiry"/>.</summary>
     public Func<Instant>? TestClock { get; init; }
 

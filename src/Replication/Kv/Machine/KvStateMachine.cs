@@ -115,9 +115,6 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     public bool HasKeysOnDisk => _engine is LsmEngine;
 
     /// <inheritdoc/>
-    public bool IsInFirstFormat => _engine is LsmEngine { PublishedMetadata: null };
-
-    /// <inheritdoc/>
     public long IndexBytes => _engine.IndexBytes + (_revisions?.Head.LeaseBytes ?? 0)
         + (_revisions?.Head.Progress.Merge?.IndexBytes ?? 0);
 

@@ -12,8 +12,8 @@ using Replication.StateMachines;
 namespace Replication.Log.Links;
 
 /// <summary>What a log's group does on its own: the format gate, and retention.</summary>
-internal sealed partial class LogDuties(LogStateMachine machine, NodeId node, Func<int> incarnation, long entropy)
-    : FormatGate(node), IGroupDuties
+internal sealed partial class LogDuties(LogStateMachine machine, Func<int> incarnation, long entropy)
+    : FormatGate, IGroupDuties
 {
     private const long MaxSleepMilliseconds = 60_000;
 
@@ -30,11 +30,7 @@ internal sealed partial class LogDuties(LogStateMachine machine, NodeId node, Fu
 
     public override int Format => machine.PublishedHead?.Format ?? GroupFormat.First;
 
-    protected override int AllowedFormat => (HoldsUpgrade && !Level.IsPastRevisions) || machine.LinkEngine is null
-        ? GroupFormat.First
-        : GroupFormat.Upgraded;
-
-    protected override int NextFormat => GroupFormat.Upgraded;
+    protected override bool HasFormats => machine.LinkEngine is not null;
 
     protected override bool IsNew => machine.LinkEngine is { PublishedTimestamp.Value: 0 };
 
@@ -43,12 +39,17 @@ internal sealed partial class LogDuties(LogStateMachine machine, NodeId node, Fu
     public Instant Run(ReplicaGroup group, TurnContext turn)
     {
         bool leads = GroupRoles.Leads(group, turn);
-        return Instant.Min(Run(group, turn, leads), leads ? RunRetention(group, turn) : Instant.Never);
+        Instant deadline = Run(group, turn, leads);
+        return leads && !AwaitsFormat ? Instant.Min(deadline, RunRetention(group, turn)) : deadline;
     }
 
+    public bool HoldsWrites(ReplicaGroup group, TurnContext turn) => HoldsWrites(group);
+
+    public bool HoldsReads(ReplicaGroup group, TurnContext turn) => HoldsReads(group);
+
     public bool IsUrgent(ReadOnlySpan<byte> payload) =>
-        payload is [CommandEnvelope.Format, (byte)CommandKind.Command, GroupFormat.Upgraded, var kind, ..]
-        && (LogCommandKind)kind is LogCommandKind.Commit or LogCommandKind.Release;
+        payload is [CommandEnvelope.Format, (byte)CommandKind.Command, _, var kind, ..]
+        && LogControl.IsOne(payload[2..]) && (LogCommandKind)kind is LogCommandKind.Commit or LogCommandKind.Release;
 
     public (HybridTimestamp After, bool IsTentative) Inspect(ReadOnlyMemory<byte> payload) => default;
 

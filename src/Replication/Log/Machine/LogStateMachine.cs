@@ -116,9 +116,6 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     public bool HasKeysOnDisk => Engine is LsmEngine;
 
     /// <inheritdoc/>
-    public bool IsInFirstFormat => Engine is LsmEngine { PublishedMetadata: null };
-
-    /// <inheritdoc/>
     public long IndexBytes => Engine.IndexBytes;
 
     /// <inheritdoc/>

@@ -1,5 +1,4 @@
 using Replication.Cluster.Levels.Gates;
-using Replication.Cluster.Levels.Legacy.Shell;
 using Replication.Diagnostics;
 using Replication.Geo.Shell;
 using Replication.Groups;
@@ -60,9 +59,6 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
     /// <summary>Gets whether the application supplied the state machine or the engine.</summary>
     public bool IsUserCode => Engine is not LsmEngine;
 
-    /// <summary>Gets or sets the host's upgraded nodes. It is set before callers can find the group.</summary>
-    public UpgradedNodes? Upgraded { get; set; }
-
     /// <summary>Gets the client of the running group.</summary>
     public GroupClient Client => _client!;
 
@@ -104,7 +100,6 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
         Requests = new RequestMeter(metrics.RequestDuration, Name, metrics.Node);
         metrics.GroupStarted(Name);
         client.IdBase = record.IdBase;
-        client.RequireUpgrade = new UpgradeEvidence(this).RequireAsync;
         client.Repair?.Started += WakeStreams;
         client.Presence?.Left += WakeStreams;
         if (LogMachine is not null)

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Levels.Gates;
-using Replication.Cluster.Levels.Legacy.Shell;
 using Replication.Cluster.Record;
 using Replication.Groups.Resources;
 using Replication.Hosting;
@@ -44,7 +43,6 @@ internal sealed class HostedGroups : IDisposable
     {
         _definition = definition;
         Floors = EpochFloors.Read(definition.Directory.View);
-        Upgraded = new UpgradedNodes(_groups.Select(named => named.Value), definition.Transport, Level);
         _memory = new MemoryBudget(definition.Options);
         _sessionsTurn = new(_memory.Sessions);
         _largeResults = new(_memory.ResultCacheBytes);
@@ -87,8 +85,6 @@ internal sealed class HostedGroups : IDisposable
     public MemoryBudget Memory => _memory;
 
     public EpochFloors Floors { get; }
-
-    public UpgradedNodes Upgraded { get; }
 
     public NodeLevel Level { get; } = new();
 
@@ -144,7 +140,6 @@ internal sealed class HostedGroups : IDisposable
             return;
         }
 
-        group.Upgraded = Upgraded;
         _groups[group.Name] = group;
         NamesChanged();
     }
@@ -202,10 +197,9 @@ internal sealed class HostedGroups : IDisposable
             Engine = engine,
             LogMachine = log,
             Producers = _definition.Producers,
-            LogDuties = new(log, options.NodeId, Incarnation, Random.Shared.NextInt64())
+            LogDuties = new(log, Incarnation, Random.Shared.NextInt64())
             {
-                // Disabled revisions keep the whole node readable by release 0.1.
-                HoldsUpgrade = options.HoldUpgrade || !options.StoreDefaults.EnableRevisions,
+                HoldsUpgrade = options.HoldUpgrade,
                 Level = Level,
             },
         };
@@ -296,8 +290,6 @@ internal sealed class HostedGroups : IDisposable
         {
             Incarnation = Incarnation,
             MinEpoch = () => Math.Max(floor, CatalogMachine.State.FloorOf(record.Name)),
-            AllowsRevisions = options.StoreDefaults.EnableRevisions,
-            HoldsUpgrade = options.HoldUpgrade,
             TestClock = options.TestClock?.StartStopwatch(),
             ClockDrift = options.ClockDriftMax,
             DiskReserveBytes = options.DiskReserveBytes,

@@ -1,5 +1,4 @@
 using MessagePack;
-using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Primitives;
 using Replication.Raft;
@@ -18,12 +17,12 @@ internal sealed class LeaderPoll(ITransport transport, Func<GroupId, RaftStatus?
 
     private volatile Round? _round;
 
-    /// <summary>Returns the replies that arrive before the limit. Releases before 0.4 send none.</summary>
+    /// <summary>Returns the replies that arrive before the limit.</summary>
     public async Task<LeaderReply[]> AskAsync(IEnumerable<NodeId> peers, GroupId[] groups, CancellationToken limit)
     {
         Round round = _round = new(
             Random.Shared.NextInt64(),
-            peers.Where(peer => transport.Supports(peer, Feature.LeaderPolls)).ToDictionary(
+            peers.Where(transport.IsConnectedTo).ToDictionary(
                 peer => peer,
                 _ => new TaskCompletionSource<LeaderReply>(TaskCreationOptions.RunContinuationsAsynchronously)));
         foreach (NodeId peer in round.Replies.Keys)

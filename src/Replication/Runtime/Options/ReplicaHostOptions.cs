@@ -1,7 +1,6 @@
 using System.ComponentModel;
 using Microsoft.Extensions.Configuration;
 using Replication.Backup;
-using Replication.Cluster.Levels;
 using Replication.Encryption;
 using Replication.Kv;
 using Replication.Raft.Primitives;
@@ -93,23 +92,18 @@ public sealed class ReplicaHostOptions
     public double ClockDriftMax { get; set; } = 0.1;
 
     /// <summary>Gets or sets whether the cluster keeps its present formats, so that it can go back to the previous
-    /// release. A new cluster keeps those of release 0.2. Features that need newer formats are refused meanwhile.
-    /// </summary>
+    /// release. Features that need newer formats are refused meanwhile. A new cluster takes that release's formats, and
+    /// a node with an older data directory refuses to start.</summary>
     /// <value>The default is false: the cluster upgrades once all nodes run this release. That cannot be undone.
     /// </value>
     public bool HoldUpgrade { get; set; }
 
-    /// <summary>Gets or sets the highest level, for tests that start a cluster as release 0.3 would.</summary>
-    internal ClusterLevel MaxLevel { get; set; } = FormatLevels.Newest;
+    /// <summary>Gets or sets whether the node agrees to no level, for tests of a cluster that has no record yet.
+    /// </summary>
+    internal bool RefusesRecord { get; set; }
 
     /// <summary>Gets or sets whether a stop skips the hand-over, for tests that end a whole cluster.</summary>
     internal bool StopsAtOnce { get; set; }
-
-    /// <summary>Gets or sets whether this node may convert a data directory of release 0.1 or 0.2 although
-    /// <see cref="HoldUpgrade"/> is set or revisions are disabled. Those releases cannot open it afterwards.</summary>
-    /// <value>The default is false: such a node refuses to start, and changes nothing. Other nodes always convert.
-    /// </value>
-    public bool ConvertStorage { get; set; }
 
     /// <summary>Gets or sets the path of a <see cref="KeyFile"/>, which turns encryption at rest on. From then on, the
     /// data directory cannot be opened without its key.</summary>

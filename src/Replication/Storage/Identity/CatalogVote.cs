@@ -21,7 +21,7 @@ internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupReco
 
     public static CatalogVote None { get; } = new(0, 0, null);
 
-    /// <summary>Gets the level that the node has agreed to. With one, earlier releases refuse the file.</summary>
+    /// <summary>Gets the level that the node has agreed to. Releases without that level refuse the file.</summary>
     public ClusterLevel Level { get; init; }
 
     /// <summary>Gets whether it agreed as a founder of a new cluster.</summary>
@@ -31,13 +31,11 @@ internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupReco
     /// <exception cref="Errors.StorageCorruptedException">The file is damaged.</exception>
     public static CatalogVote Read(IFileSystem files, int incarnation)
     {
-        if (!files.List(string.Empty).Contains(FileName))
+        if (ReadFile(files, out int version) is not { } content)
         {
             return None;
         }
 
-        byte[] content = AtomicFile.Read(
-            files, FileName, out int version, FormatVersion, LevelVersion, StandbyVersion, GuardedVersion);
         using BinaryReader reader = new(new MemoryStream(content));
         CatalogVote vote = version == FormatVersion
             ? None
@@ -52,17 +50,28 @@ internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupReco
         };
     }
 
+    /// <summary>Tells whether a release before 0.5 may have been the last to use a directory, or could be the next.
+    /// </summary>
+    public static bool AdmitsOldReleases(IFileSystem files) =>
+        ReadFile(files, out int version) is null || version < StandbyVersion;
+
+    /// <summary>Makes releases before 0.5 refuse the directory, whose groups are about to leave their formats.
+    /// </summary>
+    public void LockOutOldReleases(IFileSystem files, int incarnation)
+    {
+        if (AdmitsOldReleases(files))
+        {
+            Write(files, incarnation);
+        }
+    }
+
     /// <summary>Replaces the file durably.</summary>
     public void Write(IFileSystem files, int incarnation)
     {
         using MemoryStream stream = new();
         using BinaryWriter writer = new(stream);
-        if (Level != ClusterLevel.None)
-        {
-            writer.Write((byte)Level);
-            writer.Write(IsFounding);
-        }
-
+        writer.Write((byte)Level);
+        writer.Write(IsFounding);
         writer.Write(incarnation);
         writer.Write(Promised);
         writer.Write(AcceptedBallot);
@@ -72,13 +81,15 @@ internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupReco
             writer.Write(MembershipCodec.Write(Accepted.Founders!));
         }
 
-        int version = Level switch
-        {
-            ClusterLevel.None => FormatVersion,
-            < ClusterLevel.Standby => LevelVersion,
-            ClusterLevel.Standby => StandbyVersion,
-            _ => GuardedVersion,
-        };
+        int version = Level < ClusterLevel.Guarded ? StandbyVersion : GuardedVersion;
         AtomicFile.Write(files, FileName, version, stream.ToArray());
+    }
+
+    private static byte[]? ReadFile(IFileSystem files, out int version)
+    {
+        version = 0;
+        return files.List(string.Empty).Contains(FileName)
+            ? AtomicFile.Read(files, FileName, out version, FormatVersion, LevelVersion, StandbyVersion, GuardedVersion)
+            : null;
     }
 }

@@ -140,8 +140,8 @@ public sealed class QuorumRecovery
 
                 LOST ENTIRELY, because this node has no complete replica: {string.Join(", ", LostGroups)}.
                 These placed groups stay unavailable, even if their own nodes are intact. To keep them, start all
-                surviving nodes and run 'replication recover --lost-nodes IDS' instead. Before the upgrade gate of
-                release 0.4, export them from those nodes first, or restore a backup.
+                surviving nodes and run 'replication recover --lost-nodes IDS' instead. If the cluster has no
+                record yet, export them from those nodes first, or restore a backup.
 
                 """);
         }

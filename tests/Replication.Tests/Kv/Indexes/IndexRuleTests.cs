@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
-using Replication.Cluster.Levels;
 using Replication.Geo;
 using Replication.Indexing;
 using Replication.Kv;
@@ -132,9 +131,9 @@ public sealed class IndexRuleTests
     public async Task It_needs_the_gate_here_and_in_each_linked_cluster()
     {
         await using Sites sites = new();
-        ClusterLevel level = ClusterLevel.Standby;
+        bool holds = true;
         Site east = await sites.AddAsync("east");
-        Site west = await sites.AddAsync("west", configure: options => options.MaxLevel = level);
+        Site west = await sites.AddAsync("west", configure: options => options.HoldUpgrade = holds);
         await FailsAsync(StoreError.UpgradePending, west.Store.CreateIndexAsync(Email2).AsTask());
 
         await east.Store.CreateIndexAsync(Email2);
@@ -145,7 +144,7 @@ public sealed class IndexRuleTests
         Assert.Contains(
             "0.6", await FailsAsync(StoreError.UpgradePending, east.Store.CreateIndexAsync(Email2).AsTask()));
 
-        level = FormatLevels.Newest;
+        holds = false;
         await west.RestartAsync();
         await RetryAsync(
             () => east.Store.CreateIndexAsync(Email2).AsTask(),

@@ -17,33 +17,6 @@ namespace Replication.Tests.Kv.Revisions;
 public sealed class RevisionGateTests
 {
     [Fact]
-    public async Task Revisions_start_when_the_last_member_agrees_and_keys_keep_their_versions()
-    {
-        int refusing = 3;
-        await using TestCluster cluster = await StoreClusters.StartAsync(
-            3, options => options.StoreDefaults.EnableRevisions = options.NodeId.Value != refusing);
-        foreach (ReplicaHost host in cluster.Hosts)
-        {
-            await AssertOnlyOldOperationsAsync(host.Kv());
-            await UntilAsync(async () => (await RefusedAsync(
-                StoreError.RevisionsUnavailable, () => host.Kv().RunAsync(Delete("a")))).Message.Contains("node 3"));
-        }
-
-        long version = (await (await cluster.KvAsync()).ReadAsync("a")).Version.Value;
-        refusing = 0;
-        await cluster.StopNodeAsync(cluster.Hosts.Single(host => host.NodeId.Value == 3));
-        KeyValueStore store = (await cluster.StartNodeAsync(3)).Kv();
-        await UntilAsync(async () => (await store.ReadAsync("a")).Revision > 0);
-
-        KeyValueReadResult read = await store.ReadAsync("a");
-        Assert.Equal((version, version, 1L), (read.CreateRevision, read.ModRevision, read.ChangeCount));
-        Assert.InRange(read.Revision, version + 1, read.AppliedId.Index.Value);
-        Assert.Equal(read.Revision, await store.OldestAsync());
-        Assert.Equal(read.Revision + 1, (await store.SetAsync("a", "2")).Revision);
-        Assert.Equal("a=1", await store.DumpAsync(ReadConsistency.Snapshot(read.Revision)));
-    }
-
-    [Fact]
     public async Task A_custom_engine_keeps_the_old_operations()
     {
         using SingleNode node = new() { Engines = new CustomEngines() };

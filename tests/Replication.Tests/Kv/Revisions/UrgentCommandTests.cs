@@ -23,7 +23,7 @@ public sealed class UrgentCommandTests
     [Theory, InlineData(false), InlineData(true)]
     public void A_log_lets_commits_and_releases_pass_a_backlog_but_not_new_claims(bool release)
     {
-        LogDuties duties = new(null!, default, () => 1, 0);
+        LogDuties duties = new(null!, () => 1, 0);
         Assert.True(duties.IsUrgent(LogControl.Commit(new("c", 1, 1, default), default, release).ToPayload()));
         Assert.False(duties.IsUrgent(LogControl.Claim("c", "i", TimeSpan.FromHours(1), LogStart.End).ToPayload()));
     }

@@ -62,13 +62,9 @@ internal sealed class ModelNode(ModelCluster cluster, NodeId id) : IPlacementNod
 
     public IEnumerable<NodeId> Peers => State.Roster.Groups.Values.SelectMany(group => group.Members.Ids());
 
-    public IEnumerable<GroupId> ReferenceGroups => [];
-
     public FlushSummary ReadFlushes(Instant now) => new(5, 5, FlushLatency, FlushLatency, TimeSpan.Zero);
 
     public bool IsDormant(UnplacedGroup group) => Dormant.Contains(group.Id);
-
-    public void CatchUp(IReadOnlyList<GroupId> groups, Action done) => throw new NotSupportedException();
 
     /// <summary>Starts a new process, which has yet to replay the catalog.</summary>
     public void Restart()

@@ -178,6 +178,12 @@ public class DataDirectoryTests
     }
 
     [Fact]
+    public void The_handshake_names_a_peer_of_a_release_before_0_5() => Assert.StartsWith(
+        "node 2 runs a release before 0.5 (peer protocol 7): stop all nodes",
+        Judge().Judge(HelloOf(Two, DirectoryTwo) with { VersionMin = 1, VersionMax = 7 }, Two, Two, out _),
+        StringComparison.Ordinal);
+
+    [Fact]
     public void The_handshake_accepts_a_member_and_agrees_on_a_version()
     {
         PeerHandshake judge = Judge();

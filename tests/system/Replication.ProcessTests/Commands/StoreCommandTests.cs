@@ -68,11 +68,8 @@ public sealed class StoreCommandTests : ToolTestBase
                 SucceedAsync("watch", "--prefix", "p/", "--from-revision", "3", "--no-follow")));
     });
 
-    [Theory]
-    [InlineData(true, 1010)]
-    [InlineData(false, 1011)]
-    public Task The_pages_of_a_scan_share_a_revision_if_the_store_has_revisions(bool revisions, int keys) =>
-        WithDevAsync(["--nodes=1", $"--enable-revisions={revisions}"], async () =>
+    [Fact]
+    public Task The_pages_of_a_scan_share_a_revision() => WithDevAsync(["--nodes=1"], async () =>
     {
         using ReplicationClient client = Connect();
         KeyValueBatch batch = new();
@@ -87,12 +84,7 @@ public sealed class StoreCommandTests : ToolTestBase
         Process scan = Start("scan");
         await NextLineAsync(scan);
         await SucceedAsync("put", "z", "late");
-        Assert.Equal(keys, 1 + Lines(await scan.StandardOutput.ReadToEndAsync()).Length);
-        if (!revisions)
-        {
-            Assert.Equal("late", await SucceedAsync("get", "z"));
-            await FailAsync(9, "evisions", "put", "a", "b", "--ttl", "10s");
-        }
+        Assert.Equal(1010, 1 + Lines(await scan.StandardOutput.ReadToEndAsync()).Length);
     });
 
     [Fact]

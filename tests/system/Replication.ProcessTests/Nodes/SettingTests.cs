@@ -31,7 +31,7 @@ public sealed class SettingTests
     [InlineData("--region-priorities", "north=2,north=1", "must be named once")]
     [InlineData("--default-consistency", "strongest", "not a consistency level")]
     [InlineData("--store-overrides", "later:max-lease=1", "'max-lease' is not one of")]
-    [InlineData("--store-overrides", "kv:leases=1", "'leases' is not one of EnableRevisions")]
+    [InlineData("--store-overrides", "kv:enable-revisions=false", "'enable-revisions' is not one of Default")]
     [InlineData("--log-level", "Loud", "one of Trace")]
     public void A_bad_value_is_refused_with_the_option_the_value_and_what_was_expected(
         string option, string value, string expected)

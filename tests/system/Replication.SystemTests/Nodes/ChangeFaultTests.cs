@@ -27,32 +27,15 @@ public sealed class ChangeFaultTests : IAsyncLifetime
     [InlineData("EIO", SnapshotFiles.Receiving, SnapshotFiles.Receiving)]
     [InlineData("ENOSPC", SnapshotFiles.Receiving, SnapshotFiles.Receiving)]
     [InlineData("EIO", "manifest", SnapshotFiles.Received)]
-    [InlineData("ENOSPC", "tables", SnapshotFiles.Received)]
     public async Task A_new_node_that_can_not_flush_a_snapshot_or_its_installation_stops(
         string error, string files, string left)
     {
-        // Shipped files are renamed. Only a logical snapshot is written as new tables.
-        MemberChange change = await BeginWithSnapshotAsync(isLogical: files == "tables");
+        MemberChange change = await BeginWithSnapshotAsync();
 
         Stop stop = await FailAsync(change, [change.Added!.Value], error, files);
 
         Assert.True(Nodes.HasSnapshotFile(stop.Node, left), $"There is no file '{left}': {stop.Words}");
         Assert.DoesNotContain("the state is that of a snapshot now", stop.Words, StringComparison.Ordinal);
-        await AssertRecoveryAsync(change);
-    }
-
-    [Theory]
-    [InlineData("EIO")]
-    [InlineData("ENOSPC")]
-    public async Task A_leader_that_can_not_flush_the_snapshot_that_it_exports_stops_and_offers_none(string error)
-    {
-        MemberChange change = await BeginWithSnapshotAsync(isLogical: true);
-
-        // Whichever leads by then.
-        Stop stop = await FailAsync(change, change.Before, error, SnapshotFiles.Sending);
-
-        Assert.True(Nodes.HasSnapshotFile(stop.Node, SnapshotFiles.Sending), stop.Words);
-        Assert.DoesNotContain("is ready for members that are behind", stop.Words, StringComparison.Ordinal);
         await AssertRecoveryAsync(change);
     }
 
@@ -85,11 +68,9 @@ public sealed class ChangeFaultTests : IAsyncLifetime
         await _cluster.MoreWritesAsync(20);
     }
 
-    private async Task<MemberChange> BeginWithSnapshotAsync(bool isLogical)
+    private async Task<MemberChange> BeginWithSnapshotAsync()
     {
-        await StartAsync(
-            "--checkpoint-log-bytes", "64KiB", "--log-bytes-max", "64MiB",
-            "--hold-upgrade", isLogical ? "true" : "false");
+        await StartAsync("--checkpoint-log-bytes", "64KiB", "--log-bytes-max", "64MiB");
         await Wait.UntilAsync("all logs are compacted", _cluster.Client.AreLogsCompactedAsync);
 
         // The other keys reach the new node by the snapshot alone.

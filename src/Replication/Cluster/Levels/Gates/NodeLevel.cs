@@ -7,7 +7,6 @@ internal sealed class NodeLevel
     private volatile ClusterLevel _promised;
     private volatile bool _isFounding;
     private volatile bool _isOpening;
-    private volatile bool _hasUpgradedGroup;
 
     /// <summary>Gets or sets the level in the catalog. Every group may take its format without asking.</summary>
     public ClusterLevel Recorded { get => _recorded; set => _recorded = value; }
@@ -25,10 +24,5 @@ internal sealed class NodeLevel
     /// <remarks>Above the record, a promise is not enough: a member that was only willing may have been rolled back.
     /// </remarks>
     public ClusterLevel OfNewGroups =>
-        _recorded.Allows(Feature.Record) && _recorded < _promised ? _recorded : _promised;
-
-    /// <summary>Gets whether release 0.2 is ruled out, so that holding the upgrade keeps the formats of 0.3.</summary>
-    public bool IsPastRevisions => _hasUpgradedGroup || _promised > ClusterLevel.Revisions;
-
-    public void GroupUpgraded() => _hasUpgradedGroup = true;
+        _recorded != ClusterLevel.None && _recorded < _promised ? _recorded : _promised;
 }

@@ -14,23 +14,12 @@ internal sealed class CatalogWaits(CatalogContext host, PlacementLoop loop)
     /// <summary>Gets whether the catalog has the members of the node list, as far as this node can tell.</summary>
     public bool HasFollowed => loop.CatalogStatus is not { Raft.Membership: var members } status
         || members.Find(host.Self) is null
-        || (MembershipDriver.IsCommitted(status) && members.Members.SequenceEqual(
-            State.HasRecord ? loop.Agent.Plan().CatalogMembers(members) : ImpliedRecord.Of(loop, members).Members));
+        || (MembershipDriver.IsCommitted(status)
+            && members.Members.SequenceEqual(loop.Agent.Plan().CatalogMembers(members)));
 
     private PlacementState State => loop.Agent.State;
 
     private TimeSpan Timeout => host.Definition.Options.WriteTimeout;
-
-    /// <summary>Waits before a creation. Only without the record would a new group keep outdated members.</summary>
-    public Task FollowAsync(CancellationToken token)
-    {
-        loop.MembersChanged(loop.CatalogId);
-        return UntilAsync(
-            () => State.HasRecord || loop.CatalogStatus is not { } status
-                || ImpliedRecord.Due(loop, status.Raft.Membership) is null,
-            Timeout,
-            token);
-    }
 
     /// <summary>Waits before a direct change until the record knows of the controller's last one, so that taking it
     /// back shows as a change.</summary>
@@ -44,10 +33,8 @@ internal sealed class CatalogWaits(CatalogContext host, PlacementLoop loop)
     /// <param name="token">Stops the wait.</param>
     public async Task SettleAsync(HostedGroup[] groups, Roster before, CancellationToken token)
     {
-        await FollowAsync(token).ConfigureAwait(false);
         long ledAt = host.Time.GetTimestamp();
-        await UntilAsync(() => (State.HasRecord ? IsRecorded() : !IsLeaving()) || IsLeaderless(), Timeout, token)
-            .ConfigureAwait(false);
+        await UntilAsync(() => IsRecorded() || IsLeaderless(), Timeout, token).ConfigureAwait(false);
 
         bool IsRecorded() => State.Roster is var roster
             && groups.All(group => roster.Find(group.Id)?.Members.Members
@@ -78,9 +65,4 @@ internal sealed class CatalogWaits(CatalogContext host, PlacementLoop loop)
 
         return true;
     }
-
-    // This node has left its last group, so the others must change the catalog.
-    private bool IsLeaving() => loop.CatalogStatus?.Raft.Membership is { } members
-        && members.Find(host.Self) is not null && host.Groups.All.Any(group => !group.Record.IsPlaced)
-        && host.ReferenceGroups().Length == 0;
 }

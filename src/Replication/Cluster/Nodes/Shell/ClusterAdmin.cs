@@ -31,8 +31,8 @@ public sealed class ClusterAdmin
     /// <param name="cancellationToken">Stops the wait.</param>
     /// <returns>The id of the new node.</returns>
     /// <exception cref="ArgumentException">An argument is invalid.</exception>
-    /// <exception cref="ClusterException">No empty node of this cluster responds at that address, the node lacks the
-    /// certificate for its new id, or the cluster has not completed its upgrade to release 0.4.</exception>
+    /// <exception cref="ClusterException">No empty node of this cluster responds at that address, or the node lacks
+    /// the certificate for its new id.</exception>
     [OverloadResolutionPriority(-1)] // Keeps AddNodeAsync(new(id, address)) unambiguous.
     public Task<NodeId> AddNodeAsync(
         Uri address, string? region = null, int? priority = null, CancellationToken cancellationToken = default)

@@ -22,8 +22,6 @@ internal sealed class ClusterCalls(
     /// <summary>Gets whether this node knows that it is in the cluster, and is no witness.</summary>
     public bool IsDataNode => changes.Nodes.Find(host.Self) is { HoldsData: true };
 
-    private bool HasRecord => placement.View.Placement.HasRecord;
-
     /// <summary>Gets this node's copy of the placement; null if it knows no placed group.</summary>
     /// <param name="plans">Whether to plan a rebalance.</param>
     public ClusterPlacement? Describe(bool plans) =>
@@ -46,14 +44,10 @@ internal sealed class ClusterCalls(
     /// <inheritdoc cref="NodeChanges.AddAsync"/>
     public Task AddAsync(
         ClusterMember node, Func<string, Membership, Task> approve, TimeSpan patience, CancellationToken token) =>
-        RunAsync(
+        RunChangeAsync(
+            [],
             async either =>
             {
-                if (host.Groups.Catalog is null && host.ReferenceGroups() is [])
-                {
-                    await placement.FoundAsync(either).ConfigureAwait(false);
-                }
-
                 if (changes.Nodes.Find(node.NodeId) is null)
                 {
                     ThrowIfIdIsInUse(node.NodeId);
@@ -64,23 +58,9 @@ internal sealed class ClusterCalls(
                     await MarkAsync(node.NodeId, false, either).ConfigureAwait(false);
                 }
 
-                // The cluster may get its record during the call.
-                if (!await WaitForGateAsync(either).ConfigureAwait(false))
-                {
-                    await changes.AddAsync(node, approve, patience, either).ConfigureAwait(false);
-                }
-
-                if (HasRecord)
-                {
-                    await intents.AddAsync(node, NodeId.None, isEnrolled: false, approve, patience, either)
-                        .ConfigureAwait(false);
-                }
-
-                if (changes.OwnGroups is not [])
-                {
-                    await changes.AddAsync(node, approve, patience, either).ConfigureAwait(false);
-                }
-
+                await intents.AddAsync(node, NodeId.None, isEnrolled: false, approve, patience, either)
+                    .ConfigureAwait(false);
+                await changes.AddAsync(node, approve, patience, either).ConfigureAwait(false);
                 return true;
             },
             token);
@@ -127,12 +107,13 @@ internal sealed class ClusterCalls(
         },
         token);
 
-    public Task<bool> RemoveAsync(NodeId node, CancellationToken token) => RunAsync(
+    public Task<bool> RemoveAsync(NodeId node, CancellationToken token) => RunChangeAsync(
+        [node],
         async either =>
         {
             ThrowIfNotEmpty(node);
             await dormant.RequireMayLeaveAsync(node, either).ConfigureAwait(false);
-            if (await WaitForGateAsync(either).ConfigureAwait(false) && changes.OwnGroups is [])
+            if (changes.OwnGroups is [])
             {
                 changes.ThrowIfInPerNodeGroup(node);
                 return await RemoveFromRecordAsync(node, either).ConfigureAwait(false);
@@ -141,13 +122,13 @@ internal sealed class ClusterCalls(
             changes.CheckRemoval(node);
 
             // After the mark, neither a move nor a new store can choose the node.
-            bool hasMarked = placement.View.Placement.Version > 0 && changes.Nodes.Find(node) is not null
+            bool hasMarked = changes.Nodes.Find(node) is not null
                 && await MarkAsync(node, true, either).ConfigureAwait(false);
             try
             {
                 ThrowIfNotEmpty(node);
                 bool wasMember = await changes.RemoveAsync(node, either).ConfigureAwait(false);
-                return (HasRecord && await RemoveFromRecordAsync(node, either).ConfigureAwait(false)) || wasMember;
+                return await RemoveFromRecordAsync(node, either).ConfigureAwait(false) || wasMember;
             }
             catch (ReplicationException e) when (hasMarked && IsRefusal(e) && changes.IsInAllGroups(node))
             {
@@ -158,10 +139,11 @@ internal sealed class ClusterCalls(
         },
         token);
 
-    public Task ChangeAsync(MembershipChange change, CancellationToken token) => RunAsync(
+    public Task ChangeAsync(MembershipChange change, CancellationToken token) => RunChangeAsync(
+        change.Removed,
         async either =>
         {
-            if (host.Groups.Catalog is null || host.ReferenceGroups() is not [])
+            if (host.ReferenceGroups() is not [])
             {
                 throw new ClusterException(
                     ClusterError.Refused,
@@ -184,25 +166,22 @@ internal sealed class ClusterCalls(
         },
         token);
 
-    /// <summary>Changes the record's node list, or else the members of the catalog, which must exist.</summary>
+    /// <summary>Changes the record's node list. The cluster must have the record.</summary>
     public async Task ChangeNodeListAsync(MembershipChange change, CancellationToken token)
     {
         _ = Apply(change, changes.Nodes);
-        if (!await WaitForGateAsync(token).ConfigureAwait(false))
-        {
-            await new DirectChange(host.Groups.Catalog!.Client, host.Self, change, host.Time).RunAsync(token)
-                .ConfigureAwait(false);
-        }
-
-        if (HasRecord)
-        {
-            await intents.ChangeAsync(change, token).ConfigureAwait(false);
-        }
+        await intents.ChangeAsync(change, token).ConfigureAwait(false);
     }
 
     /// <summary>Makes an operator's change to one group. Its leader then reports it to the record.</summary>
     public async Task<Membership> ChangeGroupAsync(HostedGroup group, MembershipChange change, CancellationToken token)
     {
+        // Only the record makes a catalog follow the other groups.
+        if (host.Groups.Catalog is not null && !placement.View.Catalog.HasRecord)
+        {
+            await placement.RequireRecordAsync(change.Removed, token).ConfigureAwait(false);
+        }
+
         await waits.AwaitReportAsync(group, token).ConfigureAwait(false);
         Roster before = placement.View.Placement.Roster;
         DirectChange direct = new(group.Client, host.Self, change, host.Time) { Choose = now => Apply(change, now) };
@@ -225,28 +204,24 @@ internal sealed class ClusterCalls(
         return members;
     }
 
-    public Task SetDrainingAsync(NodeId node, bool isDraining, CancellationToken token) => RunAsync(
+    public Task SetDrainingAsync(NodeId node, bool isDraining, CancellationToken token) => RunChangeAsync(
+        isDraining ? [node] : [],
         either => changes.Nodes.Find(node) is not null || placement.View.Placement.ReplicasOn(node) > 0
             ? MarkAsync(node, isDraining, either)
             : throw NodeErrors.Unknown(node, changes.Nodes),
         token);
 
-    public Task SetRebalancingAsync(bool isRebalancing, CancellationToken token) => RunAsync(
+    public Task SetRebalancingAsync(bool isRebalancing, CancellationToken token) => RunChangeAsync(
+        [],
         async either =>
         {
-            if (isRebalancing && HasRecord)
+            if (isRebalancing)
             {
                 await intents.SpreadAsync(either).ConfigureAwait(false);
             }
 
-            // A cluster that has never placed a group keeps its format.
-            if (placement.View.Placement.Version > 0)
-            {
-                await placement.ProposeAsync(isRebalancing ? new RequestRebalance() : new CancelRebalance(), either)
-                    .ConfigureAwait(false);
-            }
-
-            return true;
+            return await placement.ProposeAsync(isRebalancing ? new RequestRebalance() : new CancelRebalance(), either)
+                .ConfigureAwait(false);
         },
         token);
 
@@ -263,11 +238,10 @@ internal sealed class ClusterCalls(
         }
 
         // The catalog follows these groups, so a node that leaves them leaves the cluster.
-        if (change.Removed.Count > 0
-            && placement.View.Placement is { Count: > 0 } or { Version: > 0, HasRecord: false }
+        if (change.Removed.Count > 0 && placement.View.Placement.Count > 0
             && host.ReferenceGroups().Any(each => each.Name == group))
         {
-            await placement.ReadAsync(token).ConfigureAwait(false);
+            await placement.RequireRecordAsync(change.Removed, token).ConfigureAwait(false);
             foreach (NodeId node in change.Removed)
             {
                 ThrowIfNotEmpty(node);
@@ -294,7 +268,7 @@ internal sealed class ClusterCalls(
         return wasMember;
     }
 
-    // An older release cannot follow the record, so its vote would be lost. Version 1 means no handshake yet.
+    // An older release cannot follow the record, so its vote would be lost.
     // A witness is never a learner first, so it is checked before it is a member.
     private RaftMember[] Apply(MembershipChange change, Membership present)
     {
@@ -302,16 +276,11 @@ internal sealed class ClusterCalls(
         ClusterLevel[] levels = [placement.View.Placement.Level, host.Groups.Level.Promised];
         NodeId older = wanted.Where(member => !member.HoldsData || present.Find(member.Id) is not null)
             .Where(member => member.Votes && !present.IsVoter(member.Id)).Select(member => member.Id)
-            .FirstOrDefault(id => network.ProtocolVersionOf(id) > 1 && !network.Supports(id, levels.Max()));
+            .FirstOrDefault(id => network.IsOlderThan(id, levels.Max()));
         return !older.IsNone
             ? throw NodeErrors.Refusal($"Node {older} runs an older release. Upgrade it, and add it again.")
             : wanted;
     }
-
-    // A node that has promised is about to get the record, unless another has failed meanwhile.
-    private async Task<bool> WaitForGateAsync(CancellationToken token) =>
-        await waits.UntilAsync(() => HasRecord || !host.HasPromised, host.Definition.Options.ReadTimeout, token)
-            .ConfigureAwait(false) && HasRecord;
 
     // No leader reports a change to per-node groups, nor one that was made just before the cluster got its record.
     private bool IsMissedByRecord(MembershipChange change, Membership members)
@@ -365,9 +334,8 @@ internal sealed class ClusterCalls(
     // Returns whether the mark changed.
     private async Task<bool> MarkAsync(NodeId node, bool isDraining, CancellationToken token)
     {
-        // The first placement command needs every node. Until then, there is nothing to drain.
         PlacementState state = placement.View.Placement;
-        if (state.Draining.Contains(node) == isDraining || (state.Version == 0 && !description.IsReachable(node)))
+        if (state.Draining.Contains(node) == isDraining)
         {
             return false;
         }
@@ -377,14 +345,18 @@ internal sealed class ClusterCalls(
             throw NodeErrors.Refusal($"Node {node} is being removed. To keep it, add it again.");
         }
 
-        try
+        return await placement.ProposeAsync(new SetDraining(node, isDraining), token).ConfigureAwait(false);
+    }
+
+    private async Task<T> RunChangeAsync<T>(
+        IEnumerable<NodeId> leaving, Func<CancellationToken, Task<T>> call, CancellationToken token)
+    {
+        if (!placement.View.Placement.HasRecord)
         {
-            return await placement.ProposeAsync(new SetDraining(node, isDraining), token).ConfigureAwait(false);
+            await placement.RequireRecordAsync(leaving, token).ConfigureAwait(false);
         }
-        catch (CatalogException e) when (state.Version == 0 && e.Error == CatalogError.MembersNotReady)
-        {
-            return false;
-        }
+
+        return await RunAsync(call, token).ConfigureAwait(false);
     }
 
     // Makes a call once this node knows the current nodes and placement.

@@ -9,8 +9,8 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Nodes.Shell;
 
-/// <summary>Steps a <see cref="MembershipDriver"/> for a call. It needs no catalog, and the group's leader may run an
-/// earlier release. A call that was given up can be made again.</summary>
+/// <summary>Steps a <see cref="MembershipDriver"/> for a call. It needs no catalog. A call that was given up can be
+/// made again.</summary>
 internal sealed class DirectChange(GroupClient group, NodeId self, MembershipChange change, TimeProvider time)
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);

@@ -12,8 +12,8 @@ using static Replication.Cluster.Nodes.Shell.NodeErrors;
 
 namespace Replication.Cluster.Nodes.Shell;
 
-/// <summary>Adds or removes a node where no record can hold that intent, as a direct change to each group. Each step
-/// is accepted only while the group's members are unchanged, so calls may overlap and be repeated. Thread-safe.
+/// <summary>Adds or removes a node in the per-node groups that the record does not list, as a direct change to each.
+/// A step is accepted only while the group's members are unchanged, so calls may overlap and be repeated. Thread-safe.
 /// </summary>
 internal sealed class NodeChanges(
     CatalogContext host, CatalogReplica replica, CatalogWaits waits, Func<NodeId, bool> isReachable,
@@ -33,7 +33,6 @@ internal sealed class NodeChanges(
     /// those without their own first members, or all if there is no other group.</summary>
     public HostedGroup[] OwnGroups => host.Placement switch
     {
-        { HasRecord: false } => [],
         { Count: 0, Roster.Groups.Count: 0 } when host.ReferenceGroups() is [] =>
             [.. host.Groups.All.Where(group => !group.Record.IsPlaced && Has(group, host.Self))],
         var state => [.. host.ReferenceGroups().Where(group => !group.Record.IsFromCatalog
@@ -47,15 +46,19 @@ internal sealed class NodeChanges(
     public async Task AddAsync(
         ClusterMember node, Func<string, Membership, Task> approve, TimeSpan patience, CancellationToken token)
     {
+        if (OwnGroups is not [var first, ..] all)
+        {
+            return;
+        }
+
         RaftMember learner = node.InGroup(MemberRole.Learner);
         RaftMember? listed = Nodes.Find(node.NodeId);
         ThrowIfDifferent(listed, node);
         HashSet<GroupId> approved = [];
         patience = Limited(patience);
-        await ApproveAsync(Groups()).ConfigureAwait(false);
+        await ApproveAsync(all).ConfigureAwait(false);
 
         // Nodes connect only to members. One group is enough to find a wrong address, and is easy to restore.
-        HostedGroup first = Groups()[0];
         try
         {
             await ChangeAsync(first, Join, token).ConfigureAwait(false);
@@ -71,10 +74,7 @@ internal sealed class NodeChanges(
         }
 
         await ChangeAllAsync(Join, ApproveAsync, token).ConfigureAwait(false);
-        if (!await waits.UntilAsync(
-            () => (host.Placement.HasRecord || Nodes.Find(learner.Id) is not null) && isReachable(learner.Id),
-            patience,
-            token).ConfigureAwait(false))
+        if (!await waits.UntilAsync(() => isReachable(learner.Id), patience, token).ConfigureAwait(false))
         {
             throw Silent(node, host.Definition.Transport);
         }
@@ -90,7 +90,7 @@ internal sealed class NodeChanges(
 
         async Task ApproveAsync(HostedGroup[] groups)
         {
-            foreach (HostedGroup group in groups.Where(each => each != host.Groups.Catalog && approved.Add(each.Id)))
+            foreach (HostedGroup group in groups.Where(each => approved.Add(each.Id)))
             {
                 await approve(group.Name, MembersOf(group)).ConfigureAwait(false);
             }
@@ -100,20 +100,15 @@ internal sealed class NodeChanges(
     /// <summary>Refuses a removal that would fail halfway, or leave a group with a member that is gone.</summary>
     public void CheckRemoval(NodeId node)
     {
-        HostedGroup[] groups = Groups();
+        HostedGroup[] groups = OwnGroups;
         Array.ForEach(groups, group => Without(node, group, MembersOf(group), groups[0]));
         ThrowIfInPerNodeGroup(node);
-        if (groups is [])
-        {
-            throw Refusal("The cluster has no store or log yet, so its nodes are fixed. Create one first.");
-        }
     }
 
     public void ThrowIfInPerNodeGroup(NodeId node)
     {
-        IEnumerable<HostedGroup> others = host.Placement is { HasRecord: true, Roster: var roster }
-            ? host.Groups.All.Except(OwnGroups).Where(group => roster.Find(group.Id) is null)
-            : host.Groups.All.Except(Groups());
+        Roster roster = host.Placement.Roster;
+        IEnumerable<HostedGroup> others = host.Groups.All.Except(OwnGroups).Where(each => roster.Find(each.Id) is null);
         if (others.FirstOrDefault(g => !g.Record.IsPlaced && Has(g, node) && Has(g, host.Self)) is { } own)
         {
             throw Refusal(
@@ -123,15 +118,15 @@ internal sealed class NodeChanges(
     }
 
     /// <summary>Tells whether no group has begun to remove a node.</summary>
-    public bool IsInAllGroups(NodeId node) => Groups().All(group => MembersOf(group).Members.Any(m => m.Id == node));
+    public bool IsInAllGroups(NodeId node) => OwnGroups.All(group => MembersOf(group).Members.Any(m => m.Id == node));
 
     /// <returns>Whether the node was a member.</returns>
     public async Task<bool> RemoveAsync(NodeId node, CancellationToken token)
     {
-        HostedGroup[] groups = Groups();
+        HostedGroup[] groups = OwnGroups;
         bool wasMember = Nodes.Find(node) is not null || groups.Any(group => Has(group, node));
         await ChangeAllAsync((group, now) => Without(node, group, now, groups[0]), null, token).ConfigureAwait(false);
-        return host.Placement.HasRecord || Nodes.Find(node) is null ? wasMember : throw Unsettled();
+        return wasMember;
     }
 
     private static Membership MembersOf(HostedGroup group) => CatalogContext.MembersOf(group);
@@ -144,7 +139,6 @@ internal sealed class NodeChanges(
         using CancellationTokenSource limit = new(host.Definition.Options.WriteTimeout, host.Time);
         await ChangeAsync(group, (_, now) => [.. now.Members.Where(member => member != learner)], limit.Token)
             .ConfigureAwait(false);
-        await waits.FollowAsync(limit.Token).ConfigureAwait(false);
     }
 
     private async Task<ClusterException?> FindProblemAsync(
@@ -167,16 +161,10 @@ internal sealed class NodeChanges(
             return Refusal($"Node {id} does not respond at {node.Address}, but at {actual}. Check the address.");
         }
 
-        return host.Groups.Catalog is null || host.Speaks(id) ? null
-            : network.IsConnectedTo(id) ? Refusal($"Node {id} runs an older release. Upgrade it, and add it again.")
-            : Silent(node, network);
+        return network.IsOlderThan(id, host.Placement.Level)
+            ? Refusal($"Node {id} runs an older release. Upgrade it, and add it again.")
+            : null;
     }
-
-    // The catalog follows the unplaced groups by itself, so it is changed directly only if there are none.
-    private HostedGroup[] Groups() => OwnGroups is { Length: > 0 } own ? own
-        : host.ReferenceGroups() is { Length: > 0 } groups
-            ? [.. groups.OrderBy(group => group.Name, StringComparer.Ordinal)]
-        : host.Groups.Catalog is { } catalog && Has(catalog, host.Self) ? [catalog] : [];
 
     // All groups prefer the voters of the first one, so that they agree even if a call is interrupted.
     private VoterChoice ChoiceFor(HostedGroup group, HostedGroup first) =>
@@ -190,7 +178,7 @@ internal sealed class NodeChanges(
         // A store that is created meanwhile starts with the catalog's old members, and is changed in the next round.
         HashSet<HostedGroup> done = [];
         Roster before = host.Placement.Roster;
-        while (Groups().Except(done).ToArray() is [var first, .. var rest] groups)
+        while (OwnGroups.Except(done).ToArray() is [var first, .. var rest] groups)
         {
             await (approve?.Invoke(groups) ?? Task.CompletedTask).ConfigureAwait(false);
             await ChangeAsync(first, choose, token).ConfigureAwait(false);
@@ -226,9 +214,7 @@ internal sealed class NodeChanges(
 
         RaftMember[] Next(Membership present)
         {
-            // If the cluster has just got the record, only the controller may change the catalog.
-            RaftMember[] next =
-                group.Record.IsCatalog && host.Placement.HasRecord ? [.. present.Members] : choose(group, present);
+            RaftMember[] next = choose(group, present);
             NodeId[] promoted = [.. next.Where(m => m.Votes && !present.IsVoter(m.Id)).Select(m => m.Id)];
             if (promoted.Length > 0 && host.Time.GetElapsedTime(start) > MaxCatchUp)
             {

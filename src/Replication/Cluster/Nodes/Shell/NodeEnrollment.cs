@@ -157,34 +157,9 @@ internal sealed class NodeEnrollment(ReplicaHostDefinition host, HostPlacement p
         }
     }
 
-    // A cluster that was just founded or upgraded gets its record within moments.
     private async Task<EnrollmentRules> ReadAsync(NewNode request, CancellationToken token)
     {
-        for (long began = Time.GetTimestamp(); ;)
-        {
-            ClusterView view = await placement.ReadAsync(token).ConfigureAwait(false);
-            if (view.Placement.HasRecord)
-            {
-                return new(request, view.Placement.Roster, view.Nodes);
-            }
-
-            if (!cluster.IsDataNode)
-            {
-                throw new QuorumUnavailableException(
-                    $"Node {host.Options.NodeId} is a witness or not a member. Send the request to another node.",
-                    RejectReason.NotLeader, NodeId.None);
-            }
-
-            if (Time.GetElapsedTime(began) >= host.Options.ReadTimeout)
-            {
-                throw new ClusterException(
-                    ClusterError.Refused,
-                    "The cluster cannot allocate a node id before its upgrade to release 0.4 is complete. Finish the "
-                        + "upgrade, or choose an id that was never used: start the node after 'replication init --join "
-                        + "true' or with Join set, and run 'replication node add ID=ADDRESS'.");
-            }
-
-            await Task.Delay(Pause, Time, token).ConfigureAwait(false);
-        }
+        ClusterView view = await placement.RequireRecordAsync([request.Replaces], token).ConfigureAwait(false);
+        return new(request, view.Placement.Roster, view.Nodes);
     }
 }

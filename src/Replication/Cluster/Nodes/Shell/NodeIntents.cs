@@ -123,7 +123,7 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
         }
 
         await client.ProposeAsync([new Unpin(group.Id)], token).ConfigureAwait(false);
-        await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
+        await client.ReadAsync(token).ConfigureAwait(false);
         await ReachAsync(
             new() { Unpinned = group.Id }, $"Putting '{group.Name}' on every node", TimeSpan.MaxValue, token)
             .ConfigureAwait(false);
@@ -270,9 +270,7 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
         }
     }
 
-    // The version is 1 until a handshake has told it.
-    private bool IsConnected(NodeId node) =>
-        loop.Transport.IsConnectedTo(node) && loop.Transport.ProtocolVersionOf(node) > 1;
+    private bool IsConnected(NodeId node) => loop.Transport.IsConnectedTo(node);
 
     // The node has its role, or a later change has taken it out.
     private bool IsDecided(ClusterMember node) => loop.Agent.Plan() is var plan && plan.Roster.Find(node.NodeId) switch
@@ -282,19 +280,17 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
         _ => true,
     };
 
-    // A connection that ends meanwhile can look like an older release.
     private string? ProblemOf(NodeId id) => loop.Agent.Plan() is var plan
         && plan.Roster.Find(id) is ({ State: NodeState.Joining } or { Replaces.IsNone: false }) and var node
         && plan.View.Members.Find(id) is not null && IsConnected(id)
-        && plan.ProblemOf(node) is { } problem && IsConnected(id)
-            ? problem
+            ? plan.ProblemOf(node)
             : null;
 
     // It has its own time limit, because the caller may be gone. A node that was admitted meanwhile stays.
     private async Task WithdrawAsync(NodeId node)
     {
         using CancellationTokenSource limit = new(host.Definition.Options.WriteTimeout, host.Time);
-        await client.ReadAsync(mayFound: false, limit.Token).ConfigureAwait(false);
+        await client.ReadAsync(limit.Token).ConfigureAwait(false);
         if (await RecordAsync(Withdrawal, limit.Token).ConfigureAwait(false) is { Evicted.IsNone: false })
         {
             await ReachAsync(new() { Removed = [node] }, "The withdrawal", TimeSpan.MaxValue, limit.Token)

@@ -1,4 +1,3 @@
-using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes;
 using Replication.Groups;
 using Replication.Primitives;
@@ -19,7 +18,6 @@ internal sealed class SelfHealing(
     private readonly VoterReplacement _replacement = new(context, tracker.Of);
     private readonly SortedDictionary<long, LedGroup> _led = [];
     private Attempt? _attempt;
-    private bool _hasUnplacedGroups;
 
     public bool IsBusy => _attempt is not null;
 
@@ -47,7 +45,7 @@ internal sealed class SelfHealing(
                 Leaders, balancer.FlushLatency, balancer.AcceptsLeaders, _turn.Activity,
                 [.. tracker.Heard.Select(peer => (long)peer.Value)]);
             foreach (PeerHealth peer in tracker.Peers
-                .Where(peer => context.Node.Transport.Supports(peer.Id, Feature.HealthReports)))
+                .Where(peer => context.Node.Transport.IsConnectedTo(peer.Id)))
             {
                 context.Node.Transport.Send(peer.Id, report);
             }
@@ -95,11 +93,9 @@ internal sealed class SelfHealing(
     private void Observe()
     {
         HashSet<long> led = [];
-        _hasUnplacedGroups = false;
         foreach (GroupId id in context.Node.Groups)
         {
             GroupStatus? status = context.Node.StatusOf(id);
-            _hasUnplacedGroups |= status is { IsPlaced: false } && id != context.Node.CatalogId;
             if (status is { Raft.Role: RaftRole.Leader } && status.Raft.Membership.Find(context.Self) is not null)
             {
                 led.Add(id.Value);
@@ -199,9 +195,8 @@ internal sealed class SelfHealing(
 
     private Decision? DecideReplacement(LedGroup group)
     {
-        // Only a recorded move may change a placed group. Without the record, the catalog follows the other groups.
-        if (group.Status.IsPlaced || State.Find(group.Id) is not null
-            || (group.Id == context.Node.CatalogId && !State.HasRecord && _hasUnplacedGroups))
+        // Only a recorded move may change a placed group.
+        if (group.Status.IsPlaced || State.Find(group.Id) is not null)
         {
             return null;
         }

@@ -163,7 +163,7 @@ internal sealed class VoterReplacement(PlacementContext context, Func<NodeId, Pe
             : context.View.State.Draining.Contains(spare.Id) ? "is draining"
 
             // A full node fails the probe of a recorded change, which would then stay unfinished.
-            : context.View.State.HasRecord && context.View.HealthOf(spare.Id).IsDiskFull ? "lacks disk space"
+            : context.View.HealthOf(spare.Id).IsDiskFull ? "lacks disk space"
             : null;
     }
 }

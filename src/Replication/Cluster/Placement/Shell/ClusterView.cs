@@ -41,9 +41,7 @@ internal sealed class ClusterView(CatalogState catalog, PlacementState placement
 
     /// <summary>Says what to do about a group that <see cref="GroupView.IsLost"/>.</summary>
     public string DescribeLoss(string group) =>
-        $"A recovery lost '{group}', which has no replica. " + (catalog.HasRecord
-            ? "Run 'replication recover' with --fill or --empty."
-            : "Export what remains of its store, delete the store, and create it again.");
+        $"A recovery lost '{group}', which has no replica. Run 'replication recover' with --fill or --empty.";
 
     private GroupView ViewOf(CatalogChange creation)
     {

@@ -1,7 +1,5 @@
-using Replication.Cluster.Levels.Legacy.Shell;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
-using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -10,7 +8,7 @@ namespace Replication.Cluster.Placement.Shell;
 
 /// <summary>Reads and changes the cluster's placement from any node. Thread-safe.</summary>
 internal sealed class HostPlacement(
-    CatalogContext host, CatalogReplica replica, CatalogClient client, PlacementGate gate, PlacementAgent agent)
+    CatalogContext host, CatalogReplica replica, CatalogClient client, PlacementAgent agent)
 {
     private volatile ClusterView _view = new(CatalogState.Empty, PlacementState.Empty, Membership.None);
 
@@ -53,31 +51,29 @@ internal sealed class HostPlacement(
     /// <inheritdoc cref="CatalogContext.Allows"/>
     public bool Allows(string store, NodeId node) => host.Allows(store, node);
 
-    /// <summary>Reads linearizably. Does not found the catalog.</summary>
+    /// <summary>Reads linearizably.</summary>
     public Task<ClusterView> ReadAsync(CancellationToken cancellationToken) => client.RunAsync(
         async token =>
         {
-            await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
+            await client.ReadAsync(token).ConfigureAwait(false);
             return View;
         },
         cancellationToken);
 
-    /// <summary>Requires that every member is upgraded, founds the catalog if there is none, and reads it.</summary>
-    /// <exception cref="CatalogException">A member is not ready.</exception>
-    public Task<ClusterView> FoundAsync(CancellationToken cancellationToken) => client.RunAsync(
-        async token =>
-        {
-            await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
-            await gate.RequireAsync(token).ConfigureAwait(false);
-            await client.ReadAsync(mayFound: true, token).ConfigureAwait(false);
-            return View;
-        },
-        cancellationToken);
+    /// <inheritdoc cref="CatalogClient.RequireRecordAsync(IEnumerable{NodeId}, CancellationToken)"/>
+    public Task<ClusterView> RequireRecordAsync(IEnumerable<NodeId> leaving, CancellationToken token) =>
+        client.RunAsync(
+            async either =>
+            {
+                await client.RequireRecordAsync(leaving, either).ConfigureAwait(false);
+                return View;
+            },
+            token);
 
     /// <summary>Returns whether a command changed anything, once <see cref="View"/> includes it.</summary>
     public async Task<bool> ProposeAsync(PlacementCommand command, CancellationToken cancellationToken)
     {
-        await FoundAsync(cancellationToken).ConfigureAwait(false);
+        await RequireRecordAsync([], cancellationToken).ConfigureAwait(false);
         bool isChanged = await client.RunAsync(token => client.ProposeAsync([command], token), cancellationToken)
             .ConfigureAwait(false);
         await ReadAsync(cancellationToken).ConfigureAwait(false);

@@ -1,5 +1,3 @@
-using Replication.Cluster.Levels.Legacy.Shell;
-using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Placement.Planning;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
@@ -17,8 +15,7 @@ namespace Replication.Cluster.Placement.Shell;
 /// <summary>Creates and deletes placed stores and logs, each with one command for all partitions. Thread-safe.
 /// </summary>
 internal sealed class PlacedStores(
-    CatalogContext host, CatalogReplica replica, CatalogClient client, CatalogWaits waits, StoreSurvey survey,
-    PlacementGate gate)
+    CatalogContext host, CatalogReplica replica, CatalogClient client, StoreSurvey survey)
 {
     private PlacementState Placement => host.Groups.CatalogMachine.Placement;
 
@@ -28,7 +25,7 @@ internal sealed class PlacedStores(
     {
         while (true)
         {
-            await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
+            await client.ReadForCreationAsync(name, token).ConfigureAwait(false);
             if (replica.State.GroupsOf(name) is [var first, ..] groups)
             {
                 StoreInfo store = StoreListing.InfoOf(first);
@@ -40,12 +37,8 @@ internal sealed class PlacedStores(
                 return store;
             }
 
-            await waits.FollowAsync(token).ConfigureAwait(false);
-            await gate.RequireAsync(token).ConfigureAwait(false);
             if (await PlanAsync(name, kind, layout, token).ConfigureAwait(false) is { } changes)
             {
-                // Founding ends a rollback, so it comes after everything that can refuse the call.
-                await client.ReadAsync(mayFound: true, token).ConfigureAwait(false);
                 await client.ChangeAsync(name, changes, token).ConfigureAwait(false);
             }
         }
@@ -78,8 +71,7 @@ internal sealed class PlacedStores(
     private async Task<CatalogChange[]?> PlanAsync(
         string name, GroupKind kind, StoreLayout layout, CancellationToken token)
     {
-        Membership cluster =
-            host.Groups.Catalog is { } catalog ? CatalogContext.MembersOf(catalog) : host.FirstMembers();
+        Membership cluster = CatalogContext.MembersOf(host.Groups.Catalog!);
         PlacementState placement = Placement;
         NodeId[] candidates =
             [.. cluster.Members.Where(each => each.HoldsData).Select(each => each.Id).Except(placement.Draining)];
@@ -171,7 +163,7 @@ internal sealed class PlacedStores(
     // A node's own group of this name would hide the store from that node's callers.
     private async Task<bool> IsFreeAsync(string name, Dictionary<NodeId, StoreReport> reports, CancellationToken token)
     {
-        await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
+        await client.ReadAsync(token).ConfigureAwait(false);
         CatalogState state = replica.State;
         if (state.GroupsOf(name).Length > 0)
         {
@@ -207,16 +199,15 @@ internal sealed class PlacedStores(
         }
 
         // The name may have come from a peer, ahead of its placement.
-        await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
+        await client.ReadAsync(token).ConfigureAwait(false);
         await replica.ReconcileAsync(store.Name, token).ConfigureAwait(false);
         await survey.RunAsync(store.Name, IsDone, token).ConfigureAwait(false);
         if (waiting.FirstOrDefault(IsGone) is { Group: var gone })
         {
             throw new CatalogException(CatalogError.NameConflict, Placement.Find(gone.Id) is null
                 ? $"'{store.Name}' was deleted during this call."
-                : $"'{store.Name}' exists, but a quorum recovery lost '{gone.Name}'. " + (Placement.HasRecord
-                    ? "Run 'replication recover' with --fill to restore it from a backup, or with --empty."
-                    : "Export what remains, and delete it before you create it again."));
+                : $"'{store.Name}' exists, but a quorum recovery lost '{gone.Name}'. Run 'replication recover' "
+                    + "with --fill to restore it from a backup, or with --empty.");
         }
 
         if (waiting is [var late, ..])

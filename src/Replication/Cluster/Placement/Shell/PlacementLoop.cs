@@ -89,8 +89,6 @@ internal sealed class PlacementLoop : IPlacementNode
     public IEnumerable<NodeId> Peers =>
         _runtime.Memberships().Where(members => members.Find(Id) is not null).SelectMany(members => members.Ids());
 
-    public IEnumerable<GroupId> ReferenceGroups => _host.ReferenceGroups().Select(group => group.Id);
-
     /// <summary>Asks for a step. Thread-safe.</summary>
     public void Wake() => _loop.Wake();
 
@@ -150,15 +148,6 @@ internal sealed class PlacementLoop : IPlacementNode
     public bool IsDormant(UnplacedGroup group) => _runtime.FindPlace(group.Id) is null
         && (_replica.State.Find(group.Name) is { IsLocal: true } || _host.Records.IsRemoved(group.Id)
             || _host.Groups.Find(group.Name) is not null);
-
-    public void CatchUp(IReadOnlyList<GroupId> groups, Action done) =>
-        _proposals.Add(_try("change the catalog's members", async token =>
-        {
-            await Task.WhenAll(groups.Select(_runtime.FindPlace).OfType<GroupPlace>()
-                .Select(place => place.Hosted.Client.ReadIndexForManyAsync(mayUseLease: false, token).AsTask()))
-                .ConfigureAwait(false);
-            done();
-        }));
 
     public ReplicaRecord RecordOf(GroupId group) =>
         _host.Records.Find(group) is { } record ? new(record.Generation, !record.IsFreed) : default;

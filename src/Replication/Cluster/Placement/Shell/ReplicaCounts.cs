@@ -16,8 +16,7 @@ namespace Replication.Cluster.Placement.Shell;
 
 /// <summary>Checks and records a new replica count for a store or log. Thread-safe.</summary>
 internal sealed class ReplicaCounts(
-    CatalogContext host, CatalogClient client, HostPlacement placement, StoreSurvey survey, ClusterCalls cluster,
-    Func<RecordStatus> record)
+    CatalogContext host, CatalogClient client, HostPlacement placement, StoreSurvey survey, ClusterCalls cluster)
 {
     private ReplicaHostOptions Options => host.Definition.Options;
 
@@ -91,23 +90,14 @@ internal sealed class ReplicaCounts(
         }
     }
 
-    // A new cluster gets its record, and a new declaration its entry, shortly after the start.
+    // A new declaration gets its entry shortly after the start.
     private async Task<CatalogChange> FindAsync(string name, CancellationToken token)
     {
-        CatalogState catalog = (await placement.ReadAsync(token).ConfigureAwait(false)).Catalog;
+        CatalogState catalog = (await placement.RequireRecordAsync([], token).ConfigureAwait(false)).Catalog;
         for (long start = host.Time.GetTimestamp(); IsDue() && host.Time.GetElapsedTime(start) < StoreSurvey.Patience;)
         {
             await Task.Delay(Options.HeartbeatInterval, host.Time, token).ConfigureAwait(false);
             catalog = (await placement.ReadAsync(token).ConfigureAwait(false)).Catalog;
-        }
-
-        if (!catalog.HasRecord)
-        {
-            throw new CatalogException(
-                CatalogError.MembersNotReady,
-                $"'{name}' cannot change yet. That needs every node to run release 0.4 with the built-in engine and "
-                    + "transport, and without HoldUpgrade."
-                    + (record().WaitingFor is [_, ..] late ? $" Waiting for node {string.Join(", ", late)}." : ""));
         }
 
         CatalogChange? entry = catalog.Find(name);
@@ -122,7 +112,7 @@ internal sealed class ReplicaCounts(
         };
         return problem is null ? entry! : throw new CatalogException(CatalogError.NameConflict, problem);
 
-        bool IsDue() => !catalog.HasRecord || (catalog.Find(name) is null && host.Groups.Find(name) is not null);
+        bool IsDue() => catalog.Find(name) is null && host.Groups.Find(name) is not null;
     }
 
     // A node that is down or full counts, because the change waits for it.

@@ -34,9 +34,9 @@ internal sealed class CatalogAgent
     {
         (_host, _runtime, _stopping) = (host, runtime, stopping);
         Replica = new CatalogReplica(host, Wake);
-        _founder = new CatalogFounder(host, Replica, Wake, stopping) { Absent = () => Record.Absent };
+        _founder = new CatalogFounder(host, Replica, Wake, stopping) { Gate = () => Record };
         Survey = new StoreSurvey(host, runtime);
-        Client = new CatalogClient(host, _founder, stopping);
+        Client = new CatalogClient(host, _founder, Excuse, stopping);
         _recording = new RecordLoop(host, runtime, Replica, _founder, Client, TryAsync);
         host.Groups.CatalogMachine.Changed = Applied;
     }
@@ -103,6 +103,8 @@ internal sealed class CatalogAgent
         bool HasFounders(Membership each) => each.Members.Where(member => member.Votes).Select(member => member.Id)
             .SequenceEqual(founders.Members.Select(member => member.Id));
     }
+
+    private void Excuse(IEnumerable<NodeId> leaving) => _recording.Excuse(leaving);
 
     private void Wake()
     {

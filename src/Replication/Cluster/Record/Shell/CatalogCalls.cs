@@ -1,4 +1,3 @@
-using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Placement.Shell;
 using Replication.Errors;
 using Replication.Geo.State;
@@ -13,8 +12,7 @@ namespace Replication.Cluster.Record.Shell;
 
 /// <summary>Creates, lists and deletes the cluster's stores and logs. Thread-safe.</summary>
 internal sealed class CatalogCalls(
-    CatalogContext host, CatalogReplica replica, CatalogClient client, CatalogWaits waits, PlacedStores placed,
-    StoreSurvey survey)
+    CatalogContext host, CatalogReplica replica, CatalogClient client, PlacedStores placed, StoreSurvey survey)
 {
     /// <summary>Gets or sets what changes replica counts. It is set before any call.</summary>
     public ReplicaCounts Counts { get; set; } = null!;
@@ -90,28 +88,16 @@ internal sealed class CatalogCalls(
     public Task<StoreInfo> CreateRestoredAsync(
         string name, GroupKind kind, StoreLayout layout, Func<Membership, Task> approve,
         CancellationToken cancellationToken) => client.RunAsync(
-            async token =>
-            {
-                await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
-                if (!replica.State.HasRecord)
-                {
-                    throw new CatalogException(
-                        CatalogError.MembersNotReady,
-                        "A restore into a running cluster needs the cluster record of release 0.4. Finish the upgrade, "
-                            + "or restore into a new cluster with 'replication backup restore'.");
-                }
-
-                return await (layout.IsPlaced
-                    ? placed.CreateAsync(name, kind, layout, token)
-                    : CreateCheckedAsync(name, kind, layout, approve, token)).ConfigureAwait(false);
-            },
+            token => layout.IsPlaced
+                ? placed.CreateAsync(name, kind, layout, token)
+                : CreateCheckedAsync(name, kind, layout, approve, token),
             cancellationToken);
 
     public Task<IReadOnlyList<StoreInfo>> ListAsync(CancellationToken cancellationToken) =>
         client.RunAsync<IReadOnlyList<StoreInfo>>(
             async token =>
             {
-                await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
+                await client.ReadAsync(token).ConfigureAwait(false);
                 GroupRecord[] hosted = [.. host.Groups.All.Select(group => group.Record)];
                 CatalogState state = replica.State;
                 IEnumerable<StoreInfo> others = hosted
@@ -159,19 +145,9 @@ internal sealed class CatalogCalls(
     private async Task<StoreInfo> CreateCheckedAsync(
         string name, GroupKind kind, StoreLayout layout, Func<Membership, Task>? approve, CancellationToken token)
     {
-        if (host.Groups.Catalog is null)
-        {
-            // Founding ends the rollback to older releases, so a call that is bound to fail must not cause it.
-            await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
-            if (host.Groups.Catalog is null && FindAdoptable(name, kind) is null && approve is not null)
-            {
-                await approve(host.FirstMembers()).ConfigureAwait(false);
-            }
-        }
-
         while (true)
         {
-            HostedGroup catalog = (await client.ReadAsync(mayFound: true, token).ConfigureAwait(false))!;
+            HostedGroup catalog = await client.ReadForCreationAsync(name, token).ConfigureAwait(false);
             if (replica.State.GroupsOf(name) is [{ WasUpdated: true }])
             {
                 return await placed.CreateAsync(name, kind, layout, token).ConfigureAwait(false);
@@ -260,7 +236,6 @@ internal sealed class CatalogCalls(
             throw new CatalogException(CatalogError.LimitReached, refusal);
         }
 
-        await waits.FollowAsync(token).ConfigureAwait(false);
         Membership members = new(CatalogContext.MembersOf(catalog).Members);
         await (approve?.Invoke(members) ?? Task.CompletedTask).ConfigureAwait(false);
         return host.WithFirstEpoch(
@@ -290,7 +265,7 @@ internal sealed class CatalogCalls(
 
     private async Task<bool> DeleteCheckedAsync(string name, GroupId id, CancellationToken token)
     {
-        await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
+        await client.RequireRecordAsync(token).ConfigureAwait(false);
         GroupRecord? own = host.Groups.Find(name)?.Record;
         CatalogState state = replica.State;
         CatalogChange[] groups = state.GroupsOf(name);
@@ -318,21 +293,20 @@ internal sealed class CatalogCalls(
         }
 
         bool isDeleted = listed is not null && (id == default || id == listed.Id)
-            && await RemoveAsync(state, name, groups, token).ConfigureAwait(false);
+            && await RemoveAsync(name, groups, token).ConfigureAwait(false);
         if (listed is not null)
         {
-            await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
+            await client.ReadAsync(token).ConfigureAwait(false);
         }
 
         await replica.ReconcileAsync(name, token).ConfigureAwait(false);
         return isDeleted;
     }
 
-    private async Task<bool> RemoveAsync(
-        CatalogState state, string name, CatalogChange[] groups, CancellationToken token)
+    private async Task<bool> RemoveAsync(string name, CatalogChange[] groups, CancellationToken token)
     {
         GroupRecord[] removals = groups[0].Group is { IsPlaced: false } listed
-            ? [await host.RemovalOfAsync(state, listed, token).ConfigureAwait(false)]
+            ? [await host.RemovalOfAsync(listed, token).ConfigureAwait(false)]
             : await placed.RemovalsOfAsync(name, groups, token).ConfigureAwait(false);
         Dictionary<string, DeletedHistory> histories =
             await PrepareDeletion(Array.ConvertAll(removals, each => each.Name), token).ConfigureAwait(false);

@@ -2,13 +2,15 @@ using Replication.Cluster.Placement;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft.Primitives;
 using Replication.Runtime;
 using Replication.Sessions;
 
 namespace Replication.Cluster.Record.Shell;
 
 /// <summary>Reads and writes the catalog's Raft group from any member that holds data. Thread-safe.</summary>
-internal sealed class CatalogClient(CatalogContext host, CatalogFounder founder, CancellationToken stopping)
+internal sealed class CatalogClient(
+    CatalogContext host, CatalogFounder founder, Action<IEnumerable<NodeId>> excuse, CancellationToken stopping)
 {
     public static void ThrowIfFull(CatalogVerdict verdict, string name)
     {
@@ -41,10 +43,10 @@ internal sealed class CatalogClient(CatalogContext host, CatalogFounder founder,
 
     /// <summary>Returns once this node has applied every change that was committed before the call.</summary>
     /// <returns>The catalog's group; null if there is none.</returns>
-    public async Task<HostedGroup?> ReadAsync(bool mayFound, CancellationToken token)
+    public async Task<HostedGroup?> ReadAsync(CancellationToken token)
     {
         await WaitWhileAsync(() => host.Groups.Level.IsOpening, token).ConfigureAwait(false);
-        if (await founder.FindAsync(mayFound, token).ConfigureAwait(false) is not { } catalog)
+        if (await founder.FindAsync(mayFound: false, token).ConfigureAwait(false) is not { } catalog)
         {
             return null;
         }
@@ -65,6 +67,46 @@ internal sealed class CatalogClient(CatalogContext host, CatalogFounder founder,
         return !host.IsRecovering() ? catalog : throw new QuorumUnavailableException(
             "The catalog has not recorded the quorum recovery yet. Repeat the call.", RejectReason.NoQuorum, host.Self);
     }
+
+    /// <summary>Reads like <see cref="ReadAsync"/> before a change, which needs the cluster's record.</summary>
+    /// <param name="leaving">The nodes that the change removes, for which the record need not wait.</param>
+    /// <param name="token">Stops the wait.</param>
+    /// <exception cref="CatalogException">The record waits for some nodes.</exception>
+    public async Task<HostedGroup> RequireRecordAsync(IEnumerable<NodeId> leaving, CancellationToken token)
+    {
+        if (!host.Groups.KnownCatalog().HasRecord)
+        {
+            excuse(leaving);
+        }
+
+        for (long start = host.Time.GetTimestamp(); ;)
+        {
+            if (await ReadAsync(token).ConfigureAwait(false) is { } catalog
+                && host.Groups.CatalogMachine.State.HasRecord)
+            {
+                return catalog;
+            }
+
+            await Task.Delay(host.Definition.Options.HeartbeatInterval, host.Time, token).ConfigureAwait(false);
+            TimeSpan patience = CatalogFounder.GateTimeout
+                + (host.Groups.Level.IsOpening ? host.Definition.Options.WriteTimeout : TimeSpan.Zero);
+            if (host.Time.GetElapsedTime(start) > patience && !host.Groups.CatalogMachine.State.HasRecord)
+            {
+                throw CatalogFounder.NoRecord(founder.Gate().WaitingFor.Select(node => (long)node.Value));
+            }
+        }
+    }
+
+    /// <inheritdoc cref="RequireRecordAsync(IEnumerable{NodeId}, CancellationToken)"/>
+    public Task<HostedGroup> RequireRecordAsync(CancellationToken token) => RequireRecordAsync([], token);
+
+    /// <summary>Reads before a creation. Only a new name needs the record, because applications create their stores at
+    /// every start.</summary>
+    public async Task<HostedGroup> ReadForCreationAsync(string name, CancellationToken token) =>
+        await ReadAsync(token).ConfigureAwait(false) is { } catalog && host.Groups.CatalogMachine.State is var state
+        && (state.HasRecord || state.GroupsOf(name) is not [])
+            ? catalog
+            : await RequireRecordAsync(token).ConfigureAwait(false);
 
     public async Task WaitForLeaderAsync(HostedGroup group, CancellationToken token)
     {
@@ -94,7 +136,7 @@ internal sealed class CatalogClient(CatalogContext host, CatalogFounder founder,
         return verdict == CatalogVerdict.Accepted;
     }
 
-    /// <summary>Returns whether the commands changed the placement. Every member must be upgraded.</summary>
+    /// <summary>Returns whether the commands changed the placement.</summary>
     public async Task<bool> ProposeAsync(IReadOnlyList<PlacementCommand> commands, CancellationToken token) =>
         await ExecuteAsync("the placement", CatalogMachine.CommandOf(commands), token).ConfigureAwait(false)
             == CatalogVerdict.Accepted;

@@ -22,7 +22,7 @@ internal sealed record CatalogContext(
 
     public int Incarnation => Definition.Directory.Incarnation;
 
-    /// <summary>Gets whether the catalog has recorded placement, which release 0.2 cannot read.</summary>
+    /// <summary>Gets whether the catalog has recorded placement.</summary>
     public bool UsesPlacement => Placement.Version > 0;
 
     /// <summary>Gets the newer of the applied and the saved placement.</summary>
@@ -30,7 +30,7 @@ internal sealed record CatalogContext(
         && applied.Version >= Records.Saved.Placement.Version ? applied : Records.Saved.Placement;
 
     /// <summary>Gets whether this node leaves the founding of declared groups to the catalog.</summary>
-    public bool HasPromised => Groups.Level.Promised.Allows(Feature.Record);
+    public bool HasPromised => Groups.Level.Promised != ClusterLevel.None;
 
     /// <summary>Gets the cluster's founders; nobody on a node that joined.</summary>
     public Membership Founders => field ??= new(Definition.Directory.Founders.Select(founder => founder.InGroup()));
@@ -69,15 +69,6 @@ internal sealed record CatalogContext(
             .Distinct().Order(),
     ];
 
-    /// <summary>Tells whether a node is known to support the catalog. An unreachable one is not.</summary>
-    public bool Speaks(NodeId node) =>
-        Groups.Level.Recorded is var level && level.Allows(Feature.Record) ? Definition.Transport.Supports(node, level)
-        : UsesPlacement ? SpeaksPlacement(node)
-        : node == Self || Definition.Transport.Supports(node, Feature.Catalog);
-
-    /// <summary>Tells whether a node is known to run release 0.3 or later.</summary>
-    public bool SpeaksPlacement(NodeId node) => node == Self || Definition.Transport.Supports(node, Feature.Placement);
-
     /// <summary>Tells whether this node's startup definition has a name.</summary>
     public bool Declares(string name) => DeclaredGroups.List(Definition).Any(group => group.Name == name);
 
@@ -93,8 +84,7 @@ internal sealed record CatalogContext(
 
     public void Send(NodeId peer, CatalogPacket packet)
     {
-        // A founder that turns out to be older must get the catalog, so that it stops with a format error.
-        if (Speaks(peer) || SpeaksPlacement(peer))
+        if (Definition.Transport.IsConnectedTo(peer))
         {
             Definition.Transport.Send(peer, new CatalogMessage(CatalogCodec.WritePacket(packet)));
         }

@@ -34,12 +34,12 @@ internal static class CatalogEpochs
             host.Logger.DeletedEpochUnknown(group.Name);
         }
 
-        return group.IsPlaced || MayRecord(host, state) ? group with { Epoch = first } : group;
+        return group with { Epoch = first };
     }
 
     /// <summary>Creates the removal of a group, with the highest epoch that it has known.</summary>
     public static async Task<GroupRecord> RemovalOfAsync(
-        this CatalogContext host, CatalogState state, GroupRecord listed, CancellationToken token)
+        this CatalogContext host, GroupRecord listed, CancellationToken token)
     {
         GroupRecord removal = new(listed.Id, listed.Name, Kind: null);
         if (host.Groups.Find(listed.Name) is not { Duties.Machine: { } machine } store || store.Id != listed.Id)
@@ -58,26 +58,17 @@ internal static class CatalogEpochs
         }
 
         await store.Client.LeaveStepAsync();
-        return MayRecord(host, state) ? removal with { Epoch = machine.PublishedHead?.HighestEpoch ?? 1 } : removal;
+        return removal with { Epoch = machine.PublishedHead?.HighestEpoch ?? 1 };
     }
 
-    /// <summary>Finds the floors that only this node knows, and that the catalog can record by now.</summary>
-    public static GroupRecord[] FindUnsharedFloors(this CatalogContext host, CatalogState state)
-    {
-        GroupRecord[] floors =
-        [
-            .. from each in host.Groups.Floors.List()
-               where each.Floor > state.FloorOf(each.Store)
-               let hosted = host.Groups.Find(each.Store)
-               where hosted is null
-                   || (hosted.Duties is { } store && (store.Machine.PublishedHead?.WriteEpoch ?? 0) < each.Floor)
-               select GroupRecord.OfFloor(each.Store, each.Floor),
-        ];
-        return floors.Length > 0 && MayRecord(host, state) ? floors : [];
-    }
-
-    // Release 0.2 cannot read epochs.
-    private static bool MayRecord(CatalogContext host, CatalogState state) =>
-        host.UsesPlacement || state.Changes.Exists(change => change.Group.Epoch > 0)
-        || host.Groups.Upgraded.FindMissing(host.Groups.Catalog!) is null;
+    /// <summary>Finds the floors that only this node knows.</summary>
+    public static GroupRecord[] FindUnsharedFloors(this CatalogContext host, CatalogState state) =>
+    [
+        .. from each in host.Groups.Floors.List()
+           where each.Floor > state.FloorOf(each.Store)
+           let hosted = host.Groups.Find(each.Store)
+           where hosted is null
+               || (hosted.Duties is { } store && (store.Machine.PublishedHead?.WriteEpoch ?? 0) < each.Floor)
+           select GroupRecord.OfFloor(each.Store, each.Floor),
+    ];
 }

@@ -7,6 +7,7 @@ using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
 using Replication.Storage.Identity;
+using Replication.Transport;
 
 namespace Replication.Cluster.Record.Shell;
 
@@ -15,10 +16,10 @@ namespace Replication.Cluster.Record.Shell;
 internal sealed class CatalogFounder(
     CatalogContext host, CatalogReplica replica, Action voted, CancellationToken stopping)
 {
-    private static readonly TimeSpan ResendInterval = TimeSpan.FromMilliseconds(100);
+    /// <summary>Long enough for a member that has just started to connect.</summary>
+    public static readonly TimeSpan GateTimeout = TimeSpan.FromSeconds(2);
 
-    // Long enough for a member that has just started to connect.
-    private static readonly TimeSpan GateTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan ResendInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly SemaphoreSlim _proposing = new(1);
     private readonly SemaphoreSlim _voting = new(1);
@@ -31,8 +32,17 @@ internal sealed class CatalogFounder(
     /// <summary>Gets whether a founding was interrupted after this node had accepted it.</summary>
     public bool IsUnfinished => _vote.Accepted is not null && host.Groups.Catalog is null;
 
-    /// <summary>Gets or sets what names the founders of a new cluster that a round need not wait for.</summary>
-    public Func<IReadOnlyList<NodeId>> Absent { get; set; } = () => [];
+    /// <summary>Gets or sets what tells the state of the gate. It is set before any call.</summary>
+    public Func<RecordStatus> Gate { get; set; } = null!;
+
+    /// <summary>Creates the error of every call that needs the record before the cluster has it.</summary>
+    public static CatalogException NoRecord(IEnumerable<long> missing) => new(
+        CatalogError.MembersNotReady,
+        "The cluster has no record yet, which needs every node to run this release. "
+            + (Describe(missing) is { Length: > 0 } nodes
+                ? $"Waiting for {nodes}. Start each such node, or remove it with 'replication node remove'. "
+                : "")
+            + "If all nodes run, see 'replication doctor'.");
 
     public void Receive(NodeId from, FoundingReply reply) => _replies.Writer.TryWrite((from, reply));
 
@@ -134,7 +144,7 @@ internal sealed class CatalogFounder(
         while (round is { Decided: null, IsPreempted: false } && host.Groups.Catalog is null
             && (mayFound || !round.FoundNone))
         {
-            round.Excuse(mayFound ? Absent() : []);
+            round.Excuse(mayFound ? Gate().Absent : []);
             round.Propose();
             FoundingRequest request = round.Request;
             NodeId[] missing = [.. round.Missing];
@@ -151,7 +161,7 @@ internal sealed class CatalogFounder(
             if (!await CollectAsync(round, request, token).ConfigureAwait(false) && (mayFound || !round.FoundNone))
             {
                 ThrowIfOverdue(round, host.Time.GetElapsedTime(start));
-                if (round.Strangers.Count > 0 || (mayFound && round.Missing.Intersect(Absent()).Any()))
+                if (round.Strangers.Count > 0 || (mayFound && round.Missing.Intersect(Gate().Absent).Any()))
                 {
                     return;
                 }
@@ -184,24 +194,21 @@ internal sealed class CatalogFounder(
 
     private void ThrowIfOverdue(FoundingRound round, TimeSpan elapsed)
     {
-        NodeId[] silent = [.. round.Missing.Where(node => !host.Speaks(node))];
+        ITransport network = host.Definition.Transport;
+        NodeId[] silent = [.. round.Missing.Where(node => node != host.Self && !network.IsConnectedTo(node))];
         bool isOverdue = elapsed > host.Definition.Options.WriteTimeout;
         if (round.Strangers.Count > 0 && elapsed > GateTimeout)
         {
             throw new CatalogException(
                 CatalogError.MembersNotReady,
-                $"The catalog does not exist yet, and its first use needs every member. Node {host.Self} shares no "
-                    + $"group with {Describe(round.Strangers)}. Send the request to a node that knows all members.");
+                $"The cluster has no record yet, and node {host.Self} shares no group with "
+                    + $"{Describe(round.Strangers)}. Send the request to a node that knows all members.");
         }
 
-        if (isOverdue || (silent.Except(Absent()).Any() && elapsed > GateTimeout && !host.Groups.Level.IsFounding))
+        if (isOverdue || (silent.Except(Gate().Absent).Any() && elapsed > GateTimeout && !host.Groups.Level.IsFounding))
         {
             IEnumerable<NodeId> late = isOverdue ? round.Missing : silent;
-            throw new CatalogException(
-                CatalogError.MembersNotReady,
-                "The catalog does not exist yet, and its first use needs every member to be running a release that "
-                    + $"supports it. Waiting for {Describe(late.Select(node => (long)node.Value))}. Start, upgrade or "
-                    + "replace them, then retry.");
+            throw NoRecord(late.Select(node => (long)node.Value));
         }
     }
 

@@ -51,7 +51,7 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
         if (host.Groups.Catalog is { Record: var catalog })
         {
             int count = State.Changes.Count;
-            foreach (NodeId peer in nodes.Where(node => node != host.Self && MayTell(node)))
+            foreach (NodeId peer in nodes.Where(node => node != host.Self))
             {
                 host.Send(peer, new CatalogSync(catalog, count, count, []));
             }
@@ -79,7 +79,7 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
         }
 
         // A page that brought nothing is a duplicate, and a reply would start a second transfer.
-        if (count != sync.Count && MayTell(from) && (hasGrown || sync.Page.Count == 0))
+        if (count != sync.Count && (hasGrown || sync.Page.Count == 0))
         {
             int start = Math.Min(count, sync.Count);
             host.Send(from, new CatalogSync(catalog, count, start, state.PageAt(start, PageChanges)));
@@ -166,9 +166,6 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
 
         bool IsWanted(string group) => name is null || PartitionName.StoreOf(group) == name;
     }
-
-    // A witness applies nothing, so only what it has heard shows that older releases are shut out.
-    private bool MayTell(NodeId peer) => !State.HasPlaced || host.SpeaksPlacement(peer);
 
     // The record agent discards a declared replica that has never run, and the node then gets the catalog's group.
     private bool WillBeReplaced(CatalogState state, string name) => state.HasRecord

@@ -1,6 +1,5 @@
 using Replication.Cluster.Levels;
 using Replication.Hosting;
-using Replication.Storage.Engine;
 using Replication.Storage.Identity;
 
 namespace Replication.Cluster.Record.Shell;
@@ -11,23 +10,21 @@ internal static class HostLevel
     // Long enough for a founder that was started with the others to connect and object.
     private static readonly TimeSpan FounderWait = TimeSpan.FromSeconds(2);
 
-    /// <summary>Gets the highest level that a new node with these settings agrees to.</summary>
-    public static ClusterLevel Allowed(ReplicaHostOptions options, IKeyValueEngineFactory engines) =>
-        engines is not LsmEngineFactory || !options.StoreDefaults.EnableRevisions ? ClusterLevel.First
-        : options.HoldUpgrade ? ClusterLevel.Revisions
-        : options.MaxLevel;
+    /// <summary>Gets the highest level that a node with these settings agrees to.</summary>
+    public static ClusterLevel Allowed(ReplicaHostOptions options) =>
+        options.HoldUpgrade ? FormatLevels.Oldest : FormatLevels.Newest;
 
     /// <param name="definition">The host's definition, after its directory has recorded this start.</param>
     /// <param name="vote">The node's vote.</param>
     /// <param name="hasLog">Whether any group has an entry.</param>
     public static RecordSettings SettingsOf(ReplicaHostDefinition definition, CatalogVote vote, bool hasLog)
     {
-        ClusterLevel allowed = Allowed(definition.Options, definition.Engines);
+        ClusterLevel allowed = Allowed(definition.Options);
         ClusterLevel founded = FoundingLevel.Read(definition.Directory.View);
         bool isNew = founded == ClusterLevel.None
             ? vote.IsFounding || !hasLog || definition.Directory.Boots.Count == 1
             : founded >= allowed;
         TimeSpan wait = founded == ClusterLevel.None ? FounderWait : TimeSpan.Zero;
-        return new(allowed, allowed.Allows(Feature.Record) && isNew, wait);
+        return new(allowed, isNew, wait);
     }
 }

@@ -14,7 +14,7 @@ internal static partial class RecordEvents
     [LoggerMessage(5601, LogLevel.Error,
         "'{GroupName}' starts on the cluster's founders {Founders}, but the members are now {Members}. Give it those "
         + "members with 'replication members --groups NAME --add ID=ADDRESS'. Declared groups start on the current "
-        + "members once every node runs release 0.4 without HoldUpgrade.")]
+        + "members once the cluster has its record.")]
     public static partial void FoundedOnOldMembers(
         this ILogger logger, string groupName, Membership founders, Membership members);
 

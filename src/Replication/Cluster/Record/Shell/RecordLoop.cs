@@ -42,8 +42,9 @@ internal sealed class RecordLoop : IRecordNode
         _declared = new(DeclaredGroups.List(host.Definition).Select(group => group.Name), StringComparer.Ordinal);
         RecordSettings settings = HostLevel.SettingsOf(
             host.Definition, host.Records.Vote, host.Groups.WithCatalog.Any(CatalogContext.HasLog));
-        settings =
-            runtime.Dormant.HoldsGate ? settings with { Allowed = ClusterLevel.None, IsFounding = false } : settings;
+        settings = runtime.Dormant.HoldsGate || host.Definition.Options.RefusesRecord
+            ? settings with { Allowed = ClusterLevel.None, IsFounding = false }
+            : settings;
         (host.Groups.Level.IsFounding, host.Groups.Level.IsOpening) = (settings.IsFounding, settings.IsWilling);
         _agent = new RecordAgent(this, host.Groups.Level, settings);
     }
@@ -71,17 +72,15 @@ internal sealed class RecordLoop : IRecordNode
     /// <summary>Queues a report. Thread-safe.</summary>
     public void Received(NodeId from, RecordReport report) => _loop.Received(from, report);
 
-    /// <summary>Runs until the host stops. An error of the agent is a broken invariant, and faults the host.</summary>
-    public async Task RunAsync(CancellationToken stopping)
+    /// <inheritdoc cref="RecordAgent.Excuse"/>
+    public void Excuse(IEnumerable<NodeId> leaving)
     {
-        if (!Transport.Supports(Id, Feature.Record) && !_host.HasPromised)
-        {
-            _host.Groups.Level.IsFounding = _host.Groups.Level.IsOpening = false;
-            return;
-        }
-
-        await _loop.RunAsync(now => new(Step(now)), stopping).ConfigureAwait(false);
+        _agent.Excuse(leaving);
+        Wake();
     }
+
+    /// <summary>Runs until the host stops. An error of the agent is a broken invariant, and faults the host.</summary>
+    public Task RunAsync(CancellationToken stopping) => _loop.RunAsync(now => new(Step(now)), stopping);
 
     public IReadOnlyList<HeldGroup> ListGroups() =>
     [
@@ -167,7 +166,7 @@ internal sealed class RecordLoop : IRecordNode
     private void WarnOfWaitingGroups()
     {
         string need = Status.WaitingFor.Count > 0
-            ? $"node {string.Join(", ", Status.WaitingFor)} to run release 0.4 without HoldUpgrade"
+            ? $"node {string.Join(", ", Status.WaitingFor)} to run this release"
             : "a majority with free disk space, a node that the residency rules allow, and the same kind on all nodes";
         foreach (HeldGroup group in ListGroups().Where(group => group is { IsIsolated: true, HasLog: false }))
         {

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Replication.Groups;
-using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
 
@@ -24,7 +23,7 @@ internal sealed class StoreSurvey(CatalogContext host, HostRuntime runtime)
         string store, Func<Dictionary<NodeId, StoreReport>, TimeSpan, bool> isDone, CancellationToken token) =>
         RunAsync(new StoreQuery(Random.Shared.NextInt64(), store), isDone, token);
 
-    /// <summary>Asks every node whether it declares a store. All must run release 0.4.</summary>
+    /// <summary>Asks every node whether it declares a store.</summary>
     /// <returns>The nodes that do, and those that did not reply in time.</returns>
     public async Task<(NodeId[] Declaring, NodeId[] Silent)> FindDeclaringAsync(string store, CancellationToken token)
     {
@@ -46,16 +45,11 @@ internal sealed class StoreSurvey(CatalogContext host, HostRuntime runtime)
 
     public StoreReport Answer(StoreQuery query)
     {
-        ReplicaHostOptions options = host.Definition.Options;
         IEnumerable<HostedGroup> groups = host.Groups.OfStore(query.Store);
         ReplicaReport[] dormant = runtime.Dormant.Find(query.Store) is { Record: not null, Log.IsEmpty: false } kept
             ? [ReplicaReport.OfDormant(kept.Id)]
             : [];
-        return new StoreReport(
-            query.Round,
-            (options.HoldUpgrade && !host.Groups.Level.IsPastRevisions) || !options.StoreDefaults.EnableRevisions,
-            runtime.IsDiskFull,
-            [.. groups.Select(ReportOf), .. dormant])
+        return new StoreReport(query.Round, runtime.IsDiskFull, [.. groups.Select(ReportOf), .. dormant])
         {
             IsDeclared = query.AsksDeclared && host.Declares(query.Store),
         };
@@ -64,7 +58,7 @@ internal sealed class StoreSurvey(CatalogContext host, HostRuntime runtime)
     private static ReplicaReport ReportOf(HostedGroup group)
     {
         GroupStatus status = group.Client.Status;
-        bool isUpgrading = group.Gate is { IsNegotiating: true, IsWilling: true };
+        bool isUpgrading = group.Gate is { AwaitsFormat: true };
         return new ReplicaReport(
             group.Id, status.Raft.CurrentTerm.Value, CatalogRecovery.HasReplayed(status) && !isUpgrading,
             group.Duties?.Machine.PublishedHead?.HighestEpoch ?? 0);
@@ -80,7 +74,7 @@ internal sealed class StoreSurvey(CatalogContext host, HostRuntime runtime)
             TimeSpan waited = TimeSpan.Zero;
             for (TimeSpan pause = FirstPause; ; pause = pause < MaxPause / 2 ? 2 * pause : MaxPause)
             {
-                foreach (NodeId peer in host.Nodes().Where(node => node != host.Self && host.SpeaksPlacement(node)))
+                foreach (NodeId peer in host.Nodes().Where(node => node != host.Self))
                 {
                     host.Send(peer, query);
                 }

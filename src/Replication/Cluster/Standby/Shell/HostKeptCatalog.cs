@@ -106,7 +106,7 @@ internal sealed class HostKeptCatalog(
         SetStandby command =
             new(record.Version, JsonSerializer.SerializeToUtf8Bytes(record, StandbyJson.Default.StandbyRecord));
         bool isSet = renames.Length > 0 && await client.RenameAsync(renames, command, token).ConfigureAwait(false);
-        await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
+        await client.ReadAsync(token).ConfigureAwait(false);
         return isSet;
     }
 

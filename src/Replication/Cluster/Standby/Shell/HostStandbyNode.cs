@@ -115,7 +115,7 @@ internal sealed class HostStandbyNode(
     }
 
     public async ValueTask CatchUpAsync(CancellationToken cancellationToken) =>
-        await client.ReadAsync(mayFound: false, cancellationToken).ConfigureAwait(false);
+        await client.ReadAsync(cancellationToken).ConfigureAwait(false);
 
     public async ValueTask<bool> TrySetAsync(StandbyRecord record, CancellationToken cancellationToken)
     {
