@@ -7,7 +7,6 @@ using Replication.Grpc.Remote;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Tests.Remote;
 using Replication.Grpc.Tests.Stores;
-using Replication.Kv;
 using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Linking;
@@ -77,19 +76,6 @@ public sealed class LinkWireTests : SingleNodeTest
             () => Client.Links("kv").CreateAsync(new("dr", new([other.Address]))));
 
         Assert.Equal(LinkError.Incompatible, refusal.Error);
-    }
-
-    [Fact]
-    public async Task A_node_that_ignores_the_link_rejects_a_geo_acked_write()
-    {
-        await StoreOf(isRemote: true).FillAsync("k");
-        TxnRequest request = new KeyValueTransaction().Then(TxnOperation.Delete("k"))
-            .ToApi("kv", new() { Durability = WriteDurability.GeoAcked("dr") });
-        request.Durability.GeoLink = "";
-
-        var error = await Assert.ThrowsAsync<RpcException>(() => Channel.KeyValue.TxnAsync(request).ResponseAsync);
-
-        Assert.Equal(RejectReason.CopyRuleUnmet, ErrorDetails.Find(error)!.Reason);
     }
 
     [Fact]

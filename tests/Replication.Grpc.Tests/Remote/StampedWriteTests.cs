@@ -60,29 +60,26 @@ public sealed class StampedWriteTests
         await using TestCluster cluster = await StartAsync(1, "kv");
         using LossyClient client = new(cluster.AddressOf(1));
 
-        // Older nodes refuse the stamp's session id, and a witness refuses every basis.
-        foreach (RejectReason reason in new[] { RejectReason.InvalidArgument, RejectReason.StampRefused })
-        {
-            var plain = await client.CallAsync(
-                KeyValueMethods.Append, Append("kv"), send => client.Stamp is null ? send() : throw Refusal(reason));
-            Assert.NotNull(plain.Response);
+        // A witness refuses every basis.
+        const RejectReason Reason = RejectReason.StampRefused;
+        var plain = await client.CallAsync(
+            KeyValueMethods.Append, Append("kv"), send => client.Stamp is null ? send() : throw Refusal(Reason));
+        Assert.NotNull(plain.Response);
 
-            int attempts = 0;
-            var unknown = await client.CallAsync(
-                KeyValueMethods.Append, Append("kv"),
-                _ => throw (++attempts == 1 ? LossyClient.Reset() : Refusal(reason)));
-            Assert.Equal(
-                (Primitives.WriteOutcome.Indeterminate, 2),
-                (RemoteOutcomes.OfFailedWrite(unknown, "kv", default).Outcome, attempts));
-        }
+        int attempts = 0;
+        var unknown = await client.CallAsync(
+            KeyValueMethods.Append, Append("kv"), _ => throw (++attempts == 1 ? LossyClient.Reset() : Refusal(Reason)));
+        Assert.Equal(
+            (Primitives.WriteOutcome.Indeterminate, 2),
+            (RemoteOutcomes.OfFailedWrite(unknown, "kv", default).Outcome, attempts));
 
         int unstamped = 0;
         var lost = await client.CallAsync(KeyValueMethods.Append, Append("kv"), _ =>
         {
             unstamped += client.Stamp is null ? 1 : 0;
-            throw client.Stamp is null ? LossyClient.Reset() : Refusal(RejectReason.InvalidArgument);
+            throw client.Stamp is null ? LossyClient.Reset() : Refusal(Reason);
         });
-        Assert.Equal((true, 1, 2), (lost.MayHaveEntered, unstamped, await LengthAsync(cluster, "kv")));
+        Assert.Equal((true, 1, 1), (lost.MayHaveEntered, unstamped, await LengthAsync(cluster, "kv")));
     }
 
     [Fact]

@@ -135,6 +135,9 @@ public sealed class OutboxRestoreTests : BackupTestBase
         await PlaceAsync(Source, "trimmed");
         await RelayAsync(Source);
         HybridTimestamp time = (await Store.PutAsync("tick", "")).Position.Timestamp;
+
+        // Within one millisecond, the log's clock can be behind the store's.
+        await Task.Delay(5);
         await Events.TrimAsync(3);
         await BackUpAsync(incremental: true);
         InMemoryFileSystem disk = new();

@@ -69,8 +69,8 @@ public sealed class OlderClusterTests
         (Site east, Site west) = (await sites.AddAsync("east"), await sites.AddAsync("west"));
         await west.FollowAsync(east);
         west.OnSend = AsRelease04;
-        await Wait.UntilAsync(() => east.Host.FindLinks(TestCluster.Store)!.Contacts.Errors
-            .Of(east.Store.Replica.Head!.Geo.Links[0], LinkJob.Probe) is not null);
+        await Wait.UntilAsync(() => east.Host.FindLinks(TestCluster.Store)!.Contacts.Peers
+            .LastReplyOf(east.Store.Replica.Head!.Geo.Links[0])?.Peer is { AllowsIndexes: false });
 
         KeyValueWriteResult write = await east.Store.TryCommitBatchAsync(
             new KeyValueBatch().Put(new byte[1], default), new() { Durability = WriteDurability.GeoAcked(Site.Link) });
