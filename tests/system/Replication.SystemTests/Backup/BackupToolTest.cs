@@ -16,9 +16,6 @@ public abstract class BackupToolTest : IDisposable
 
     protected Dictionary<string, string> Variables { get; } = new() { ["AWS_EC2_METADATA_DISABLED"] = "true" };
 
-    /// <summary>Gets or sets the assembly of the tool to run; null for this build's.</summary>
-    protected string? Program { get; set; }
-
     public void Dispose()
     {
         foreach (Process process in _processes)
@@ -79,5 +76,5 @@ public abstract class BackupToolTest : IDisposable
 
     private ProcessStartInfo Prepare(string arguments) => KvNodeProgram.Prepare(
         arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries),
-        assembly: Program ?? ToolProgram.Location);
+        assembly: ToolProgram.Location);
 }

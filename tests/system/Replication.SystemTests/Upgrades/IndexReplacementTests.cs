@@ -10,7 +10,7 @@ namespace Replication.SystemTests.Upgrades;
 /// </summary>
 [Collection(nameof(UpgradeTestBase))]
 [Trait("Size", "Full")]
-public sealed class IndexReplacementTests(ITestOutputHelper output) : UpgradeTestBase(output, "255ae747")
+public sealed class IndexReplacementTests(ITestOutputHelper output) : UpgradeTestBase(output)
 {
     private const string Store = ClusterClient.Group;
 
@@ -44,7 +44,7 @@ public sealed class IndexReplacementTests(ITestOutputHelper output) : UpgradeTes
         AssertSuccess(await RunAsync(Current, ["backup", "create", "--to", Backups]));
         await west.KillAsync([1]);
         await west.StartAsync(
-            1, launch => launch with { Assembly = Current, Options = [.. launch.Options, "--hold-upgrade", "true"] });
+            1, launch => launch with { Assembly = Current, Options = [.. launch.Options, .. Hold] });
 
         // The command first waits for the gate, which may be about to open.
         ProgramResult refused = await KvNodeProgram.RunAsync(

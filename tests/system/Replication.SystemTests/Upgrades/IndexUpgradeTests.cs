@@ -9,7 +9,7 @@ using Replication.Kv;
 
 namespace Replication.SystemTests.Upgrades;
 
-/// <summary>One rolling deploy replaces the nodes of release 0.4 with a service that declares a unique index.</summary>
+/// <summary>One rolling deploy replaces the nodes of release 0.5 with a service that declares a unique index.</summary>
 [Collection(nameof(UpgradeTestBase))]
 [Trait("Size", "Full")]
 public sealed class IndexUpgradeTests : IAsyncLifetime
@@ -19,8 +19,8 @@ public sealed class IndexUpgradeTests : IAsyncLifetime
     private readonly Dictionary<int, IHost> _services = [];
     private NodeCluster _cluster = null!;
 
-    public async ValueTask InitializeAsync() => _cluster =
-        await NodeCluster.StartAsync(new NodeClusterOptions { Assembly = await ReleasedNode.BuildAsync("10761f4c") });
+    public async ValueTask InitializeAsync() => _cluster = await NodeCluster.StartAsync(
+        new NodeClusterOptions { Assembly = await ReleasedNode.BuildAsync(ReleasedNode.Previous) });
 
     public async ValueTask DisposeAsync()
     {

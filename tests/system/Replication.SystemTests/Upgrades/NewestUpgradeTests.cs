@@ -2,17 +2,15 @@ using KvProcesses.Processes;
 
 namespace Replication.SystemTests.Upgrades;
 
-/// <summary>The upgrade that CI runs. Its commit is <c>newest_release</c> in .ci/run.</summary>
+/// <summary>The upgrade that CI runs.</summary>
 [Collection(nameof(UpgradeTestBase))]
-public sealed class NewestUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output, "255ae747")
+public sealed class NewestUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output)
 {
-    private static readonly string[] Hold = ["--hold-upgrade", "true"];
-
     [Fact]
     public async Task Nothing_is_lost_in_a_rolling_upgrade_and_the_rollback_of_a_node()
     {
         await Cluster.Nodes.StartAllAsync();
-        await PassGateAsync();
+        await WaitForRecordAsync();
         Task<List<string>> inserts = StartLoad();
 
         await StopAsync(1);
@@ -30,8 +28,7 @@ public sealed class NewestUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
         // Without a hold, the last upgraded node opens the gate.
         await RestartAsync(2, Current);
         await RestartAsync(1, Current);
-        await Wait.UntilAsync("node 3 has passed the gate", () =>
-            Cluster.Nodes[3].Log.Recent(500).Any(line => line.Contains("formats of release 0.6")));
+        await PassGateAsync();
         await StopAsync(3);
         NodeStartException error = await Assert.ThrowsAsync<NodeStartException>(() => StartAsync(3, Released));
         Assert.Matches("format version 4", error.Message);

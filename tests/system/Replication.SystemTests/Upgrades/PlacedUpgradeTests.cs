@@ -17,8 +17,8 @@ namespace Replication.SystemTests.Upgrades;
 /// <remarks>A leadership transfer must end within one election timeout, also on a busy machine.</remarks>
 [Collection(nameof(UpgradeTestBase))]
 [Trait("Size", "Full")]
-public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit)
-    : UpgradeTestBase(output, commit, "--election-timeout-min", "2s", "--election-timeout-max", "4s")
+public sealed class PlacedUpgradeTests(ITestOutputHelper output)
+    : UpgradeTestBase(output, "--election-timeout-min", "2s", "--election-timeout-max", "4s")
 {
     private const string Link = "dr";
 
@@ -159,6 +159,8 @@ public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit
         // This build also recovers what a killed node of the release leaves.
         await Cluster.KillAsync(2);
         await StartAsync(2, Current);
+        await StopAsync(added);
+        await StartAsync(added, Current, Hold);
         await RestartAsync(added, Current);
         await PassGateAsync();
         await LeadAllAsync(client, added);
@@ -188,21 +190,8 @@ public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit
 
     private async Task AssertChainRestoresAsync(PlacedLoad load)
     {
-        NodeLaunch launch = new()
-        {
-            NodeId = 1,
-            ClusterId = Guid.NewGuid(),
-            DataDirectory = Path.Combine(Folder, "restored"),
-            LogFile = Path.Combine(Folder, "restored.log"),
-            Options = Key,
-        };
         Uri address = new($"http://127.0.0.1:{FreePorts.Take(1)[0]}");
-        AssertSuccess(await RunToolAsync(Current,
-        [
-            "backup", "restore", Backups, "--node-id", "1", "--cluster-id", $"{launch.ClusterId}",
-            "--data-directory", launch.DataDirectory, "--member", $"1={address.Authority}", .. Key,
-        ]));
-        await using NodeProcess node = await NodeProcess.StartAsync(launch);
+        await using NodeProcess node = await StartRestoredAsync(address, Key);
         using ReplicationClient restored = ConnectTo([address]);
         await load.AssertNothingLostAsync(restored);
     }
@@ -218,10 +207,4 @@ public abstract class PlacedUpgradeTests(ITestOutputHelper output, string commit
         await load.ProgressAsync();
         Output.WriteLine($"After {_elapsed.Elapsed.TotalSeconds:F0} s, {stage}: {load}.");
     }
-
-    public sealed class From03(ITestOutputHelper output) : PlacedUpgradeTests(output, "4b21e51e");
-
-    public sealed class From04(ITestOutputHelper output) : PlacedUpgradeTests(output, "10761f4c");
-
-    public sealed class From05(ITestOutputHelper output) : PlacedUpgradeTests(output, "255ae747");
 }

@@ -1,47 +1,26 @@
-using System.Text.Json.Nodes;
 using KvProcesses.Processes;
+using Replication.Backup;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Storage.Identity;
 
 namespace Replication.SystemTests.Upgrades;
 
-/// <summary>Takes clusters of release 0.3 with different pasts through the gate to the cluster's record.</summary>
+/// <summary>Starts this build on clusters without a record, with different pasts. Release 0.5 leaves such a cluster
+/// if it was founded with <c>HoldUpgrade</c>.</summary>
 [Collection(nameof(UpgradeTestBase))]
 [Trait("Size", "Full")]
-public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output, "4b21e51e")
+public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output)
 {
     private const string Added = "invoices";
 
     private string _stores = "kv";
-
-    [Fact]
-    public async Task A_held_gate_allows_the_way_back_and_an_open_one_does_not()
-    {
-        await Cluster.Nodes.StartAllAsync();
-        Task<List<string>> inserts = StartLoad();
-        await RestartAsync(1, Current);
-        await RestartAsync(2, Current);
-        await StopAsync(3);
-        await StartAsync(3, Current, "--hold-upgrade", "true");
-        await ExpectFindingAsync("upgrade-pending", "waits for node 3.");
-
-        await RestartAsync(1, Released);
-        await RestartAsync(3, Current);
-        await RestartAsync(1, Current);
-
-        await PassGateAsync();
-        await StopAsync(2);
-        NodeStartException error = await Assert.ThrowsAsync<NodeStartException>(() => StartAsync(2, Released));
-        Assert.Matches("has format version", error.Message);
-        await StartAsync(2, Current);
-        await AssertNothingLostAsync(inserts, 2);
-    }
+    private bool _holds = true;
 
     [Fact]
     public async Task A_new_store_starts_on_the_nodes_that_replaced_the_founders()
     {
-        await Cluster.Nodes.StartAllAsync();
+        await StartAllAsync(Released);
         Task<List<string>> inserts = StartLoad();
         foreach (int founder in (int[])[2, 3])
         {
@@ -50,8 +29,7 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
             await Cluster.Nodes.RetireAsync(founder);
         }
 
-        await RestartAllAsync(Current);
-        await PassGateAsync();
+        await UpgradeAsync();
         _stores = $"kv,{Added}";
         await RestartAsync(5, Current);
 
@@ -64,16 +42,17 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     [Fact]
     public async Task A_store_with_one_copy_is_pinned_reported_and_cured()
     {
-        // Release 0.3 starts a declared store on the founders, however the cluster has grown since.
+        // Without a record, a declared store starts on the founders, however the cluster has grown since.
         await UseOneFounderAsync();
-        await Cluster.Nodes.StartAllAsync();
+        await StartAllAsync(Released);
         await ChangeAsync("kv", Adding(await Cluster.Nodes.StartNewAsync(), await Cluster.Nodes.StartNewAsync()));
         Task<List<string>> inserts = StartLoad();
         _stores = $"kv,{Added}";
-        await RestartAllAsync(Released);
+        await StopAllAsync();
+        await StartAllAsync(Released);
         await WriteAsync();
 
-        await RestartAllAsync(Current);
+        await UpgradeAsync();
 
         string remedy = await ExpectFindingAsync("pinned-group", $"'{Added}' is pinned to node 1.");
         await ExpectVotersAsync(1);
@@ -88,13 +67,12 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     public async Task Members_that_an_operator_chose_stay()
     {
         _stores = $"kv,{Added}";
-        await Task.WhenAll(Cluster.Nodes.NodeIds.Select(
-            node => Cluster.Nodes.StartAsync(node, at => at with { Options = [.. at.Options, .. OptionsOf(node)] })));
+        await StartAllAsync(Released);
         await WriteAsync();
         await ChangeAsync(Added, new() { Removed = [new(3)] });
         Task<List<string>> inserts = StartLoad();
 
-        await RestartAllAsync(Current);
+        await UpgradeAsync();
 
         await ExpectFindingAsync("pinned-group", $"'{Added}' is pinned to nodes 1, 2.");
         await AssertSurvivesAsync(3);
@@ -103,27 +81,59 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     }
 
     [Fact]
-    public async Task A_late_founder_of_the_release_stops_and_can_be_upgraded()
+    public async Task A_chain_of_backups_continues()
     {
-        await Task.WhenAll(
-            Enumerable.Range(1, 2).Select(id => Cluster.Nodes.StartAsync(id, at => at with { Assembly = Current })));
-        await PassGateAsync();
-        Task<List<string>> inserts = StartLoad();
+        await StartAllAsync(Released);
+        using ReplicationClient client = ConnectPatiently(1);
+        RemoteKeyValueStore store = client.KeyValueStore("kv");
+        await BackUpAsync(Released, "full");
+        await BackUpAsync(Released, "incremental");
+        await store.PutAsync("between", "", TimeSpan.FromHours(1));
 
-        // It may stop before or after it reports its start.
-        if (await Record.ExceptionAsync(() => Cluster.Nodes.StartAsync(3)) is not NodeStartException)
+        await UpgradeAsync();
+
+        await store.DeleteAsync("full");
+        await BackUpAsync(Current, "upgraded");
+        Assert.Equal(
+            [false, true, true],
+            (await BackupArchive.VerifyAsync(new DirectoryBackupStorage(Backups)))
+                .Select(backup => backup.Groups.Single().IsIncremental));
+        Uri address = new($"http://127.0.0.1:{FreePorts.Take(1)[0]}");
+        await using NodeProcess node = await StartRestoredAsync(address);
+        using ReplicationClient restored = new(new() { Endpoints = { address }, CallTimeout = Wait.Patience });
+        Assert.Equal(await ReadAsync(store), await ReadAsync(restored.KeyValueStore("kv")));
+
+        async Task BackUpAsync(string build, string key)
         {
-            Assert.NotEqual(0, await Cluster.Nodes[3].WaitForExitAsync(Wait.Patience));
+            await store.PutAsync(key, "", TimeSpan.FromHours(1));
+            AssertSuccess(await RunAsync(build, ["backup", "create", "--to", Backups, "--incremental"]));
         }
 
-        string log = await File.ReadAllTextAsync(Cluster.Nodes.LogFile(3));
-        Output.WriteLine(log);
-        Assert.Matches("Upgrade this node", log);
-        await StartAsync(3, Current);
-        await AssertNothingLostAsync(inserts, 3);
+        static ValueTask<string[]> ReadAsync(RemoteKeyValueStore from) => from.EnumerateAsync()
+            .Select(item => $"{item.KeyAsString()} {item.ModRevision} {item.LeaseId}").ToArrayAsync();
     }
 
-    protected override string[] OptionsOf(int node) => ["--stores", _stores];
+    // The first upgraded leader moves the store to a format that the release knows.
+    [Fact]
+    public async Task Nothing_is_lost_if_the_nodes_are_upgraded_one_at_a_time()
+    {
+        await StartAllAsync(Released);
+        Task<List<string>> inserts = StartLoad();
+        await StopAsync(3);
+        _holds = false;
+        await StartAsync(3, Current);
+        _holds = true;
+        await StopAsync(2);
+        await CommitWithAsync(leader: 3, follower: 1);
+        _holds = false;
+        await StartAsync(2, Current);
+        await RestartAsync(1, Current);
+
+        await PassGateAsync();
+        await AssertNothingLostAsync(inserts, 1);
+    }
+
+    protected override string[] OptionsOf(int node) => ["--stores", _stores, .. _holds ? Hold : []];
 
     private MembershipChange Adding(params int[] nodes) =>
         new() { Voters = [.. nodes.Select(id => new ClusterMember(new(id), Cluster.Nodes.Addresses[id]))] };
@@ -134,12 +144,18 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
         await client.ChangeMembershipAsync(group, change).WaitAsync(Wait.Patience);
     }
 
-    private async Task RestartAllAsync(string build)
+    private Task StartAllAsync(string build) => Task.WhenAll(Cluster.Nodes.NodeIds.Select(node => Cluster.Nodes
+        .StartAsync(node, at => at with { Assembly = build, Options = [.. at.Options, .. OptionsOf(node)] })));
+
+    private Task StopAllAsync() => Task.WhenAll(Cluster.Nodes.NodeIds.Select(StopAsync));
+
+    private async Task UpgradeAsync()
     {
-        foreach (int node in Cluster.Nodes.NodeIds)
-        {
-            await RestartAsync(node, build);
-        }
+        Assert.Equal(0, (await ReportAsync(1)).Record.Version);
+        await StopAllAsync();
+        _holds = false;
+        await StartAllAsync(Current);
+        await PassGateAsync();
     }
 
     private async Task WriteAsync()
@@ -161,23 +177,4 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
         async () => (await ReportAsync(1)).Groups.Any(group => group.Status.Group == Added && !group.Members.Changing
             && group.Members.Members.All(member => member.Role == Grpc.Api.V1.Member.Types.Role.Voter)
             && group.Members.Members.Select(member => member.NodeId).SequenceEqual(voters)));
-
-    // Returns the remedy.
-    private async Task<string> ExpectFindingAsync(string kind, string evidence)
-    {
-        JsonNode? finding = null;
-        await Wait.UntilAsync($"the doctor reports: {evidence}", async () =>
-        {
-            finding = await FindAsync(kind);
-            return $"{finding?["evidence"]}".Contains(evidence, StringComparison.Ordinal);
-        });
-        return $"{finding!["remedy"]}";
-    }
-
-    private async Task<JsonNode?> FindAsync(string kind)
-    {
-        ProgramResult result = await RunAsync(Current, ["doctor", "--json", "--skip-data", "--sample", "1s"]);
-        Output.WriteLine(result.Output);
-        return JsonNode.Parse(result.Output)!["findings"]!.AsArray().FirstOrDefault(each => $"{each!["kind"]}" == kind);
-    }
 }

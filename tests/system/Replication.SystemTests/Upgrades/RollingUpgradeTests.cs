@@ -1,141 +1,136 @@
 using KvProcesses.Clients;
 using KvProcesses.Processes;
-using Replication.Errors;
 using Replication.Grpc;
 using Replication.Kv;
-using Replication.SystemTests.Nodes;
 
 namespace Replication.SystemTests.Upgrades;
 
-/// <summary>Upgrades three processes from release 0.1 to this build while clients read and write.</summary>
+/// <summary>Upgrades a cluster of release 0.5 that has a link, leases, a log, a catalog and backups.</summary>
 [Collection(nameof(UpgradeTestBase))]
 [Trait("Size", "Full")]
-public sealed class RollingUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output, "ec0e7bde")
+public sealed class RollingUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output, "--logs", Log)
 {
-    private static readonly RangeQuery Everything = new(KeyRange.All) { Limit = 200_000 };
+    private const string Log = "audit";
+    private const string Store = ClusterClient.Group;
+    private const string Link = "dr";
+
+    private readonly List<string> _rounds = [];
 
     [Fact]
-    public async Task No_acknowledged_write_is_lost_with_an_old_leader_a_new_leader_or_a_rollback()
+    public async Task Nothing_is_lost_and_all_nodes_can_roll_back_until_the_gate_opens()
     {
-        await Cluster.Nodes.StartAllAsync();
-        await Cluster.LeaderAsync();
-        await ReleasedServerChecks.AssertNoOptionIsIgnoredAsync(Cluster.Client.Store);
-        int last = await Cluster.LeaderAsync();
-        (int first, int second) = ((last % 3) + 1, ((last + 1) % 3) + 1);
-        Cluster.StartLoad();
-        Task<List<string>> inserts = InsertAsync();
-        await Cluster.MoreWritesAsync(300);
-
-        // Both running nodes are old, so an old leader sends the snapshot to the new build.
-        await RestartAsync(first, Current, needsSnapshot: true);
-        await AssertDoctorFindsMixedVersionsAsync(upgraded: first);
-
-        // With one node down, every commit needs both versions.
-        await StopAsync(second);
-        await CommitWithAsync(leader: last, follower: first);
-        await CommitWithAsync(leader: first, follower: last);
-        await StartAsync(second, Current);
-
-        await AssertRevisionsWaitForAsync(last, asked: second);
-        await using LoadedCluster standby = await LoadedCluster.InitializeWithAsync(Current, []);
-        await standby.Nodes.StartAllAsync();
-        Assert.Matches($"nodes?:? {last}", (await Assert.ThrowsAnyAsync<Exception>(() => LinkAsync(standby))).Message);
-        await AssertCatalogWaitsForAsync(last, asked: second);
-
-        // One node that disables revisions keeps rollback possible.
-        await UpgradeWithHeldGateAsync(last, "--enable-revisions", "false");
-        await AssertRevisionsWaitForAsync(last, asked: second);
-
-        // Both running nodes are new, so a new leader sends the snapshot to the old build.
-        last = await RollBackAsync(last);
-        await AssertRevisionsWaitForAsync(last, asked: second);
-        await RestartAsync(last, Current);
-        await Wait.UntilAsync("revisions are on", async () =>
-            (await Cluster.Client.Store.GetAsync(new byte[1])).Revision > 0);
-        KeyValuePage start = await Cluster.Client.Store.ReadRangeAsync(Everything);
-        await Cluster.MoreWritesAsync(200);
-        await AssertReleaseCannotOpenAsync(first);
-
-        List<string> inserted = await AssertNothingLostAsync(inserts, last);
-        await Assert.AllAsync(Cluster.Nodes.NodeIds, node => AssertHistoryAsync(node, start));
-        await AssertReleaseCannotJoinAsync();
-        await AssertCatalogWorksAsync(first);
-
-        await LinkAsync(standby);
-        await Wait.UntilAsync("the standby has the released data", async () =>
-            await Record.ExceptionAsync(async () => Assert.Equal(inserted[0], await standby.Client.Store.GetStringAsync(
-                inserted[0], ReadConsistency.ConsistentPrefix))) is null);
-    }
-
-    private async Task LinkAsync(LoadedCluster standby)
-    {
-        // An old leader does not know the link service at all.
-        while (await Cluster.LeaderAsync() is var leader && Cluster.Nodes[leader].Launch.Assembly == Released)
+        await using NodeCluster standby = await NodeCluster.InitializeAsync(new NodeClusterOptions
         {
-            await RestartAsync(leader, Released);
+            Directory = Path.Combine(Folder, "standby"),
+            Nodes = 1,
+            Options = ["--logs", Log],
+            Assembly = Released,
+        });
+        await Task.WhenAll(Cluster.Nodes.StartAllAsync(), standby.StartAllAsync());
+        using ReplicationClient copy = new(new() { Endpoints = { standby.Addresses[1] } });
+        Task<List<string>> inserts = StartLoad();
+        await WaitForRecordAsync();
+        await Cluster.MoreWritesAsync(300);
+        foreach (string group in (string[])[Store, Log])
+        {
+            await copy.Links(group).CreateAsync(new(Link, new([.. Cluster.Nodes.Addresses.Values])));
         }
 
-        Uri source = Cluster.Nodes.Addresses[await Cluster.LeaderAsync()];
-        Uri target = standby.Nodes.Addresses[await standby.LeaderAsync()];
-        using ReplicationClient client = new(new() { Endpoints = { target } });
-        await client.Links(ClusterClient.Group).CreateAsync(new("dr", new([source])));
+        await UseEverythingAsync("released", copy, Released);
+        await UpgradeAndRollBackAsync(copy);
+
+        await RestartAsync(3, Current);
+        await RestartAsync(2, Current);
+        await RestartAsync(1, Current);
+        await PassGateAsync();
+        await UseEverythingAsync("upgraded", copy, Current);
+        await AssertNothingLostAsync(inserts, 1);
+        Assert.NotEqual(0, (await RestoreAsync(Released, "too-new")).ExitCode);
+        AssertSuccess(await RestoreAsync(Current, "chain"));
     }
 
-    private async Task AssertDoctorFindsMixedVersionsAsync(int upgraded)
+    [Fact]
+    public async Task A_late_founder_of_the_release_stops_and_can_be_upgraded()
     {
-        int[] old = [.. Cluster.Nodes.NodeIds.Where(id => id != upgraded)];
-        ProgramResult result = await KvNodeProgram.RunAsync(
-            ["doctor", "--sample", "1s", "--timeout", "60s", "--endpoints", Cluster.Nodes.Addresses[old[0]].Authority],
-            Wait.Patience, Path.Combine(AppContext.BaseDirectory, "Replication.Cli.dll"));
+        await Task.WhenAll(
+            Enumerable.Range(1, 2).Select(id => Cluster.Nodes.StartAsync(id, at => at with { Assembly = Current })));
+        await PassGateAsync();
+        Task<List<string>> inserts = StartLoad();
 
-        Assert.True(result.ExitCode == 16, $"{result}");
-        Assert.Matches(
-            $@"mixed-versions\s+Evidence: The nodes run 0\.1 .* on nodes {old[0]}, {old[1]}; .* on node {upgraded}\.",
-            result.Output);
-    }
-
-    private async Task AssertRevisionsWaitForAsync(int node, int asked)
-    {
-        using ReplicationClient client = Connect(asked);
-        await Wait.UntilAsync($"the error names node {node}", async () =>
+        // It may stop before or after it reports its start.
+        if (await Record.ExceptionAsync(() => Cluster.Nodes.StartAsync(3)) is not NodeStartException)
         {
-            KeyValueStoreException error = await Assert.ThrowsAsync<KeyValueStoreException>(
-                () => client.KeyValueStore(ClusterClient.Group).ReadChangesAsync(new(KeyRange.All)).AsTask());
-            Assert.Equal(StoreError.RevisionsUnavailable, error.Error);
-            return error.Message.Contains($"node {node}");
-        });
+            Assert.NotEqual(0, await Cluster.Nodes[3].WaitForExitAsync(Wait.Patience));
+        }
+
+        Assert.Matches("Upgrade this node", await File.ReadAllTextAsync(Cluster.Nodes.LogFile(3)));
+        await StartAsync(3, Current);
+        await AssertNothingLostAsync(inserts, 3);
     }
 
-    private async Task AssertCatalogWaitsForAsync(int node, int asked)
+    private async Task UpgradeAndRollBackAsync(ReplicationClient copy)
     {
-        using ReplicationClient client =
-            new(new() { Endpoints = { Cluster.Nodes.Addresses[asked] }, DiscoverMembers = false });
-        CatalogException error = await Assert.ThrowsAsync<CatalogException>(() => client.CreateStoreAsync("new"));
-        Assert.Equal(CatalogError.MembersNotReady, error.Error);
-        Assert.Contains($"Waiting for node {node}.", error.Message, StringComparison.Ordinal);
-    }
+        await RestartAsync(1, Current, needsSnapshot: true);
+        await ExpectFindingAsync("mixed-versions", @"0\.5.* on nodes 2, 3; .* on node 1\.");
 
-    private async Task AssertCatalogWorksAsync(int node)
-    {
-        using ReplicationClient client =
-            new(new() { Endpoints = { Cluster.Nodes.Addresses[node] }, DiscoverMembers = false });
-        await client.CreateStoreAsync("new");
-        await client.KeyValueStore("new").PutAsync("k", "v");
-    }
+        // With one node down, every commit needs both releases.
+        await StopAsync(2);
+        await CommitWithAsync(leader: 3, follower: 1);
+        await CommitWithAsync(leader: 1, follower: 3);
+        await StartAsync(2, Current);
+        await UseEverythingAsync("mixed", copy, Current);
 
-    private async Task AssertHistoryAsync(int node, KeyValuePage start)
-    {
-        // A client turns to another node if this one is slow.
-        await Wait.UntilAsync($"node {node} serves the past read", async () =>
+        await StopAsync(3);
+        await StartAsync(3, Current, Hold);
+        await ExpectFindingAsync("upgrade-pending", @"waits for node 3\.");
+        await UseEverythingAsync("held", copy, Current);
+        AssertSuccess(await RestoreAsync(Released, "held"));
+
+        foreach (int node in Cluster.Nodes.NodeIds)
         {
-            using ReplicationClient client = Connect(node);
-            KeyValuePage past = await client.KeyValueStore(ClusterClient.Group)
-                .ReadRangeAsync(Everything, ReadConsistency.Snapshot(start.Revision));
-            Assert.Equal(start.Items.Select(Describe), past.Items.Select(Describe));
-            return past.Node.Value == node;
-        });
+            await RestartAsync(node, Released);
+        }
 
-        static (long, long, string) Describe(KeyValueItem item) =>
-            (item.CreateRevision, item.ModRevision, Convert.ToHexString(item.Value.Span));
+        await UseEverythingAsync("rolled-back", copy, Released);
     }
+
+    // Writes through each feature, and checks this and all earlier rounds in both clusters.
+    private async Task UseEverythingAsync(string round, ReplicationClient copy, string tool)
+    {
+        using ReplicationClient client = Connect(await Cluster.LeaderAsync());
+        RemoteKeyValueStore store = client.KeyValueStore(Store);
+        long lease = (await store.GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
+        await store.PutAsync($"lease/{round}", round, leaseId: lease);
+        await store.KeepAliveAsync(lease);
+        await store.PutAsync($"ttl/{round}", round, TimeSpan.FromHours(1));
+        await store.PutAsync("brief", round, TimeSpan.FromSeconds(1));
+        await client.ReplicatedLog(Log).AppendStringAsync(round);
+        await client.CreateStoreAsync(round);
+        await client.KeyValueStore(round).PutAsync("deleted", "");
+        await client.DeleteStoreAsync(round);
+        await client.CreateStoreAsync(round);
+        await client.KeyValueStore(round).PutAsync("kept", "");
+        _rounds.Add(round);
+        AssertSuccess(await RunAsync(tool, ["backup", "create", "--to", Backups, "--incremental"]));
+
+        await Wait.UntilAsync("the key expires", async () => await store.GetStringAsync("brief") is null);
+        await store.PutAsync("copied", round, durability: WriteDurability.GeoAcked(Link));
+        await Wait.UntilAsync("the standby has the records", async () => _rounds.Count
+            == await copy.ReplicatedLog(Log).ReadAsync(1, ReadConsistency.ConsistentPrefix).CountAsync());
+        foreach (string name in _rounds)
+        {
+            Assert.Equal("kept"u8.ToArray(), (await client.KeyValueStore(name).EnumerateAsync().SingleAsync()).Key);
+            foreach (string key in (string[])[$"lease/{name}", $"ttl/{name}"])
+            {
+                Assert.Equal(name, await store.GetStringAsync(key));
+                Assert.Equal(name, await copy.KeyValueStore(Store).GetStringAsync(key, ReadConsistency.Eventual));
+            }
+        }
+    }
+
+    private Task<ProgramResult> RestoreAsync(string build, string name) => RunToolAsync(build,
+    [
+        "backup", "restore", Backups, "--node-id", "1", "--cluster-id", $"{Guid.NewGuid()}",
+        "--data-directory", Path.Combine(Folder, name), "--member", "1=127.0.0.1:1",
+    ]);
 }

@@ -1,20 +1,22 @@
 using System.Text;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
 using Replication.Grpc;
-using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.SystemTests.Nodes;
 
 namespace Replication.SystemTests.Upgrades;
 
-/// <summary>Three processes of a release, and the steps that move them between it and this build under load.</summary>
+/// <summary>Three processes of the previous release, and the steps that move them to this build and back.</summary>
 /// <remarks>The load takes all processors, so no other test runs beside it.</remarks>
 [CollectionDefinition(nameof(UpgradeTestBase), DisableParallelization = true)]
-public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, params string[] nodeOptions)
-    : IAsyncLifetime
+public abstract class UpgradeTestBase(ITestOutputHelper output, params string[] nodeOptions) : IAsyncLifetime
 {
+    protected static readonly string[] Hold = ["--hold-upgrade", "true"];
+
     private readonly TemporaryDirectory _folder = new("replication-upgrade");
     private readonly CancellationTokenSource _stop = new();
 
@@ -32,7 +34,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
 
     public async ValueTask InitializeAsync()
     {
-        Released = await ReleasedNode.BuildAsync(commit);
+        Released = await ReleasedNode.BuildAsync(ReleasedNode.Previous);
 
         // A short log makes a stopped node need a snapshot soon.
         Cluster = await LoadedCluster.InitializeWithAsync(
@@ -51,9 +53,9 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
         _folder.Dispose();
     }
 
-    protected static void AssertSuccess(ProgramResult result) => Assert.True(result.ExitCode == 0, $"{result}");
+    internal static void AssertSuccess(ProgramResult result) => Assert.True(result.ExitCode == 0, $"{result}");
 
-    protected static Task<ProgramResult> RunToolAsync(string build, string[] arguments) => KvNodeProgram.RunAsync(
+    internal static Task<ProgramResult> RunToolAsync(string build, string[] arguments) => KvNodeProgram.RunAsync(
         arguments, Wait.Patience, Path.Combine(Path.GetDirectoryName(build)!, "Replication.Cli.dll"));
 
     protected Task<ProgramResult> RunAsync(string build, string[] arguments) =>
@@ -77,13 +79,42 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
     }
 
     /// <summary>Waits until every running node has the cluster's record.</summary>
-    protected async Task PassGateAsync()
+    protected async Task WaitForRecordAsync()
     {
         foreach (int node in Cluster.Nodes.NodeIds.Where(Cluster.Nodes.IsRunning))
         {
             await Wait.UntilAsync(
                 $"node {node} has the record", async () => (await ReportAsync(node)).Record is { Version: > 0 });
         }
+    }
+
+    /// <summary>Waits until every running node has agreed to the formats of this build.</summary>
+    protected async Task PassGateAsync()
+    {
+        foreach (int node in Cluster.Nodes.NodeIds.Where(Cluster.Nodes.IsRunning))
+        {
+            await Wait.UntilAsync($"node {node} has passed the gate", () => HasPassedGate(Cluster.Nodes, node));
+        }
+
+        await WaitForRecordAsync();
+    }
+
+    internal static bool HasPassedGate(NodeCluster cluster, int node) => File.ReadAllText(cluster.LogFile(node))
+        .Contains("agreed to the formats of release 0.6", StringComparison.Ordinal);
+
+    /// <summary>Waits until the doctor reports a finding, and returns its remedy.</summary>
+    protected async Task<string> ExpectFindingAsync(string kind, string evidence)
+    {
+        JsonNode? finding = await Wait.ForAsync(
+            () => FindAsync(kind), found => Regex.IsMatch($"{found?["evidence"]}", evidence));
+        return $"{finding!["remedy"]}";
+    }
+
+    protected async Task<JsonNode?> FindAsync(string kind)
+    {
+        ProgramResult result = await RunAsync(Current, ["doctor", "--json", "--skip-data", "--sample", "1s"]);
+        output.WriteLine(result.Output);
+        return JsonNode.Parse(result.Output)!["findings"]!.AsArray().FirstOrDefault(each => $"{each!["kind"]}" == kind);
     }
 
     /// <summary>Stops the load, compares the replicas, and returns the inserted keys.</summary>
@@ -102,79 +133,23 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
         return inserted;
     }
 
-    /// <summary>Upgrades a node with options that hold a gate, for which the conversion must be confirmed.</summary>
-    protected async Task UpgradeWithHeldGateAsync(int node, params string[] hold)
+    /// <summary>Restores the newest backup to a new node of this build, and starts it.</summary>
+    protected async Task<NodeProcess> StartRestoredAsync(Uri address, params string[] options)
     {
-        await StopAsync(node);
-        NodeStartException error = await Assert.ThrowsAsync<NodeStartException>(() => StartAsync(node, Current, hold));
-        Assert.Matches("--convert-storage true", error.Message);
-        await StartAsync(node, Released);
-        await StopAsync(node);
-        await StartAsync(node, Current, [.. hold, "--convert-storage", "true"]);
-    }
-
-    /// <summary>Replaces a node with an empty one of the release, which needs a snapshot. Returns its id.</summary>
-    protected async Task<int> RollBackAsync(int node)
-    {
-        await Wait.UntilAsync("the logs are compacted", Cluster.Client.AreLogsCompactedAsync);
-        await StopAsync(node);
-        await Cluster.Nodes.RetireAsync(node);
-        string endpoints = string.Join(',', Cluster.Nodes.Addresses.Values.Select(address => address.Authority));
-        int added = await Cluster.Nodes.StartNewAsync();
-        string[] replace =
-        [
-            "members", "--endpoints", endpoints, "--remove", $"{node}",
-            "--add", $"{added}={Cluster.Nodes.Addresses[added].Authority}",
-        ];
-
-        // The full load would overrun this cluster's 1 MiB log during each snapshot transfer. The inserts continue.
-        await Cluster.StopLoadAsync();
-
-        // An election interrupts the command, which is idempotent.
-        await Wait.UntilAsync($"node {added} replaces node {node}", async () =>
+        NodeLaunch launch = new()
         {
-            ProgramResult result = await KvNodeProgram.RunAsync(replace, 2 * Wait.Patience, Current);
-            output.WriteLine($"{result}");
-            return result.ExitCode == 0;
-        });
-        Cluster.StartLoad();
-        await CatchUpAsync(added);
-        return added;
-    }
-
-    protected async Task AssertReleaseCannotOpenAsync(int node)
-    {
-        await StopAsync(node);
-        NodeStartException error = await Assert.ThrowsAsync<NodeStartException>(
-            () => Cluster.Nodes.StartAsync(node, launch => launch with { Assembly = Released }));
-        output.WriteLine(error.Message);
-        Assert.Matches("identity has format version 2", error.Message);
-        await StartAsync(node, Current);
-    }
-
-    protected async Task AssertReleaseCannotJoinAsync()
-    {
-        using ReplicationClient client = Connect(await Cluster.LeaderAsync());
-        int node = await Cluster.Nodes.StartNewAsync();
-        MembershipChange add = new() { Voters = [new(new(node), Cluster.Nodes.Addresses[node])] };
-        using CancellationTokenSource limit = new(Wait.Patience);
-
-        Task<Exception?> attempt = TryAddAsync(limit.Token);
-        await Wait.UntilAsync("the leader refuses the node", () =>
-            Cluster.Nodes.NodeIds.SelectMany(id => Cluster.Nodes[id].Log.Recent(200))
-                .Any(line => line.Contains($"ignores node {node}")));
-        limit.CancelAfter(TimeSpan.FromSeconds(2));
-
-        Assert.NotNull(await attempt);
-        output.WriteLine((await attempt)!.Message);
-        int[] voters = [.. Cluster.Nodes.NodeIds.Except([node])];
-        Assert.Equal(voters, (await Cluster.Client.MembersAsync(voters[0]))!.Voters);
-        await StopAsync(node);
-        await Cluster.Nodes.StartAsync(node, launch => launch with { Assembly = Current });
-        await Wait.UntilAsync("the upgraded node joins", async () => await TryAddAsync(default) is null);
-
-        Task<Exception?> TryAddAsync(CancellationToken token) =>
-            Record.ExceptionAsync(() => client.ChangeMembershipAsync(ClusterClient.Group, add, token)).AsTask();
+            NodeId = 1,
+            ClusterId = Guid.NewGuid(),
+            DataDirectory = Path.Combine(Folder, "restored"),
+            LogFile = Path.Combine(Folder, "restored.log"),
+            Options = options,
+        };
+        AssertSuccess(await RunToolAsync(Current,
+        [
+            "backup", "restore", Backups, "--node-id", "1", "--cluster-id", $"{launch.ClusterId}",
+            "--data-directory", launch.DataDirectory, "--member", $"1={address.Authority}", .. options,
+        ]));
+        return await NodeProcess.StartAsync(launch);
     }
 
     protected ReplicationClient Connect(int node) => new(new() { Endpoints = { Cluster.Nodes.Addresses[node] } });
