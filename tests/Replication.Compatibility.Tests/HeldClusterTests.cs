@@ -1,6 +1,7 @@
 using Replication.Compatibility.Tests.Support;
 using Replication.Compatibility.Tests.Support.Services;
 using Replication.Compatibility.Tests.Support.Situations;
+using Replication.Errors;
 using Replication.Testing.Tests.Conformance.Storage;
 
 namespace Replication.Compatibility.Tests;
@@ -37,7 +38,27 @@ public sealed class HeldClusterTests
         await nodes.StartAsync(1, 2, 3);
 
         await checks.AssertContentAsync();
+        await checks.PassGateAsync();
         await checks.AssertRestartKeepsWritesAsync(level: 1);
+    }
+
+    [Theory]
+    [InlineData("held-0.4")]
+    [InlineData("held-0.3")]
+    [InlineData("held-0.2")]
+    [InlineData("no-revisions")]
+    [InlineData("nameless-dormant")]
+    public async Task HoldUpgrade_fails_the_start_below_the_level_of_0_5_and_modifies_no_file(string name)
+    {
+        using ReleasedFixture fixture = ReleasedFixture.Situation(name);
+        await using FixtureNodes nodes = fixture.Nodes("cluster");
+        nodes.Define = definition => definition.Options.HoldUpgrade = true;
+        string[] before = fixture.HashFiles();
+
+        Exception error = await Assert.ThrowsAsync<DataDirectoryException>(() => nodes.StartAsync(1));
+
+        Assert.Matches("without HoldUpgrade", error.Message);
+        Assert.Equal(before, fixture.HashFiles());
     }
 
     [Fact]

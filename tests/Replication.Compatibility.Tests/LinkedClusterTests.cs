@@ -28,6 +28,7 @@ public sealed class LinkedClusterTests
 
         await checks.WriteAsync();
         await checks.PassGateAsync();
+        await NewestLevel.WaitAsync(clusters.West.Hosts);
         await clusters.WaitForCopiesAsync();
         await (name == "standby"
             ? (Task)clusters.West[1].Standby.SwitchoverAsync()

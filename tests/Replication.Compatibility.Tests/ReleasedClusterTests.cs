@@ -43,6 +43,7 @@ public sealed class ReleasedClusterTests
         Assert.All(
             (await restarted[1].Cluster.WaitForMovesAsync().WaitAsync(FixtureNodes.Patience)).Groups,
             group => Assert.Equal([1, 3, 4], group.Nodes.Select(node => node.Value).Order()));
+        await NewestLevel.WaitAsync(restarted.Hosts);
         await AssertContentAsync(restarted, extended, etcd);
     }
 

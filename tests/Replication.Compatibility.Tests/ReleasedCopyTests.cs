@@ -70,6 +70,7 @@ public sealed class ReleasedCopyTests
 
     private static async Task AssertRestoredAsync(ReplicaHost host, FixtureContent expected)
     {
+        await NewestLevel.WaitAsync([host]);
         FixtureContent actual = await FixtureContent.ReadAsync(host);
         Assert.Equal(expected.Values, actual.Values);
         Assert.Equal(expected.Metadata, actual.Metadata);

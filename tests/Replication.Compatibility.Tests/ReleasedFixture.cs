@@ -1,5 +1,6 @@
 using System.Formats.Tar;
 using System.IO.Compression;
+using System.Security.Cryptography;
 using System.Text.Json;
 using Replication.Compatibility.Tests.Support;
 
@@ -37,6 +38,13 @@ internal sealed class ReleasedFixture : IDisposable
 
     public FixtureNodes Nodes(string folder, int minute = 10) =>
         new(PathOf(folder), minute) { KeyPath = File.Exists(KeyPath) ? KeyPath : null };
+
+    public string[] HashFiles() =>
+    [
+        .. Directory.GetFiles(_root, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal)
+            .Where(path => Path.GetFileName(path) != "lock")
+            .Select(path => $"{path} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(path)))}"),
+    ];
 
     public void Dispose() => Directory.Delete(_root, recursive: true);
 }

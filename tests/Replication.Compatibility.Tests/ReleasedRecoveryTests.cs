@@ -61,6 +61,7 @@ public sealed class ReleasedRecoveryTests
 
     private static async Task AssertRecoveredAsync(FixtureNodes nodes, FixtureContent expected)
     {
+        await NewestLevel.WaitAsync(nodes.Hosts);
         foreach (ReplicaHost host in nodes.Hosts)
         {
             FixtureContent actual = await FixtureContent.ReadAsync(host);

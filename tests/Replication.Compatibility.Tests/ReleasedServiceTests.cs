@@ -19,6 +19,7 @@ public sealed class ReleasedServiceTests
         var manifest = fixture.ReadManifest<ServiceManifest>();
         await using FixtureNodes nodes = fixture.Nodes("cluster");
         await nodes.StartAsync(1, 2, 3);
+        await NewestLevel.WaitAsync(nodes.Hosts);
 
         await Assert.AllAsync(nodes.Hosts, async host =>
         {
@@ -78,6 +79,7 @@ public sealed class ReleasedServiceTests
         await BackupArchive.RestoreAsync(storage, nodes.FilesOf(1), nodes.Id, nodes.Member(1), options);
 
         await nodes.StartAsync(1);
+        await NewestLevel.WaitAsync(nodes.Hosts);
         Parts kept = Parts.All & ~(Parts.Versions | Parts.Cursors | (backups[0].OmitsHistory ? Parts.History : 0));
         Assert.Equal(
             ReplicaContent.Only(fixture.ReadManifest<ServiceManifest>().Content, kept),

@@ -1,15 +1,12 @@
 using Replication.Compatibility.Tests.Support;
 using Replication.Compatibility.Tests.Support.Services;
 using Replication.Compatibility.Tests.Support.Situations;
-using Replication.Kv;
 
 namespace Replication.Compatibility.Tests;
 
 /// <summary>The checks of a cluster that release 0.5 left in some situation.</summary>
 internal sealed class SituationChecks(FixtureNodes nodes, SituationManifest manifest)
 {
-    private static readonly IndexDefinition Index = new("items/", "name", [new("name", IndexMemberType.String)]);
-
     private readonly Parts _parts = SituationData.PartsOf(manifest.Level);
     private List<string> _expected = manifest.Content;
     private int _round = SituationData.Rounds;
@@ -28,12 +25,10 @@ internal sealed class SituationChecks(FixtureNodes nodes, SituationManifest mani
         _expected = await ReplicaContent.ReadAsync(nodes[1], _parts);
     }
 
-    /// <summary>Waits until the cluster has passed the gate, and checks that this has changed nothing.</summary>
+    /// <summary>Waits until the cluster has the newest level, and checks that this has changed nothing.</summary>
     public async Task PassGateAsync()
     {
-        await Wait.RetryAsync(
-            () => nodes[1].OpenStore("kv").CreateIndexAsync(Index).AsTask(),
-            error => error is KeyValueStoreException { Error: StoreError.UpgradePending });
+        await NewestLevel.WaitAsync(nodes.Hosts);
         await AssertContentAsync();
     }
 

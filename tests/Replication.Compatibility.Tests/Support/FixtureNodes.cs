@@ -38,6 +38,9 @@ internal sealed class FixtureNodes(string root, int minute) : IAsyncDisposable
     /// <summary>Gets the key file of node 1. The other nodes are not encrypted.</summary>
     public string? KeyPath { get; init; }
 
+    /// <summary>Gets the files of each node, if they are not its folder.</summary>
+    public Func<int, IFileSystem>? Disks { get; init; }
+
     public long CheckpointLogBytes { get; init; } = 64 << 20;
 
     public Func<int, ILoggerFactory> LoggerOf { get; init; } = _ => NullLoggerFactory.Instance;
@@ -107,7 +110,7 @@ internal sealed class FixtureNodes(string root, int minute) : IAsyncDisposable
             network.PeerAddresses[member.NodeId] = network.AdvertisedAddresses[member.NodeId] = member.Address;
         }
 
-        DataDirectory directory = DataDirectory.Open(FilesOf(node), Id, new(node));
+        DataDirectory directory = DataDirectory.Open(Disks?.Invoke(node) ?? FilesOf(node), Id, new(node));
         GrpcTransport transport = new(network, directory, time: _time);
         ReplicaHostDefinition definition = new()
         {

@@ -42,6 +42,9 @@ internal sealed class FixtureCluster(string root, double day) : IAsyncDisposable
 
     public Action<ReplicaHostOptions>? Configure { get; init; }
 
+    /// <summary>Gets the files of each node, if they are not its folder.</summary>
+    public Func<int, IFileSystem>? Disks { get; init; }
+
     public List<ReplicaHost> Hosts { get; } = [];
 
     public List<DataDirectory> Directories { get; } = [];
@@ -145,7 +148,7 @@ internal sealed class FixtureCluster(string root, double day) : IAsyncDisposable
                 ReadTimeout = TimeSpan.FromMinutes(1),
                 WriteTimeout = TimeSpan.FromMinutes(1),
             },
-            Directory = DataDirectory.Open(FilesOf(node), ClusterId, node),
+            Directory = DataDirectory.Open(Disks?.Invoke(node.Value) ?? FilesOf(node), ClusterId, node),
             Records = new FasterRecordLogFactory(),
             Transport = _network.CreateTransport(node),
             TimeProvider = _time,

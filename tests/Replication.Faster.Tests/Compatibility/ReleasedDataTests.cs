@@ -1,6 +1,7 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json;
 using Replication.Errors;
 using Replication.Hosting;
@@ -21,12 +22,14 @@ using static Replication.Faster.Tests.Compatibility.FixtureCluster;
 namespace Replication.Faster.Tests.Compatibility;
 
 /// <summary>Opens data directories that earlier releases wrote. See docs/contribute/formats.md.</summary>
-public sealed class ReleasedDataTests : IDisposable
+public sealed class ReleasedDataTests(ITestOutputHelper output) : IDisposable
 {
     private static readonly string Folder = Path.Combine(AppContext.BaseDirectory, "Compatibility", "fixtures");
     private readonly string _root = Directory.CreateTempSubdirectory("replication-fixture-").FullName;
 
     public static TheoryData<string> Fixtures => [.. new DirectoryInfo(Folder).GetFiles().Select(file => file.Name)];
+
+    public static TheoryData<string> CutFixtures => PowerCuts.AreAll ? Fixtures : ["ec0e7bde.tar.gz"];
 
     public void Dispose() => Directory.Delete(_root, recursive: true);
 
@@ -48,6 +51,7 @@ public sealed class ReleasedDataTests : IDisposable
                 Assert.Equal(write.Result, await cluster.WriteAsync(write.Group, write.Number, write.Bytes, retry));
             }
 
+            await NewestLevel.WaitAsync(cluster.Hosts);
             await AssertContentsAsync(cluster, manifest.Contents);
             ReplicaHost host = cluster.Hosts[0];
             await Assert.ThrowsAsync<LogTrimmedException>(async () =>
@@ -79,7 +83,9 @@ public sealed class ReleasedDataTests : IDisposable
             Assert.All(
                 ["created-machine", "created-store", "log", "machine", "store"],
                 name => Assert.NotEqual(LogId.Zero, found.Groups.Single(group => group.Name == name).Committed));
-            Assert.All(found.Groups, group => Assert.True(group.Last.Index > group.Committed.Index));
+            Assert.All(
+                found.Groups.Where(group => group.Name != "(catalog)"),
+                group => Assert.True(group.Last.Index > group.Committed.Index));
             foreach (NodeId other in Nodes.Where(other => other != node))
             {
                 using DataDirectory peer = DataDirectory.Open(cluster.FilesOf(other), ClusterId, other);
@@ -128,6 +134,33 @@ public sealed class ReleasedDataTests : IDisposable
 
         Assert.Matches("without HoldUpgrade", error.Message);
         Assert.Equal(before, HashFiles());
+    }
+
+    [Theory]
+    [MemberData(nameof(CutFixtures))]
+    public async Task A_power_cut_on_the_way_up_loses_nothing(string fixture)
+    {
+        FixtureManifest manifest = Extract(fixture);
+        string added = $"store {Convert.ToHexString(Encoding.UTF8.GetBytes(PowerCuts.Prefix))}";
+        PowerCuts cuts = new("store", async (disks, use) =>
+        {
+            await using FixtureCluster cluster = new(_root, day: 1) { Disks = disks };
+            await cluster.StartAsync();
+
+            await use([.. cluster.Hosts]);
+
+            foreach (SessionWrite write in manifest.SessionWrites)
+            {
+                RequestId retry = new(write.Session, 1, 0);
+                Assert.Equal(write.Result, await cluster.WriteAsync(write.Group, write.Number, write.Bytes, retry));
+            }
+
+            await Assert.AllAsync(cluster.Hosts, async host => Assert.Equal(
+                manifest.Contents,
+                (await ReadAllAsync(host)).Where(line => !line.StartsWith(added, StringComparison.Ordinal))));
+        });
+
+        output.WriteLine(await cuts.AssertNothingLostAsync(_root));
     }
 
     [Fact]

@@ -15,6 +15,9 @@ if (args is not [string live, string output, string libraries])
     return 2;
 }
 
+#if REVISIONS
+await TokenFixtureWriter.WriteAsync($"{output}-tokens");
+#endif
 #if CLUSTER
 await new ClusterFixtureWriter($"{live}-cluster", $"{output}-cluster").WriteAsync();
 #endif
