@@ -50,6 +50,17 @@ public sealed class StatusTests : RegionsTest
     }
 
     [Fact]
+    public async Task A_primary_does_not_repeat_the_last_report_of_a_silent_standby()
+    {
+        await PairAsync(TimeSpan.FromSeconds(2));
+
+        await West.StopAsync();
+
+        StandbyStatus status = await East.ReportsAsync(each => each.SinceContact > TimeSpan.FromSeconds(6));
+        Assert.StartsWith("The standby has not been heard from for", status.FailoverObstacle, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_standby_that_is_still_joining_has_not_lost_its_data()
     {
         await StartAsync();

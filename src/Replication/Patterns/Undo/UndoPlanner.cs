@@ -133,7 +133,8 @@ internal sealed class UndoPlanner : IDisposable
         if (_backup is null || !_options.AllowUnproven)
         {
             throw new KeyValueStoreException(StoreError.Compacted, _backup is null
-                ? $"{gap}, and the location has no backup of it that reaches back to the range."
+                ? $"{gap}, and the location has no backup of it that reaches back to the range. Check the "
+                    + "location with 'replication backup list'."
                 : $"{gap}, and no backup has all changes after revision {known ?? _backup.End.Revision}. So nothing "
                     + "shows what was deleted when, or has changed since. To compare the store with its backup of "
                     + $"{_backup.End.Timestamp.ToUtcText()} instead, add --allow-unproven --dry-run.");

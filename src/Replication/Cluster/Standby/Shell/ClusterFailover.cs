@@ -43,8 +43,9 @@ internal sealed class ClusterFailover(
         if (owner is not null && !request.IsForced && record.Claim is null && !IsLeaseOver(record, owner))
         {
             throw StandbyChecks.WrongState(
-                "The other cluster may still hold its lease. Use a switchover, wait until the lease has ended, or take "
-                + "it away with 'standby failover --force'.");
+                "The other cluster may still hold its lease. If it is down, retry after that, in about "
+                + $"{Math.Ceiling(record.Terms.Arbiter!.LeaseDuration.TotalSeconds)} s. If it runs, use a switchover, "
+                + "or take the lease away with 'standby failover --force'.");
         }
 
         Instant start = context.Now;

@@ -197,6 +197,12 @@ internal sealed class StandbyReporter(StandbyContext context, GroupSurvey survey
     private string? DelayOf(StandbyRecord record, ClusterFacts own, PeerView? peer)
     {
         TimeSpan? silence = context.Now - peer?.SentAt;
+        if (record.IsSource && silence > (5 * StandbyContext.Interval) + context.ScanTime)
+        {
+            // Its last report says nothing about now.
+            return $"The standby has not been heard from for {(int)silence.Value.TotalSeconds} s.";
+        }
+
         GroupLag lag = TakeoverRules.Worst(record.IsSource
             ? TakeoverRules.LagsOf(peer!.Record, peer.Facts, own, TimeSpan.Zero)
             : TakeoverRules.LagsOf(record, own, peer?.Facts, silence));
