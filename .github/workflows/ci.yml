@@ -38,6 +38,8 @@ jobs:
       - run: dotnet run -c Release --project samples/QuickStart
       - run: dotnet test Replication.sln
         if: ${{ !cancelled() }}
+      - run: dotnet build Replication.sln
+        if: ${{ !cancelled() }}
 
   lint:
     runs-on: ubuntu-latest
