@@ -123,6 +123,7 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
     [Fact]
     public void Every_probe_and_fault_is_reached()
     {
+        Assert.SkipUnless(TestSize.IsFull, "It searches many seeds. Set TEST_SIZE=Full.");
         CampaignTotals totals = new();
         HashSet<ulong> tried = [];
         Dictionary<ulong, HashSet<FaultKind>> planned = Configs.ToDictionary(

@@ -5,10 +5,11 @@ namespace Replication.Simulation.Tests;
 /// <summary>Runs of whole clusters by seed. A failure names the command that replays it.</summary>
 public sealed class SeedTests
 {
-    private const int Portions = 5;
     private const int SeedsOfPortion = 4;
 
-    public static TheoryData<int> AllPortions => [.. Enumerable.Range(0, Portions)];
+    public static TheoryData<int> AllPortions => [.. Enumerable.Range(0, TestSize.Of(1, 5))];
+
+    public static TheoryData<ulong> RepeatedSeeds => new(TestSize.Of<ulong[]>([3], [3, 8, 20]));
 
     [Theory]
     [MemberData(nameof(AllPortions))]
@@ -34,9 +35,7 @@ public sealed class SeedTests
     }
 
     [Theory]
-    [InlineData(3)]
-    [InlineData(8)]
-    [InlineData(20)]
+    [MemberData(nameof(RepeatedSeeds))]
     public void A_seed_runs_the_same_way_each_time(ulong seed)
     {
         SimulationResult first = Profile.Swarm.Run(seed);

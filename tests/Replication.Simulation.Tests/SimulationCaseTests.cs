@@ -8,11 +8,10 @@ namespace Replication.Simulation.Tests;
 /// <summary>Runs whose operations are prescribed, and the files that they are kept in.</summary>
 public sealed class SimulationCaseTests
 {
+    public static TheoryData<ulong> Seeds => new(TestSize.Of<ulong[]>([2, 4], [1, 2, 4, 6]));
+
     [Theory]
-    [InlineData(1)]
-    [InlineData(2)]
-    [InlineData(4)]
-    [InlineData(6)]
+    [MemberData(nameof(Seeds))]
     public void Operations_that_were_drawn_run_the_same_way_when_they_are_prescribed(ulong seed)
     {
         SimulationResult drawn = Profile.Swarm.Run(seed);

@@ -4,10 +4,9 @@ namespace Replication.Simulation.Tests;
 /// swarm.</summary>
 public sealed class SparseSeedTests
 {
-    private const int Portions = 10;
     private const int SeedsOfPortion = 16;
 
-    public static TheoryData<int> AllPortions => [.. Enumerable.Range(0, Portions)];
+    public static TheoryData<int> AllPortions => [.. Enumerable.Range(0, TestSize.Of(1, 10))];
 
     [Theory]
     [MemberData(nameof(AllPortions))]

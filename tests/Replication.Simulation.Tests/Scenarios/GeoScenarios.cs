@@ -9,18 +9,16 @@ namespace Replication.Simulation.Tests.Scenarios;
 
 public sealed class GeoScenarios
 {
+    private static readonly (string, ulong)[] FirstSeeds =
+        [("geo", 1), ("mishaps", 27051180), ("standby", 2), ("etcd", 1), ("mesh", 1), ("streams", 1)];
+
+    private static readonly (string, ulong)[] FurtherSeeds =
+        [("geo", 2), ("geo", 7), ("mishaps", 11), ("standby", 7), ("etcd", 7)];
+
+    public static TheoryData<string, ulong> Seeds => new(FirstSeeds.Concat(TestSize.Of([], FurtherSeeds)));
+
     [Theory]
-    [InlineData("geo", 1)]
-    [InlineData("geo", 2)]
-    [InlineData("geo", 7)]
-    [InlineData("mishaps", 11)]
-    [InlineData("mishaps", 27051180)]
-    [InlineData("standby", 2)]
-    [InlineData("standby", 7)]
-    [InlineData("etcd", 1)]
-    [InlineData("etcd", 7)]
-    [InlineData("mesh", 1)]
-    [InlineData("streams", 1)]
+    [MemberData(nameof(Seeds))]
     public void A_seed_passes_and_repeats_exactly(string name, ulong seed)
     {
         Profile profile = Profile.Named(name);

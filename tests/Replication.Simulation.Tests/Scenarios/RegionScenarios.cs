@@ -56,7 +56,7 @@ public sealed class RegionScenarios
     [InlineData("log-rot")]
     public void The_first_seeds_of_a_profile_that_mixed_lacks_pass(string profile)
     {
-        for (ulong seed = 1; seed <= 6; seed++)
+        for (ulong seed = 1; seed <= TestSize.Of(2UL, 6UL); seed++)
         {
             SeedCheck.Passes(Profile.Named(profile), seed);
         }

@@ -48,7 +48,7 @@ public sealed class RecordFormatTests
     {
         byte[] whole = RecordSamples.All[name].Bytes;
         Random random = new(4);
-        for (int round = 0; round < 10 * whole.Length; round++)
+        for (int round = 0; round < TestSize.Of(2, 10) * whole.Length; round++)
         {
             int at = round % whole.Length;
             byte[] damage = random.Next(3) switch

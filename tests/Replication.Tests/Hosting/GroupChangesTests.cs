@@ -228,7 +228,7 @@ public sealed class GroupChangesTests
     }
 
     [Fact]
-    public async Task A_thousand_groups_are_created_while_hosts_run_and_each_is_written_and_there_after_a_restart()
+    public async Task Many_groups_are_created_while_hosts_run_and_each_is_written_and_there_after_a_restart()
     {
         // After the restart, the reads need seconds of CPU time. They still must not wait for an idle heartbeat.
         await using TestCluster cluster = await TestCluster.StartAsync(options =>
@@ -236,8 +236,9 @@ public sealed class GroupChangesTests
             options.IdleHeartbeatInterval = TimeSpan.FromSeconds(30);
             options.ReadTimeout = TimeSpan.FromSeconds(20);
         });
+        int count = TestSize.Of(200, 1000);
         GroupDefinition[] groups =
-            [.. Enumerable.Range(0, 1000).Select(i => new GroupDefinition($"g{i}", GroupKind.KeyValueStore))];
+            [.. Enumerable.Range(0, count).Select(i => new GroupDefinition($"g{i}", GroupKind.KeyValueStore))];
         await Task.WhenAll(groups.Select(cluster.CreateAsync));
         ReplicaHost host = cluster.Hosts.First();
 

@@ -6,14 +6,12 @@ namespace Replication.Tests.Placement;
 
 public sealed class PlannerTests(ITestOutputHelper output)
 {
+    public static TheoryData<int, int, int> Growths => new(TestSize.Of<(int, int, int)[]>(
+        [(80, 1, 1), (80, 3, 40)],
+        [(80, 1, 1), (80, 3, 40), (50, 1, 40), (99, 3, 1000), (95, 1, 10), (10, 5, 100), (90, 2, 200)]));
+
     [Theory]
-    [InlineData(80, 1, 1)]
-    [InlineData(50, 1, 40)]
-    [InlineData(80, 3, 40)]
-    [InlineData(99, 3, 1000)]
-    [InlineData(95, 1, 10)]
-    [InlineData(10, 5, 100)]
-    [InlineData(90, 2, 200)]
+    [MemberData(nameof(Growths))]
     public void A_hundred_nodes_and_4000_groups_are_balanced_with_few_moves(int oldNodes, int regions, int partitions)
     {
         PlannerInput before = Cluster(oldNodes, regions);

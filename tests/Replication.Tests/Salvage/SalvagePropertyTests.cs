@@ -30,7 +30,7 @@ public sealed class SalvagePropertyTests
         await node.CrashAsync();
         InMemoryFileSystem original = node.Disk;
         string[] folders = [FolderOf(Store), FolderOf(Store), FolderOf(Store), FolderOf(Audit), "wal", "catalog", ""];
-        foreach (string folder in folders.Concat(folders))
+        foreach (string folder in TestSize.Of(folders, [.. folders, .. folders]))
         {
             node.Disk = original.CrashClone();
             string damage = Damage(node, folder, random);

@@ -17,7 +17,7 @@ public sealed class ImportLimitTests
     [InlineData("{\"export\":{\"format\":\"", "x", "\"}}")]
     public void A_wide_record_gets_a_short_refusal_with_little_memory(string start, string part, string end)
     {
-        string line = start + string.Concat(Enumerable.Repeat(part, (14 << 20) / part.Length)) + end;
+        string line = start + new StringBuilder().Insert(0, part, (14 << 20) / part.Length) + end;
         using MemoryStream input = new(Encoding.UTF8.GetBytes(line));
         using Sink import = new();
         long before = GC.GetAllocatedBytesForCurrentThread();

@@ -27,7 +27,7 @@ public sealed class ReportParserTests
     [Fact]
     public async Task A_report_is_read_back_and_a_damaged_one_is_refused_or_read_unchanged()
     {
-        for (int seed = 0; seed < 300; seed++)
+        for (int seed = 0; seed < TestSize.Of(60, 300); seed++)
         {
             Random random = new(seed);
             bool isLog = seed % 3 == 0;

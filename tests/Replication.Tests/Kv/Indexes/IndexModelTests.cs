@@ -25,7 +25,7 @@ public sealed class IndexModelTests
     public async Task Indexes_equal_a_scan_and_refuse_exactly_the_writes_that_add_a_problem()
     {
         int[] seeds = Array.ConvertAll(
-            (Environment.GetEnvironmentVariable("INDEX_SEEDS") ?? "1,30").Split(','),
+            (Environment.GetEnvironmentVariable("INDEX_SEEDS") ?? TestSize.Of("1,12", "1,30")).Split(','),
             text => int.Parse(text, CultureInfo.InvariantCulture));
         HashSet<string> seen = [];
         foreach (int seed in Enumerable.Range(seeds[0], seeds[1]))

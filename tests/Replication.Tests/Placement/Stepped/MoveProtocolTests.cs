@@ -16,9 +16,9 @@ public sealed class MoveProtocolTests
         _group = _cluster.Create();
     }
 
-    /// <summary>Gets three seeds, or as many as <c>MOVE_SEEDS</c> says.</summary>
-    public static TheoryData<int> Seeds =>
-        [.. Enumerable.Range(1, int.TryParse(Environment.GetEnvironmentVariable("MOVE_SEEDS"), out int n) ? n : 3)];
+    /// <summary>Gets a few seeds, or as many as <c>MOVE_SEEDS</c> says.</summary>
+    public static TheoryData<int> Seeds => [.. Enumerable.Range(
+        1, int.TryParse(Environment.GetEnvironmentVariable("MOVE_SEEDS"), out int n) ? n : TestSize.Of(1, 3))];
 
     [Fact]
     public void A_move_adds_a_learner_and_hands_over_the_leadership_before_it_swaps_and_frees()

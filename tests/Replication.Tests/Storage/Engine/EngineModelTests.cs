@@ -15,7 +15,8 @@ public sealed class EngineModelTests
     [Fact]
     public void Random_programs_on_a_failing_disk_match_the_model()
     {
-        int seeds = int.Parse(Environment.GetEnvironmentVariable("ENGINE_SEEDS") ?? "20", CultureInfo.InvariantCulture);
+        int seeds = int.Parse(
+            Environment.GetEnvironmentVariable("ENGINE_SEEDS") ?? TestSize.Of("8", "20"), CultureInfo.InvariantCulture);
         HashSet<string> reached = [];
         Assert.All(Enumerable.Range(1, seeds), seed =>
         {

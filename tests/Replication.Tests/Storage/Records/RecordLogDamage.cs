@@ -6,11 +6,14 @@ using Replication.Testing.Conformance.Records;
 namespace Replication.Tests.Storage.Records;
 
 /// <summary>
-/// What every record log must do when bytes rot or writes tear: every byte of a small log is damaged, one at a time.
+/// What every record log must do when bytes rot or writes tear: the bytes of a small log are damaged, one at a time.
 /// </summary>
 public abstract class RecordLogDamage
 {
     private const int Flushes = 9;
+
+    // An odd stride still reaches every bit of a byte, and every byte of an aligned field.
+    private static readonly int Stride = TestSize.Of(7, 1);
 
     protected abstract IRecordLogFactory Factory { get; }
 
@@ -19,7 +22,7 @@ public abstract class RecordLogDamage
     {
         (InMemoryFileSystem disk, RecordLogProgram program, long lastFlush) = Build(hintAtTheEnd: false);
         int cut = 0;
-        foreach ((string file, long offset, long address) in Bytes(disk, program))
+        foreach ((string file, long offset, long address) in Bytes(disk, program, Stride))
         {
             InMemoryFileSystem damaged = disk.CrashClone();
             Flip(damaged, file, offset, (int)(offset % 8));
@@ -35,14 +38,14 @@ public abstract class RecordLogDamage
         }
 
         // The window: exactly the bytes of the last flush may be cut, not one more.
-        Assert.Equal(program.Log.TailAddress - lastFlush, cut);
+        Assert.Equal(((program.Log.TailAddress - 1) / Stride) - ((lastFlush - 1) / Stride), cut);
     }
 
     [Fact]
     public void Once_the_hint_is_written_not_one_byte_may_be_cut()
     {
         (InMemoryFileSystem disk, RecordLogProgram program, _) = Build(hintAtTheEnd: true);
-        foreach ((string file, long offset, _) in Bytes(disk, program))
+        foreach ((string file, long offset, _) in Bytes(disk, program, Stride))
         {
             InMemoryFileSystem damaged = disk.CrashClone();
             Flip(damaged, file, offset, (int)(offset % 8));
@@ -54,7 +57,7 @@ public abstract class RecordLogDamage
     public void After_a_clean_stop_not_one_byte_may_be_cut()
     {
         (InMemoryFileSystem disk, RecordLogProgram program, _) = Build(hintAtTheEnd: false);
-        var bytes = Bytes(disk, program).ToList();
+        var bytes = Bytes(disk, program, Stride).ToList();
         program.Dispose();
         foreach ((string file, long offset, _) in bytes)
         {
@@ -71,7 +74,7 @@ public abstract class RecordLogDamage
     public void A_log_cut_short_at_any_byte_is_refused_below_the_last_flush_and_cut_in_it()
     {
         (InMemoryFileSystem disk, RecordLogProgram program, long lastFlush) = Build(hintAtTheEnd: false);
-        var bytes = Bytes(disk, program).ToList();
+        var bytes = Bytes(disk, program, Stride).ToList();
         var wholes = bytes.Select(entry => entry.File).Distinct().ToDictionary(
             file => file, file => Content(disk, file));
         foreach ((string file, long offset, long address) in bytes.Where(
@@ -100,8 +103,7 @@ public abstract class RecordLogDamage
     public void A_sector_zeroed_is_refused_below_the_last_flush()
     {
         (InMemoryFileSystem disk, RecordLogProgram program, long lastFlush) = Build(hintAtTheEnd: false);
-        foreach ((string file, long offset, long address) in Bytes(disk, program).Where(
-            entry => entry.Offset % 512 == 0))
+        foreach ((string file, long offset, long address) in Bytes(disk, program, stride: 512))
         {
             InMemoryFileSystem damaged = disk.CrashClone();
             using (IFile open = damaged.Open(file, FileOpenMode.Existing))
@@ -255,9 +257,9 @@ public abstract class RecordLogDamage
     }
 
     private static IEnumerable<(string File, long Offset, long Address)> Bytes(
-        InMemoryFileSystem disk, RecordLogProgram program)
+        InMemoryFileSystem disk, RecordLogProgram program, int stride)
     {
-        for (long address = 0; address < program.Log.DurableAddress; address++)
+        for (long address = 0; address < program.Log.DurableAddress; address += stride)
         {
             string file = $"d/log/log.{address >> program.Options.SegmentSizeBits}";
             yield return (file, address & ((1 << program.Options.SegmentSizeBits) - 1), address);

@@ -11,6 +11,7 @@ namespace Replication.Tests.Testing.CrashImages;
 public class CrashImageTests
 {
     private static readonly ExploringLimits Limits = new(ImagesMax: 512, RecoveryImagesMax: 16);
+    private static readonly ExploringLimits Sample = TestSize.Of(new(ImagesMax: 16, RecoveryImagesMax: 2), Limits);
 
     [Theory]
     [InlineData("log", 2)]
@@ -25,7 +26,7 @@ public class CrashImageTests
     [InlineData("placed", 1)]
     public void Every_image_of_a_crash_keeps_what_was_acknowledged_and_invents_nothing(string name, int operations)
     {
-        var explorer = new Explorer(AllSubjects.Make().Single(subject => subject.Name == name), Limits);
+        var explorer = new Explorer(AllSubjects.Make().Single(subject => subject.Name == name), Sample);
         explorer.ExploreAll(operations);
 
         Assert.Empty(explorer.Findings.Select(finding => $"{finding.Violation} {finding.Replay}"));
@@ -66,7 +67,7 @@ public class CrashImageTests
     public void Every_image_of_a_payload_file_s_life_keeps_its_records(string program, bool isEncrypted)
     {
         TestKeys keys = new();
-        Explorer explorer = new(new PayloadSubject(isEncrypted ? keys.Open : null), Limits);
+        Explorer explorer = new(new PayloadSubject(isEncrypted ? keys.Open : null), Sample);
         for (int operations = 1; operations <= program.Length; operations++)
         {
             explorer.Explore(string.Empty, program[..operations]);
