@@ -3,6 +3,7 @@ using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Kv.History;
+using Replication.Primitives;
 using Replication.Transfer;
 
 namespace Replication.Tests.Geo;
@@ -56,6 +57,10 @@ public sealed class LinkTruthTests : IAsyncLifetime
         await south.UntilAsync(status => status.Links is
             [{ PeerRole: GeoRole.Standby, Rpo: null, Lag: null, Error: { } error }]
             && error.Contains("follows http://west", StringComparison.Ordinal));
+        WriteFailedException refusal = await Assert.ThrowsAsync<WriteFailedException>(
+            () => south.Store.PutAsync("copied", "1", durability: WriteDurability.GeoAcked("second")));
+        Assert.Equal((WriteOutcome.Rejected, RejectReason.CopyRuleUnmet), (refusal.Outcome, refusal.Reason));
+        Assert.Contains("follows http://west", refusal.Message, StringComparison.Ordinal);
 
         // The error gives these steps.
         await south.Links.DeleteAsync("second");

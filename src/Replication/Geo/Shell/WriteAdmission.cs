@@ -49,6 +49,7 @@ internal sealed class WriteAdmission(LinkedReplica replica, LinkContacts contact
             { AllowsIndexes: false } => "has not finished its upgrade to release 0.5, and copies nothing until it has",
             { RefusesToCopy: true, Role: GeoRole.Fenced } => "is fenced, and copies nothing until its failback",
             { RefusesToCopy: true } => "was last seen as a primary, and copies nothing until its failback",
+            { } peer when peer.FollowsAnother(link) => $"follows {peer.Primary}, and copies nothing from this cluster",
             _ => null,
         };
 
