@@ -59,9 +59,11 @@ public sealed class KeyValueBatch
             ? new KeyValueOperation(KeyValueOperationKind.RequireValue, key) { Value = expected }
             : new KeyValueOperation(KeyValueOperationKind.RequireAbsent, key));
 
-    /// <summary>Demands that a key was last written by a certain entry.</summary>
+    /// <summary>Demands that a key has not been written since a read.</summary>
+    /// <remarks>A version is the log index of the write until the store changes its primary, is recovered or begins
+    /// another epoch. Earlier versions then fail, so read again.</remarks>
     /// <param name="key">The key.</param>
-    /// <param name="version">The entry's index; zero demands that the key is not there.</param>
+    /// <param name="version">The version that was read; zero demands that the key is not there.</param>
     /// <returns>This batch.</returns>
     public KeyValueBatch RequireVersion(ReadOnlyMemory<byte> key, LogIndex version) =>
         Add(new KeyValueOperation(KeyValueOperationKind.RequireVersion, key) { Version = version });

@@ -13,7 +13,7 @@ public readonly record struct KeyValueItem
     /// <summary>Gets the value.</summary>
     public ReadOnlyMemory<byte> Value { get => OptionalValue.Present(field); init; }
 
-    /// <summary>Gets the index of the entry that wrote it.</summary>
+    /// <summary>Gets what identifies its last write for <see cref="KeyValueBatch.RequireVersion"/>.</summary>
     public LogIndex Version { get; init; }
 
     /// <summary>Gets the revision that created the key.</summary>

@@ -12,7 +12,8 @@ public readonly record struct KeyValueReadResult
     /// <summary>Gets the value; empty if the key is not there.</summary>
     public ReadOnlyMemory<byte> Value { get => Found ? OptionalValue.Present(field) : default; init; }
 
-    /// <summary>Gets the index of the entry that wrote the value; zero if the key is not there.</summary>
+    /// <summary>Gets what identifies the key's last write for <see cref="KeyValueBatch.RequireVersion"/>; zero if the
+    /// key is not there.</summary>
     public LogIndex Version { get; init; }
 
     /// <summary>Gets the level at which the answer was served.</summary>

@@ -113,6 +113,7 @@ internal sealed class GroupRestore(
             Incarnation = incarnation,
             Geo = saved.WithoutLinks(),
             Progress = CopyProgress.None,
+            HasBranched = saved.HasRevisionVersions,
             Holds = [],
             TentativeOutcomes = 0,
             TentativeFloor = id.Index.Value,

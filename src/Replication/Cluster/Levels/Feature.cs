@@ -61,4 +61,7 @@ internal enum Feature
 
     /// <summary>A deletion records the group's history, and the catalog can rename a deleted store's copy.</summary>
     KeptCopies,
+
+    /// <summary>In a copy, and once a store begins another epoch, a key's version follows from its revision.</summary>
+    RevisionVersions,
 }

@@ -20,6 +20,7 @@ internal static class FormatLevels
             Feature.IndexRules,
             Feature.RevisionSkips,
             Feature.KeptCopies,
+            Feature.RevisionVersions,
         ]),
     ];
 

@@ -130,7 +130,7 @@ internal abstract record GroupHead : IEngineMetadata
     public GeoState WithoutLinks() => IsUpgraded ? GeoState.None with { Epoch = Geo.Epoch } : GeoState.None;
 
     /// <summary>Branches the history at the current revision.</summary>
-    public void BeginEpoch(long random, HybridTimestamp after)
+    public virtual void BeginEpoch(long random, HybridTimestamp after)
     {
         // A standby learns the source's epochs before it has reached them.
         Epochs =

@@ -74,7 +74,7 @@ internal readonly struct ChangeRecord
     public int NeededBytes(bool includePrevious) =>
         includePrevious ? Length : Math.Min(Length, PreviousAt + PreviousHeaderBytes);
 
-    public KeyValueChange ToChange(in HistoryMark mark, LogIndex index, long origin, bool includePrevious)
+    public KeyValueChange ToChange(in HistoryMark mark, LogIndex index, StoreHead head, bool includePrevious)
     {
         KeyValueItem? previous =
             PreviousBytes == 0 ? null : ReadPrevious(Key, _bytes[PreviousAt..NeededBytes(includePrevious)]);
@@ -87,10 +87,11 @@ internal readonly struct ChangeRecord
             IsDelete = _valueBytes < 0,
             Item = _valueBytes < 0
                 ? new KeyValueItem { Key = Key, ModRevision = mark.Revision }
-                : KeyValueItem.Of(Key, _bytes.Slice(HeaderBytes + _keyBytes, _valueBytes), index, revisions, term),
-            Previous = includePrevious ? previous : null,
+                : KeyValueItem.Of(
+                    Key, _bytes.Slice(KeyEnd, _valueBytes), head.VersionOf(index, mark.Revision), revisions, term),
+            Previous = includePrevious && previous is { } item ? head.Versioned(item) : null,
             Timestamp = mark.Timestamp,
-            Origin = origin,
+            Origin = head.OriginOf(mark.Revision),
         };
     }
 

@@ -48,8 +48,7 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
                 if (query.Range.Contains(record.Key.Span))
                 {
                     record = shared.IsEmpty ? new(Copy(at, record.NeededBytes(query.IncludePrevious))) : record;
-                    long origin = head.OriginOf(position.Revision);
-                    changes.Add(record.ToChange(position, index, origin, query.IncludePrevious));
+                    changes.Add(record.ToChange(position, index, head, query.IncludePrevious));
                 }
 
                 at += record.Length;
@@ -71,7 +70,7 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
             if (range.Contains(record.Key.Span))
             {
                 yield return new ChangeRecord(Copy(from, record.NeededBytes(includePrevious)))
-                    .ToChange(mark, index, head.OriginOf(mark.Revision), includePrevious);
+                    .ToChange(mark, index, head, includePrevious);
             }
 
             from += record.Length;

@@ -6,6 +6,8 @@ using Replication.Geo.State;
 using Replication.Indexing;
 using Replication.Kv.Importing;
 using Replication.Kv.Leases;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
 
 namespace Replication.Kv.History;
 
@@ -18,11 +20,15 @@ internal sealed record StoreHead : GroupHead
 
     private const long LeaseStepTag = 10;
     private const long AnchorTag = 11;
+    private const long BranchedTag = 12;
     private const long EtcdTag = 50;
     private const long JumpEpochTag = 55;
     private const long ImportTag = 56;
     private const long IndexTag = 60;
     private const long IndexCountsTag = 61;
+
+    // Above every log index. Revisions stay below it, so versions are exact as doubles.
+    private const long RevisionVersionBase = 1L << 52;
 
     /// <summary>Gets or sets the oldest revision that can be read.</summary>
     public long OldestRevision { get; set; }
@@ -80,6 +86,15 @@ internal sealed record StoreHead : GroupHead
     public ImportState Import { get; set; }
 
     public override bool IsImporting => Import.IsActive;
+
+    /// <summary>Gets or sets whether an epoch has begun in format 7, or this is the restored copy of a standby in that
+    /// format. Earlier epochs do not count, so that an upgrade changes no version on a primary.</summary>
+    public bool HasBranched { get; set; }
+
+    /// <summary>Gets whether versions follow from revisions, instead of being log indexes. Each linked cluster has its
+    /// own indexes, and a recovery reuses those of lost writes, so one could stand for two writes of a key.</summary>
+    public bool HasRevisionVersions =>
+        HasBranched || (!IsPrimary && FormatLevels.HasFeature(Format, Feature.RevisionVersions));
 
     /// <summary>Gets the oldest revision from which a new reader may read changes.</summary>
     public long OldestChange => Math.Max(OldestRevision, Start.Revision + 1);
@@ -154,7 +169,22 @@ internal sealed record StoreHead : GroupHead
         return settings;
     }
 
+    public override void BeginEpoch(long random, HybridTimestamp after)
+    {
+        base.BeginEpoch(random, after);
+        HasBranched |= FormatLevels.HasFeature(Format, Feature.RevisionVersions);
+    }
+
     public override long? WritesIn(long? distance) => RevisionGaps.WritesIn(distance);
+
+    /// <summary>Gets the version that clients see for a write, given its log index and its revision.</summary>
+    public LogIndex VersionOf(LogIndex index, long revision) =>
+        HasRevisionVersions ? new(RevisionVersionBase + revision) : index;
+
+    /// <summary>Gives a stored item the version that clients see. A deleted one has none.</summary>
+    public KeyValueItem Versioned(KeyValueItem item) => HasRevisionVersions && item.Version != LogIndex.Zero
+        ? item with { Version = VersionOf(item.Version, item.ModRevision) }
+        : item;
 
     /// <summary>Gets the id of the history in which a revision was written.</summary>
     public long OriginOf(long revision)
@@ -175,6 +205,11 @@ internal sealed record StoreHead : GroupHead
         if (Anchor is not null)
         {
             NumberList.Write(ref writer, [AnchorTag, .. Anchor.ToNumbers()]);
+        }
+
+        if (HasBranched)
+        {
+            NumberList.Write(ref writer, [BranchedTag]);
         }
 
         if (IsEtcd)
@@ -211,6 +246,10 @@ internal sealed record StoreHead : GroupHead
         else if (field is [AnchorTag, .. var times] && TimeAnchor.FromNumbers(times) is { } anchor)
         {
             Anchor = anchor;
+        }
+        else if (field is [BranchedTag])
+        {
+            HasBranched = true;
         }
         else if (field is [EtcdTag, long compacted])
         {

@@ -452,22 +452,27 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
             }
 
             value = CommandCosts.ReadsValue(operation.Kind) ? WithWholeValue(change).Value : default;
-            version = context.Id.Index;
+            version = _revisions?.Head.VersionOf(context.Id.Index, _revisions.Head.Revision + 1) ?? context.Id.Index;
             return true;
         }
 
-        if (!CommandCosts.ReadsValue(operation.Kind))
+        bool found;
+        if (CommandCosts.ReadsValue(operation.Kind))
         {
-            return _engine.TryGetAppliedVersion(key.Span, out version);
+            found = _engine.TryGetApplied(key.Span, out KeyValueRecord record);
+            (value, version) = found ? (record.Value, record.Version) : default;
+        }
+        else
+        {
+            found = _engine.TryGetAppliedVersion(key.Span, out version);
         }
 
-        if (!_engine.TryGetApplied(key.Span, out KeyValueRecord record))
+        if (found && _revisions?.Head is { HasRevisionVersions: true } head)
         {
-            return false;
+            Row row = RevisionEngine!.Find(KeySpace.User, key.Span)!.Value;
+            version = head.Versioned(KeyValueItem.Of(row, default)).Version;
         }
 
-        value = record.Value;
-        version = record.Version;
-        return true;
+        return found;
     }
 }

@@ -13,6 +13,7 @@ internal sealed class ItemCursor(EngineSnapshot state, RangeQuery query, PastSta
 {
     private readonly Cursor _rows = state.OpenCursor(KeySpace.User, query.Range.From, query.Range.To, query.Reverse);
     private readonly ChangedKeys? _changes = past?.ChangesIn(query, token);
+    private readonly StoreHead? _head = state.Metadata as StoreHead;
     private readonly byte[] _fields = new byte[Row.MaxFieldBytes + ValueAddress.Bytes];
     private Row _row;
     private KeyValueItem _earlier;
@@ -29,7 +30,9 @@ internal sealed class ItemCursor(EngineSnapshot state, RangeQuery query, PastSta
 
     private int ValueBytes => !query.NeedsValues ? 0 : _isEarlier ? _earlier.Value.Length : _row.ValueBytes;
 
-    private LogIndex Version => _isEarlier ? _earlier.Version : _row.Index;
+    private LogIndex Version => _head is { HasRevisionVersions: true } ? _head.VersionOf(Index, Revisions.Mod) : Index;
+
+    private LogIndex Index => _isEarlier ? _earlier.Version : _row.Index;
 
     private KeyRevisions Revisions => _isEarlier
         ? new(_earlier.CreateRevision, _earlier.ModRevision, _earlier.ChangeCount, _earlier.LeaseId)
@@ -99,7 +102,7 @@ internal sealed class ItemCursor(EngineSnapshot state, RangeQuery query, PastSta
     {
         if (_isEarlier)
         {
-            return _earlier;
+            return _earlier with { Version = Version };
         }
 
         if (_row.HasAddress || !query.NeedsValues)

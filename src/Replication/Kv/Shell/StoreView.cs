@@ -17,7 +17,7 @@ internal readonly struct StoreView
     private readonly ReadGrant _grant;
     private readonly StorePosition _position;
     private readonly PastState? _past;
-    private readonly StoreHead? _standby;
+    private readonly StoreHead? _head;
     private readonly Mesh? _unreadable;
 
     public StoreView(LocalReplica replica, IKeyValueSnapshot snapshot, in ReadGrant grant)
@@ -40,7 +40,7 @@ internal readonly struct StoreView
             _grant = _unreadable is null ? grant with { Staleness = null } : grant;
         }
 
-        _standby = head.IsPrimary ? null : head;
+        _head = head;
         _position = new StorePosition(replica.StoreId, head.HistoryId, head.Revision, head.ClockAt(state.Timestamp));
         if (grant.Revision > 0 || grant.Timestamp != default)
         {
@@ -57,9 +57,9 @@ internal readonly struct StoreView
 
     public KeyValueReadResult Get(ReadOnlyMemory<byte> key)
     {
-        if (_standby is not null)
+        if (_head is { IsPrimary: false })
         {
-            _replica.RequireCopied(_standby, KeyRange.Key(key));
+            _replica.RequireCopied(_head, KeyRange.Key(key));
         }
 
         RefuseIf(_unreadable?.TypeOf(key.Span) is not null);
@@ -70,7 +70,7 @@ internal readonly struct StoreView
         {
             Found = found is not null,
             Value = item.Value,
-            Version = item.Version,
+            Version = found is null || _head is null ? item.Version : _head.VersionOf(item.Version, item.ModRevision),
             CreateRevision = item.CreateRevision,
             ModRevision = item.ModRevision,
             ChangeCount = item.ChangeCount,
@@ -125,7 +125,9 @@ internal readonly struct StoreView
         RequireReadable(KeyRange.Prefix(query.Index.PrefixBytes));
         EngineSnapshot state = _snapshot as EngineSnapshot ?? throw _replica.NoRevisions();
         IndexLookup lookup = new(_replica.Name, state, query, cancellationToken);
-        return Described(WithDeadlines(KeyValuePage.Take(lookup.List(positions, _past), query.Limit)));
+        IEnumerable<KeyValueItem> items = lookup.List(positions, _past);
+        return Described(
+            WithDeadlines(KeyValuePage.Take(_head is null ? items : items.Select(_head.Versioned), query.Limit)));
     }
 
     public IndexListing ListIndexes()
@@ -192,9 +194,9 @@ internal readonly struct StoreView
     private void RequireReadable(KeyRange range)
     {
         RefuseIf(_unreadable?.Overlaps(range) == true);
-        if (_standby is not null)
+        if (_head is { IsPrimary: false })
         {
-            _replica.RequireCopied(_standby, range);
+            _replica.RequireCopied(_head, range);
         }
     }
 

@@ -63,14 +63,16 @@ internal sealed class TransactionState(IRevisionEngine engine, StoreHead head)
 
             // The row's own key would keep its value alive.
             return stored is { } row
-                ? KeyValueItem.Of(key, withValue ? engine.BorrowValue(row) : default, row.Index, row.Revisions)
+                ? head.Versioned(
+                    KeyValueItem.Of(key, withValue ? engine.BorrowValue(row) : default, row.Index, row.Revisions))
                 : null;
         }
 
         PendingChange change = _changes[place];
         return change.IsDelete
             ? null
-            : KeyValueItem.Of(key, withValue ? change.Value : default, Index, change.RevisionsAt(head.Revision + 1));
+            : head.Versioned(
+                KeyValueItem.Of(key, withValue ? change.Value : default, Index, change.RevisionsAt(head.Revision + 1)));
     }
 
     /// <summary>Starts a change of a key, with the lease that the key has so far.</summary>
