@@ -44,6 +44,44 @@ public sealed class DeletionTests : RegionsTest
         static string NameOf(StoreInfo store) => store.Name;
     }
 
+    [Theory]
+    [InlineData(false, GroupKind.KeyValueStore)]
+    [InlineData(true, GroupKind.KeyValueStore)]
+    [InlineData(false, GroupKind.ReplicatedLog)]
+    public async Task A_failover_sets_a_copy_aside_whose_name_was_reused_without_proof(bool hasArbiter, GroupKind kind)
+    {
+        // A cluster that holds its upgrade records no deletions, like one of release 0.5.
+        East.Define = definition => definition.Options.HoldUpgrade = true;
+        await PairAsync(hasArbiter ? TimeSpan.FromSeconds(2) : null);
+        await CreateCopiedAsync("orders", "old");
+        await East.Host.DeleteStoreAsync("orders");
+        await East.Host.CreateStoreAsync("orders", kind);
+        await PassesAsync(WriteAsync);
+        await West.ReportsAsync(status => Find(status, "orders") is { State: CopyState.Unprotected, Revision: null }
+            && West.Host.StandbyAgent.Record!.Gaps is [{ IsReplaced: true }]);
+        await East.StopAsync();
+
+        ClusterPromotion promotion = await West.Standby.FailoverAsync(new() { Force = true });
+
+        Assert.Equal(["orders"], promotion.Unavailable);
+        KeptCopy kept = Assert.Single((await West.Standby.GetStatusAsync()).KeptCopies);
+        Assert.Equal(("orders", null), (kept.Store, kept.KeptUntil));
+        await PassesAsync(() => West.Standby.RestoreAsync(kept.Name, "former"));
+        Assert.Equal("1", await West.Store("former").GetStringAsync("old"));
+
+        await East.StartAsync();
+        await East.ReportsAsync(status => status.Role == GeoRole.Fenced);
+        Assert.Empty(await East.FailBackAsync());
+        await East.IsCoveredAsync(groups: 3);
+        Assert.Equal("new", kind == GroupKind.KeyValueStore
+            ? TestCluster.Text((await West.Store("orders").EnumerateAsync("").SingleAsync()).Key)
+            : (await West.Host.OpenLog("orders").ReadAsync(1).SingleAsync()).ReadString());
+
+        Task WriteAsync() => kind == GroupKind.KeyValueStore
+            ? East.Store("orders").PutAsync("new", "1")
+            : East.Host.OpenLog("orders").AppendStringAsync("new");
+    }
+
     [Fact]
     public async Task A_standby_that_was_away_follows_names_that_were_reused_in_any_layout()
     {

@@ -7,6 +7,12 @@ namespace Replication.Cluster.Standby;
 /// <summary>Works out which groups have a copy, and why the others have none. Pure.</summary>
 internal static class Coverage
 {
+    /// <summary>The reason of a gap that only <see cref="CopyGap.IsReplaced"/>.</summary>
+    public const string Replaced =
+        "The primary has another store under this name, and no deletion there covers the standby's copy. A failover "
+        + "leaves the name unavailable, and keeps the copy for 'standby restore'. To move the copy into a report and "
+        + "follow the primary, run 'standby failback' on the standby. To keep it under this name, exclude it.";
+
     /// <summary>Says why a standby cannot copy a store of the primary; null if nothing about either rules it out.
     /// </summary>
     public static string? GapOf(ListedStore store, ClusterFacts primary, ListedStore? own) =>
@@ -35,7 +41,7 @@ internal static class Coverage
     public static GroupCopy[] Describe(StandbyRecord record, ClusterFacts own, ClusterFacts? peer, CopyGap[] gaps)
     {
         (ClusterFacts? primary, ClusterFacts? standby) = record.IsSource ? (own, peer) : (peer, own);
-        ILookup<string, string> gapOf = gaps.ToLookup(gap => gap.Store.Name, gap => gap.Reason);
+        ILookup<string, CopyGap> gapOf = gaps.ToLookup(gap => gap.Store.Name);
         ILookup<string, string>? sourceNames =
             primary?.Stores.SelectMany(store => store.Groups).ToLookup(name => name);
         return
@@ -48,17 +54,20 @@ internal static class Coverage
         GroupCopy Complete(GroupCopy group)
         {
             GroupFacts? facts = own.Find(group.Name);
+            CopyGap? gap = gapOf[PartitionName.StoreOf(group.Name)].FirstOrDefault();
             (CopyState state, string? problem) = record.Excludes(group.Name) ? (CopyState.Excluded, null)
                 : !record.IsPaired ? (CopyState.Unprotected, "This cluster has no standby.")
                 : record.IsStranger ? (CopyState.Unknown, null)
-                : gapOf[PartitionName.StoreOf(group.Name)].FirstOrDefault() is { } gap ? (CopyState.Unprotected, gap)
+                : gap is not null ? (CopyState.Unprotected, gap.Reason)
                 : StateOf(group, facts);
             bool hasCopy = state is CopyState.Copied or CopyState.Unknown;
             return group with
             {
                 State = state,
                 Problem = problem,
-                Revision = facts is { HasData: true } ? facts.State.Position.Revision : null,
+                Revision = facts is { HasData: true } && (record.IsSource || gap is not { IsReplaced: true })
+                    ? facts.State.Position.Revision
+                    : null,
                 Lag = hasCopy ? facts?.Lag : null,
                 Rpo = hasCopy ? facts?.State.Rpo : null,
                 Reports = facts?.Reports ?? [],

@@ -54,6 +54,27 @@ internal static class DeletionRules
         && (other.Kind != (isLog ? GroupKind.ReplicatedLog : GroupKind.KeyValueStore)
             || (other.Partitions ?? 0) != (PartitionName.TryParse(group, out PartitionName name) ? name.Count : 0));
 
+    /// <summary>Tells whether the standby has the copy of another store under the name of one of the primary's.
+    /// </summary>
+    /// <param name="store">The primary's store.</param>
+    /// <param name="own">The standby's groups.</param>
+    /// <param name="primary">The primary's groups.</param>
+    /// <param name="wasSo">The last result, which stands while a leader does not reply.</param>
+    public static bool HasOtherCopy(ListedStore store, ClusterFacts own, ClusterFacts primary, bool wasSo) =>
+        own.FindStore(store.Name) is { Kind: not GroupKind.StateMachine } present
+        && present.Groups.Any(name => (own.Find(name), primary.Find(name)) switch
+        {
+            (null, _) => wasSo,
+            ({ Link: null } or { HasData: false }, _) => false,
+            _ when !IsSame(present, store) => true,
+
+            // A copy that follows its source may be newer than the primary's facts.
+            ({ State: { Role: not GeoRole.Fenced, IsPaused: false } }, _) => false,
+            ({ State.Position.Epochs: var epochs }, { HasData: true, State.Position.Epochs: var others }) =>
+                !Array.Exists(others, epoch => epoch.HistoryId == epochs[0].HistoryId),
+            _ => wasSo,
+        });
+
     /// <summary>Tells whether a linked group has no source any more.</summary>
     public static bool IsOrphan(ClusterFacts primary, GroupFacts group) => CutOf(primary, group) is not null
         || IsReplaced(primary, group.Name, isLog: group.State.Position.FirstKept is not null);
@@ -70,11 +91,11 @@ internal static class DeletionRules
     /// <summary>Describes how a due store is kept. A report may be the only copy of lost writes, so it stays.</summary>
     public static CopyToKeep Keep(ListedStore store, ClusterFacts own, long now)
     {
-        GroupFacts[] groups = [.. store.Groups.Select(name => own.Find(name)!)];
+        GroupFacts[] groups = [.. store.Groups.Select(own.Find).OfType<GroupFacts>()];
         bool hasLostWrites = groups.SelectMany(group => group.Reports).Any(report => report.Changes > 0);
         return new(
             store.Name,
-            groups.Max(group => group.State.Position.Point.Epoch),
+            groups.Select(group => group.State.Position.Point.Epoch).DefaultIfEmpty().Max(),
             now,
             hasLostWrites ? null : now + (long)KeepFor.TotalMilliseconds);
     }

@@ -126,4 +126,10 @@ internal sealed record ListedStore(string Name, GroupKind Kind, int? Partitions 
 }
 
 /// <summary>Why a store cannot be copied, and what to do.</summary>
-internal sealed record CopyGap(ListedStore Store, string Reason);
+internal sealed record CopyGap(ListedStore Store, string Reason)
+{
+    /// <summary>Gets whether the standby has the copy of another store under its name, which a failover must not
+    /// serve. Needs <see cref="Levels.Feature.KeptCopies"/>.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsReplaced { get; init; }
+}

@@ -70,8 +70,8 @@ internal static class LinkHealth
     {
         ({ Role: GeoRole.Fenced, IsFailingBack: false, StoppedAfter: long cut }, _) =>
             $"The standby has stopped copying, because the primary lacks its writes after revision {cut}, as after a "
-            + "rollback, or when release 0.5 has recreated the store. A failover would serve this copy. To move the "
-            + "writes into a report and go on, run 'standby failback' on the standby. To keep them, exclude the store.",
+            + "rollback. A failover would serve this copy. To move the writes into a report and go on, run 'standby "
+            + "failback' on the standby. To keep them, exclude the store.",
         ({ Role: GeoRole.Fenced, IsFailingBack: false }, _) or (_, { Role: GeoRole.Fenced, IsFailingBack: false }) =>
             "The copy is fenced, and may have writes that the primary lacks. Run 'standby failback' on its cluster.",
         ({ Role: GeoRole.Primary }, { Problem: { } problem }) => problem,

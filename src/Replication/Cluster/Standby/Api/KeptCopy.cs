@@ -8,6 +8,7 @@ namespace Replication.Geo;
 /// <param name="Store">The name that it had.</param>
 /// <param name="Kind">What it is.</param>
 /// <param name="DeletedAt">When this cluster followed the deletion.</param>
-/// <param name="KeptUntil">When it is freed; null if it has divergence reports, and stays until you delete it.</param>
+/// <param name="KeptUntil">When it is freed; null if it may have the only copy of some writes, and stays until you
+/// delete it.</param>
 public sealed record KeptCopy(
     string Name, string Store, GroupKind Kind, DateTimeOffset DeletedAt, DateTimeOffset? KeptUntil);

@@ -10,7 +10,7 @@ namespace Replication.Cluster.Standby.Shell;
 /// writes needlessly.</remarks>
 internal sealed class ClusterFailover(
     StandbyContext context, GroupSurvey survey, PeerContact contact, ArbiterClient arbiter, Promises promises,
-    NodeLease lease)
+    NodeLease lease, KeptCopies kept)
 {
     // After an outage of the arbiter, the primary may have to time out on a dead connection before it can renew.
     private static readonly TimeSpan MinGrace = TimeSpan.FromSeconds(5);
@@ -50,6 +50,12 @@ internal sealed class ClusterFailover(
 
         Instant start = context.Now;
         ClusterFacts own = await survey.RunAsync(cancellationToken).ConfigureAwait(false);
+        while (owner is null && context.Record is { IsSource: false } current
+            && await kept.SetReplacedAsideAsync(current, own, cancellationToken).ConfigureAwait(false))
+        {
+            own = await survey.RunAsync(cancellationToken).ConfigureAwait(false);
+        }
+
         await context.ChangeAsync(
             now => (now.Role, now.Epoch, now.Terms.Id) != (record.Role, record.Epoch, record.Terms.Id) ? now
                 : owner is null ? Promoted(now, StandbyRules.FailoverEpoch(now, own), own, start) with
@@ -172,8 +178,11 @@ internal sealed class ClusterFailover(
             {
                 Instant start = context.Now;
                 ClusterFacts own = await survey.RunAsync(cancellationToken).ConfigureAwait(false);
-                await context.TrySetAsync(Promoted(record, claim.Epoch, own, start), cancellationToken)
-                    .ConfigureAwait(false);
+                if (!await kept.SetReplacedAsideAsync(record, own, cancellationToken).ConfigureAwait(false))
+                {
+                    await context.TrySetAsync(Promoted(record, claim.Epoch, own, start), cancellationToken)
+                        .ConfigureAwait(false);
+                }
             }
         }
         else if (!claim.IsForced || owner is null || owner.Epoch >= claim.Epoch)

@@ -97,11 +97,13 @@ internal sealed class CoverageLoop(
             [
                 .. from store in primary.Stores
                    where !record.Excludes(store.Name)
+                   let isReplaced = IsReplaced(store, record, own, primary)
                    let reason = Coverage.GapOf(store, primary, present[store.Name].FirstOrDefault())
+                       ?? (isReplaced ? Coverage.Replaced : null)
                        ?? context.Node.RefusalOf(store)
                        ?? (present.Contains(store.Name) ? null : _failures.GetValueOrDefault(store.Name))
                    where reason is not null
-                   select new CopyGap(store, reason),
+                   select new CopyGap(store, reason) { IsReplaced = isReplaced },
             ];
         StandbyRecord next = awaited.SequenceEqual(record.Awaited) && gaps.SequenceEqual(record.Gaps)
             ? record
@@ -114,6 +116,14 @@ internal sealed class CoverageLoop(
         return StandbyRules.Follow(record.Self!, context.Node.Addresses) is var self && self != record.Self
             ? next with { Self = self }
             : next;
+    }
+
+    // A failback replaces unrelated data by itself, so it opens no such gap.
+    private bool IsReplaced(ListedStore store, StandbyRecord record, ClusterFacts own, ClusterFacts primary)
+    {
+        bool wasSo = Array.Exists(record.Gaps, gap => gap.IsReplaced && gap.Store.Name == store.Name);
+        return (wasSo || !record.IsFailingBack) && DeletionRules.HasOtherCopy(store, own, primary, wasSo)
+            && context.Node.Kept.MayKeep(own.FindStore(store.Name)!.Groups[0]);
     }
 
     private async Task<bool> IsKnownAsync(StandbyRecord record, CancellationToken cancellationToken)

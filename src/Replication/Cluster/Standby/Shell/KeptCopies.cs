@@ -27,33 +27,28 @@ internal sealed class KeptCopies(StandbyContext context, GroupSurvey survey, Pee
         // Without a deletion, the primary's list counts only if it is newer than the copy.
         Instant now = context.Now;
         _dueSince = due.ToDictionary(store => store.Name, store => _dueSince.GetValueOrDefault(store.Name, now));
-        int groups = 0;
-        List<CopyToKeep> batch = [];
-        foreach (ListedStore store in due.Where(store => record.IsFailingBack
-            || primary.SentAt > _dueSince[store.Name] || DeletionRules.IsDeleted(store, own, primary.Facts)))
-        {
-            batch.Add(DeletionRules.Keep(store, own, context.Node.Catalog.UtcUnixMilliseconds));
-            groups += store.Partitions ?? 1;
-            if (groups >= MaxGroupsAtOnce)
-            {
-                break;
-            }
-        }
+        return await KeepAsync(
+            record,
+            primary.Facts,
+            due.Where(store => record.IsFailingBack
+                || primary.SentAt > _dueSince[store.Name] || DeletionRules.IsDeleted(store, own, primary.Facts)),
+            store => DeletionRules.Keep(store, own, context.Node.Catalog.UtcUnixMilliseconds),
+            cancellationToken).ConfigureAwait(false);
+    }
 
-        if (batch is [])
-        {
-            return false;
-        }
-
-        StandbyRecord next = DeletionRules.After(record, primary.Facts, batch.Select(each => each.Name).ToHashSet());
-        if (await Catalog.TryKeepAsync(next with { Version = next.Version + 1 }, [.. batch], cancellationToken)
-            .ConfigureAwait(false))
-        {
-            batch.ForEach(store => context.Environment.Logger.CopyKept(store.Name));
-        }
-
-        context.Refresh();
-        return true;
+    /// <summary>A step before a failover: sets aside some copies whose names the primary has reused. Returns whether
+    /// it has tried to change the record.</summary>
+    /// <remarks>No deletion covers them, so they stay until an operator restores or deletes them.</remarks>
+    public Task<bool> SetReplacedAsideAsync(StandbyRecord record, ClusterFacts own, CancellationToken cancellationToken)
+    {
+        ListedStore[] successors =
+            [.. record.Gaps.Where(gap => gap.IsReplaced && !record.Excludes(gap.Store.Name)).Select(gap => gap.Store)];
+        return KeepAsync(
+            record,
+            new(successors, []),
+            successors.Select(store => own.FindStore(store.Name)).OfType<ListedStore>(),
+            store => DeletionRules.Keep(store, own, context.Node.Catalog.UtcUnixMilliseconds) with { Until = null },
+            cancellationToken);
     }
 
     /// <summary>The loop that frees the copies whose time is up, whatever the cluster's role is by then.</summary>
@@ -109,6 +104,38 @@ internal sealed class KeptCopies(StandbyContext context, GroupSurvey survey, Pee
 
             await context.DelayAsync(StandbyContext.Interval / 20, cancellationToken).ConfigureAwait(false);
         }
+    }
+
+    private async Task<bool> KeepAsync(
+        StandbyRecord record, ClusterFacts primary, IEnumerable<ListedStore> stores, Func<ListedStore, CopyToKeep> keep,
+        CancellationToken cancellationToken)
+    {
+        int groups = 0;
+        List<CopyToKeep> batch = [];
+        foreach (ListedStore store in stores)
+        {
+            batch.Add(keep(store));
+            groups += store.Partitions ?? 1;
+            if (groups >= MaxGroupsAtOnce)
+            {
+                break;
+            }
+        }
+
+        if (batch is [])
+        {
+            return false;
+        }
+
+        StandbyRecord next = DeletionRules.After(record, primary, batch.Select(each => each.Name).ToHashSet());
+        if (await Catalog.TryKeepAsync(next with { Version = next.Version + 1 }, [.. batch], cancellationToken)
+            .ConfigureAwait(false))
+        {
+            batch.ForEach(store => context.Environment.Logger.CopyKept(store.Name));
+        }
+
+        context.Refresh();
+        return true;
     }
 
     private StandbyRecord Excluding(StandbyRecord record, string name)

@@ -42,8 +42,8 @@ internal sealed class StandbyAgent
         _pairing = new(_context, _survey, _contact, arbiter);
         _updater = new(_context, _contact, arbiter, _pairing);
         _switchover = new(_context, _survey, _contact, arbiter);
-        _failover = new(_context, _survey, _contact, arbiter, _promises, _lease);
         _kept = new(_context, _survey, _contact);
+        _failover = new(_context, _survey, _contact, arbiter, _promises, _lease, _kept);
         _coverage = new(_context, _survey, _contact, arbiter, _kept);
         Inspector = new(_context);
         _reporter = new(_context, _survey, _contact, _lease);
