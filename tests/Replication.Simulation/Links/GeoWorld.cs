@@ -25,7 +25,8 @@ internal sealed class GeoWorld
     public GeoWorld(SimulationCase run, FailoverMode mode, Action<string>? trace = null, RunRecording? recording = null)
     {
         Mode = mode;
-        Timeline = new Timeline((3 + (run.Config.HasLinkMishaps ? MaxReplacements : 0)) * run.Config.Nodes);
+        int replacements = run.Config.HasLinkMishaps ? MaxReplacements : run.Config.Subject == SubjectKind.Mesh ? 1 : 0;
+        Timeline = new Timeline((3 + replacements) * run.Config.Nodes);
         Random = new RandomStream(run.Config.Seed, RandomPurpose.Sites);
         Network = new WideAreaNetwork(Random, isNarrow: run.Config.PaddingBytes > 0);
         East = new Site(this, "east", run, trace, recording);

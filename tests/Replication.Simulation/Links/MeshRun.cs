@@ -1,5 +1,7 @@
+using Replication.Cluster.Levels;
 using Replication.Geo;
 using Replication.Testing.Checkers;
+using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Pages;
 
@@ -19,12 +21,20 @@ internal sealed class MeshRun(GeoWorld world)
         MeshRun mesh = new(world);
         mesh.InjectFaults(run.Config.SafetyMilliseconds * GeoWorld.Millisecond);
         recording?.Healed(world.Timeline.Now);
-        mesh.Heal();
+        world.Heal();
+        if (mesh.Converge() && world.Ends.All(HasTermOrigins) && world.Random.Chance(0.5))
+        {
+            mesh.RollBack(world.Ends[world.Random.Below(world.Ends.Count)]);
+        }
+
         Verdict verdict = Verdict.Valid($"The clusters agree on {mesh._clients.Acknowledged} acknowledged writes.");
         SimulationResult result = world.ResultOf(run, verdict, mesh._clients.Records);
         recording?.Finish(world.East.Cluster);
         return result;
     }
+
+    private static bool HasTermOrigins(Site site) =>
+        site.Leader?.Head is { } head && FormatLevels.HasFeature(head.Format, Feature.TermOrigins);
 
     private void InjectFaults(long end)
     {
@@ -64,9 +74,36 @@ internal sealed class MeshRun(GeoWorld world)
         GeoOperator.Call(world, paused, "resume", links => links.ResumeAsync(GeoWorld.Link));
     }
 
-    private void Heal()
+    // The peers have merged all that the cluster loses, so every acknowledged write must still count.
+    private void RollBack(Site site)
     {
-        world.Heal();
+        SimulatedDisk[] images = site.TakeImages();
+        Write(site);
+        if (!Converge())
+        {
+            return;
+        }
+
+        site.Cluster.Write("operator: roll back");
+        site.Replace(images);
+        world.RunFor(10_000, () => site.Leader is not null);
+        Write(site);
+        world.RunFor(4_000);
+        GeoOperator.Call(world, site, "raise-epoch", links => links.RaiseEpochAsync(2));
+        Converge();
+    }
+
+    private void Write(Site site)
+    {
+        for (int write = 0; write < 5; write++)
+        {
+            _clients.Write(site);
+            world.RunFor(200);
+        }
+    }
+
+    private bool Converge()
+    {
         for (int second = 0; second < HealingSeconds && world.Timeline.Violation is null; second++)
         {
             Repair();
@@ -78,13 +115,14 @@ internal sealed class MeshRun(GeoWorld world)
             else if (world.Ends.All(HasMergedAll))
             {
                 _clients.CheckFinalStates();
-                return;
+                return world.Timeline.Violation is null;
             }
         }
 
         world.East.Cluster.Violate(
             "mesh-convergence",
             $"the link does not work {HealingSeconds} s after healing. {string.Join(". ", world.Ends)}");
+        return false;
     }
 
     private bool HasMergedAll(Site site) => site.Running.Count(node =>

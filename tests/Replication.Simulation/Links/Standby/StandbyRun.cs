@@ -112,7 +112,11 @@ internal sealed class StandbyRun
             && _world.Mode == FailoverMode.Arbiter)
         {
             new SiteLossDrill(_world, _clients, _operator).Run(primary);
-            Converge(minSeconds: 0);
+            if (Converge(minSeconds: 0) is { } next && _world.Random.Chance(0.2))
+            {
+                new LagLimitDrill(_world, _clients, _operator).Run(next);
+                Converge(minSeconds: 0);
+            }
         }
 
         _clients.ReadFinalStates();
