@@ -9,24 +9,25 @@ using KvProcesses.Workloads;
 namespace Harness.Disasters;
 
 /// <summary>The report of a failback, and its import.</summary>
-/// <param name="Files">The files, by store or log.</param>
+/// <param name="Folder">The folder with its files.</param>
 /// <param name="Facts">The facts that they list.</param>
 /// <param name="Orders">The last state of each order that they list, by id.</param>
-internal sealed record LostWrites(
-    Dictionary<string, string> Files, HashSet<string> Facts, Dictionary<string, ShopData.Order> Orders)
+internal sealed record LostWrites(string Folder, HashSet<string> Facts, Dictionary<string, ShopData.Order> Orders)
 {
     private const int NeedsDecision = 13;
+
+    private bool HasChanges { get; set; }
 
     /// <summary>Runs or repeats a failback, and tells the ledger what its report lists.</summary>
     public static async Task<LostWrites> SaveAsync(ShopDeployment run)
     {
-        string output =
-            await run.Standby.Site.ToolAsync($"standby failback --yes --output {run.NewName("lost")} --json");
-        LostWrites report = new([], [], []);
+        LostWrites report = new(run.NewName("lost"), [], []);
+        string output = await run.Standby.Site.ToolAsync($"standby failback --yes --output {report.Folder} --json");
         foreach (JsonElement lost in Site.Rows(output)[0].GetProperty("lost").EnumerateArray())
         {
             string store = lost.GetProperty("name").GetString()!;
-            string file = report.Files[store] = lost.GetProperty("file").GetString()!;
+            string file = lost.GetProperty("file").GetString()!;
+            report.HasChanges |= lost.GetProperty("changes").GetInt64() > 0;
             JsonElement[] puts = Array.FindAll(
                 await ReadAsync(run, file),
                 row => row.TryGetProperty("type", out JsonElement type) && type.ValueEquals("put"));
@@ -41,8 +42,8 @@ internal sealed record LostWrites(
         return report;
     }
 
-    /// <summary>Imports the files in any order, some of them twice, and checks the result. First, another customer
-    /// buys the seat of one lost order.</summary>
+    /// <summary>Imports the folder, sometimes twice, and checks the result. First, another customer buys the
+    /// seat of one lost order.</summary>
     public async Task ImportAsync(ShopDeployment run, SplitMix64 random)
     {
         string[] lost = [.. run.Ledger.Missed.Where(Facts.Contains)];
@@ -54,16 +55,15 @@ internal sealed record LostWrites(
         }
 
         HashSet<string> undecided = [];
-        foreach (string store in random.Shuffle(Files.Keys.Concat(Files.Keys.Where(_ => random.Flip())).ToArray()))
+        for (int left = !HasChanges ? 0 : random.Flip() ? 2 : 1; left > 0; left--)
         {
-            string kind = store == Names.Log ? "log" : "store";
-            string command = run.Primary.Site.CommandOf($"import {Files[store]} --{kind} {store} --json");
+            string command = run.Primary.Site.CommandOf($"import {Folder} --json");
             ProgramResult result = await run.Shell.TryAsync(command);
             string summary = result.ExitCode == NeedsDecision ? result.Output : Shell.Require(command, result);
-            if (store == ShopPrograms.Store
-                && Site.Rows(summary)[0].GetProperty("decisionsFile").GetString() is { } file)
+            if (Site.Rows(summary)[0].GetProperty("decisionsFile").GetString() is { } file)
             {
-                undecided.UnionWith((await ReadAsync(run, file)).Select(ShopData.KeyOf)
+                undecided.UnionWith((await ReadAsync(run, file))
+                    .Where(row => row.GetProperty("store").ValueEquals(ShopPrograms.Store)).Select(ShopData.KeyOf)
                     .Where(key => key.StartsWith(ShopData.Orders, StringComparison.Ordinal))
                     .Select(key => key[ShopData.Orders.Length..]));
             }

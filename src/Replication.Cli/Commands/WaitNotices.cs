@@ -52,14 +52,20 @@ internal static class WaitNotices
     public static async Task<T> WatchTransferAsync<T>(
         this ReplicationClient client, Task<T> work, Func<long>? progress = null)
     {
+        await client.WatchTransferAsync((Task)work, progress);
+        return await work;
+    }
+
+    /// <inheritdoc cref="WatchTransferAsync{T}"/>
+    public static Task WatchTransferAsync(this ReplicationClient client, Task work, Func<long>? progress)
+    {
         long? last = progress?.Invoke();
-        await WatchAsync(work, async () =>
+        return WatchAsync(work, async () =>
         {
             long? before = last;
             last = progress?.Invoke();
             return last != before ? [] : [.. Outages(await client.CreateSurvey().RunAsync(FirstDelay, default))];
         });
-        return await work;
     }
 
     /// <summary>Shows progress, and the notices of a slow command.</summary>

@@ -11,6 +11,8 @@ namespace Replication.Cli.Transfer;
 /// <summary>Saves the items of a divergence report that need a decision, as JSON Lines.</summary>
 internal static class DecisionsFile
 {
+    private const string DefaultName = "decisions.jsonl";
+
     // People read the file, and most values are JSON.
     private static readonly JsonSerializerOptions Readable =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
@@ -24,13 +26,17 @@ internal static class DecisionsFile
                 ExitCode.BadSetting, $"--decisions {chosen} exists, and has other content. Choose another name.");
         }
 
-        return chosen ?? (input == "-"
-            ? "decisions.jsonl"
+        return chosen ?? (input == "-" ? DefaultName
+            : Directory.Exists(input) ? Path.Combine(input, DefaultName)
             : Path.Combine(Path.GetDirectoryName(input) ?? "", $"decisions-{Path.GetFileName(input)}"));
     }
 
+    /// <summary>Tells whether a file has a default name and the content of such a file.</summary>
+    public static bool IsOne(string path) =>
+        Path.GetFileName(path).StartsWith("decisions", StringComparison.Ordinal) && IsReplaceable(path);
+
     /// <summary>Replaces the file. Returns why that failed; null if it did not.</summary>
-    public static async Task<string?> TryWriteAsync(string path, IAsyncEnumerable<ItemDecision> decisions)
+    public static async Task<string?> TryWriteAsync(string path, IEnumerable<NamedImport> imports)
     {
         try
         {
@@ -41,9 +47,13 @@ internal static class DecisionsFile
 
             await using FileStream output =
                 PrivateFiles.Open(path, new() { Mode = FileMode.Create, Access = FileAccess.Write });
-            await foreach (ItemDecision decision in decisions)
+            foreach ((string store, ReportImport import) in imports)
             {
-                await output.WriteAsync(Encoding.UTF8.GetBytes(ToJson(decision).ToJsonString(Readable) + "\n"));
+                await foreach (ItemDecision decision in import.ReadDecisionsAsync(default))
+                {
+                    string line = ToJson(store, decision).ToJsonString(Readable);
+                    await output.WriteAsync(Encoding.UTF8.GetBytes(line + "\n"));
+                }
             }
 
             return null;
@@ -54,8 +64,9 @@ internal static class DecisionsFile
         }
     }
 
-    // A mistyped name must not destroy the report, which may be the only copy of its writes.
-    private static bool IsReplaceable(string path)
+    /// <summary>Tells whether a file is empty or has decisions. A mistyped name must not destroy a report, which may be
+    /// the only copy of its writes.</summary>
+    public static bool IsReplaceable(string path)
     {
         try
         {
@@ -70,12 +81,13 @@ internal static class DecisionsFile
         }
     }
 
-    private static JsonObject ToJson(ItemDecision decision)
+    private static JsonObject ToJson(string store, ItemDecision decision)
     {
         SkippedRevision cause = decision.Cause;
         JsonObject json = new()
         {
             { "reason", JsonNamingPolicy.CamelCase.ConvertName($"{cause.Reason}") },
+            { "store", store },
             DataText.Property("key", decision.Key.Span),
             Value("lost", decision.Lost),
             Value("current", decision.Current),

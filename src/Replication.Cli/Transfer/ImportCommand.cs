@@ -10,14 +10,16 @@ using Replication.Transfer;
 
 namespace Replication.Cli.Transfer;
 
-/// <summary>Loads a JSON or CSV file, or an exported divergence report, into a store or a log.</summary>
+/// <summary>Loads a JSON or CSV file, or exported divergence reports, into a store or a log.</summary>
 internal static class ImportCommand
 {
     public const int SampleBytes = 1 << 20;
 
+    private const string Repeat = "Repeating the command finishes it without duplicates.";
+
     private static readonly Argument<string> Input = CommandLine.Argument(
-        "FILE", "JSON Lines, JSON, CSV or an exported divergence report; - for standard input", SettingText.Path,
-        isOptional: true);
+        "FILE", "JSON Lines, JSON, CSV, a divergence report or the folder of a failback; - for standard input",
+        SettingText.Path, isOptional: true);
 
     private static readonly Option<string> Key =
         CommandLine.Option("--key", "COLUMN", "the column or JSON field that holds the key", TransferCommand.Name);
@@ -128,6 +130,34 @@ internal static class ImportCommand
         return table.UnreportedHeader;
     }
 
+    public static async Task<Import> CreateAsync(ClientContext context, string name, bool isLog, ImportOptions options)
+    {
+        WriteDurability durability = context.Arguments.GetValue(Durability);
+        if (isLog)
+        {
+            return context.Arguments.GetValue(PartitionOptions.Number) is null
+                && await context.OpenPartitionedLogAsync(name) is { } whole
+                ? new PartitionedLogImport(whole.WithDurability(durability), options)
+                : new LogImport(
+                    context.Client.ReplicatedLog(await context.ChooseGroupAsync(name)).WithDurability(durability),
+                    options);
+        }
+
+        if (context.HasChosenPartition())
+        {
+            throw new ArgumentException("Each key goes to its own partition. Omit --partition and --partition-key.");
+        }
+
+        return await context.OpenWholeStoreAsync(name) is { } store
+            ? new PartitionedStoreImport(store.WithDurability(durability), options)
+            : new StoreImport(context.Client.KeyValueStore(name).WithDurability(durability), options);
+    }
+
+    // A spreadsheet program keeps its file open for writing.
+    public static Stream Open(string path) => path == "-"
+        ? Console.OpenStandardInput()
+        : new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
+
     private static Task ChooseAsync(ClientContext context, string? log)
     {
         ParseResult parsed = context.Arguments;
@@ -152,13 +182,20 @@ internal static class ImportCommand
             AllowFiltered,
         ];
         Option[] forEtcd = [.. EtcdSourceOptions.All, EtcdImportCommand.ShortenLeases];
-        Option[] unfit = hasFile ? [.. forEtcd, EtcdImportCommand.Abandon]
+        bool isFolder = Directory.Exists(parsed.GetValue(Input));
+        Option[] unfit = isFolder
+                ? [.. forFiles.Except([Durability, AllowUnproven, Decisions]), .. forEtcd, EtcdImportCommand.Abandon]
+            : hasFile ? [.. forEtcd, EtcdImportCommand.Abandon]
             : abandons ? [.. forFiles, .. forEtcd, DryRun]
             : forFiles;
-        if (Array.Find(unfit, option => parsed.GetResult(option) is { Implicit: false }) is { } given)
+        if ((Array.Find(unfit, option => parsed.GetResult(option) is { Implicit: false })?.Name
+            ?? (isFolder && context.StoreName is not null ? "--store" : null)) is { } given)
         {
-            string form = hasFile ? "a FILE" : abandons ? "--abandon" : "--from-etcd";
-            throw new NodeException(ExitCode.BadSetting, $"{given.Name} cannot be combined with {form}.");
+            string form = isFolder ? "a folder, whose divergence reports name their stores and logs"
+                : hasFile ? "a FILE"
+                : abandons ? "--abandon"
+                : "--from-etcd";
+            throw new NodeException(ExitCode.BadSetting, $"{given} cannot be combined with {form}.");
         }
 
         return hasFile ? RunAsync(context, log)
@@ -170,10 +207,9 @@ internal static class ImportCommand
     {
         ParseResult parsed = context.Arguments;
         string path = parsed.GetRequiredValue(Input);
-        string source = path == "-" ? "Standard input" : path;
         using ProgressLine<ImportResult> progress = new(counts => counts.Imported == 0
             ? $"Checked {counts.Records:N0} records"
-            : $"Imported {counts.Imported:N0} of {counts.Records - counts.Skipped:N0} records");
+            : $"Imported or skipped {counts.Imported + counts.Skipped:N0} of {counts.Records:N0} records");
         ImportOptions options = new()
         {
             KeyField = parsed.GetValue(Key),
@@ -196,7 +232,44 @@ internal static class ImportCommand
             OnSkipped = _ => { },
         };
         string decisions = DecisionsFile.PathFor(path, parsed.GetValue(Decisions));
-        using Import import = await CreateAsync(context, log, options);
+        await (Directory.Exists(path)
+            ? ImportFolderAsync(context, path, options, progress, decisions)
+            : ImportFileAsync(context, log, options, progress, decisions));
+    }
+
+    private static async Task ImportFolderAsync(
+        ClientContext context, string path, ImportOptions options, ProgressLine<ImportResult> progress,
+        string decisions)
+    {
+        using ReportFolder folder = new(context, options);
+        try
+        {
+            await context.Client.WatchTransferAsync(
+                folder.ImportAsync(path), () => progress.Latest.Records + progress.Latest.Imported);
+        }
+        catch (Exception) when (folder.IsWriting)
+        {
+            await Console.Error.WriteLineAsync($"The import stopped. {Repeat}");
+            throw;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new NodeException(ExitCode.BadSetting, $"{path}: {e.Message} Nothing was written.", e);
+        }
+
+        progress.Clear();
+        await folder.FinishAsync(decisions);
+    }
+
+    private static async Task ImportFileAsync(
+        ClientContext context, string? log, ImportOptions options, ProgressLine<ImportResult> progress,
+        string decisions)
+    {
+        ParseResult parsed = context.Arguments;
+        string path = parsed.GetRequiredValue(Input);
+        string source = path == "-" ? "Standard input" : path;
+        string name = log ?? context.StoreName ?? "kv";
+        using Import import = await CreateAsync(context, name, isLog: log is not null, options);
         import.Warn = InputWarnings.Write;
         CsvSettings csv = new(
             parsed.GetValue(Separator), parsed.GetValue(HeaderLine), parsed.GetValue(KeepCase),
@@ -211,6 +284,11 @@ internal static class ImportCommand
                 await Console.Error.WriteLineAsync(DataText.Printable(header.Description));
             }
 
+            if (import.DivergenceReports is { IsLog: false } report && path != "-")
+            {
+                await ReportFolder.ExcludeNeighborsAsync(context, path, report);
+            }
+
             await context.Client.WatchTransferAsync(
                 import.CompleteAsync(default), () => progress.Latest.Records + progress.Latest.Imported);
         }
@@ -218,10 +296,16 @@ internal static class ImportCommand
         {
             string advice = StoreImport.IsRefusedByIndex(e)
                 ? "Correct or remove the refused record, and repeat the command."
-                : "Repeating the command finishes it without duplicates.";
+                : Repeat;
             await Console.Error.WriteLineAsync(
                 $"The import stopped after {import.Result.Imported:N0} confirmed records. {advice}");
             throw;
+        }
+        catch (ImportFormatException e) when (DecisionsFile.IsOne(path))
+        {
+            throw new NodeException(
+                ExitCode.BadSetting,
+                $"{path} lists the items that need a decision, and cannot be imported. Nothing was written.", e);
         }
         catch (Exception e) when (e is ImportFormatException or IOException or UnauthorizedAccessException)
         {
@@ -231,35 +315,18 @@ internal static class ImportCommand
         progress.Clear();
         if (import.DivergenceReports is { } reports)
         {
-            await ReportImportText.FinishAsync(context, reports, isLog: log is not null, decisions);
+            if (reports.AllChanges.Any(change => reports.Events.IsExcluded(change.Key.Span)))
+            {
+                InputWarnings.Write("The events of some effects are in other reports of this folder, so those effects "
+                    + "are left to their consumers. To bring them back with their writes, import the whole folder.");
+            }
+
+            await ReportImportText.FinishAsync(context, [new(name, reports)], decisions, orphans: []);
         }
         else
         {
             Print(context, import);
         }
-    }
-
-    private static async Task<Import> CreateAsync(ClientContext context, string? log, ImportOptions options)
-    {
-        WriteDurability durability = context.Arguments.GetValue(Durability);
-        if (log is not null)
-        {
-            return context.Arguments.GetValue(PartitionOptions.Number) is null
-                && await context.OpenPartitionedLogAsync(log) is { } whole
-                ? new PartitionedLogImport(whole.WithDurability(durability), options)
-                : new LogImport(
-                    context.Client.ReplicatedLog(await context.ChooseGroupAsync(log)).WithDurability(durability),
-                    options);
-        }
-
-        if (context.HasChosenPartition())
-        {
-            throw new ArgumentException("Each key goes to its own partition. Omit --partition and --partition-key.");
-        }
-
-        return await context.OpenWholeStoreAsync() is { } store
-            ? new PartitionedStoreImport(store.WithDurability(durability), options)
-            : new StoreImport((await context.OpenPartitionAsync()).WithDurability(durability), options);
     }
 
     private static void Print(ClientContext context, Import import)
@@ -271,11 +338,6 @@ internal static class ImportCommand
             $"{done} of {records:N0} records." + (skipped == 0 ? "" : $" Skipped {skipped:N0} that {reason}."),
             new() { ["records"] = records, ["imported"] = imported, ["skipped"] = skipped });
     }
-
-    // A spreadsheet program keeps its file open for writing.
-    private static Stream Open(string path) => path == "-" ? Console.OpenStandardInput()
-        : Directory.Exists(path) ? throw new IOException("This is a folder. Give a file.")
-        : new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
 
     private static bool? IsCsvName(string format) => format.ToUpperInvariant() switch
     {

@@ -119,6 +119,29 @@ public sealed class EffectImportTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_request_that_its_client_has_retried_needs_no_decision_but_an_equal_increment_does()
+    {
+        await FailOverAsync();
+        foreach (Site site in (Site[])[_east, _west])
+        {
+            await DepositAsync(site, "1");
+            await site.Store.PutStringAsync("visits", "1");
+        }
+
+        await DepositAsync(_east, "2");
+        await ConsumeAsync(_east, "bonus");
+        string[] report = await FailBackAsync(_east.Links);
+
+        Assert.Equal("visits:1:1", (await ImportAsync(report)).Decisions);
+
+        Assert.Equal("visits:1:1", (await ImportAsync(report)).Decisions);
+        await ConsumeAsync(_west, "bonus");
+        Assert.Equal("1 2", await EventsAsync());
+        Assert.Equal("200", await _west.Store.GetStringAsync("accounts/ada"));
+        Assert.Equal("2", await _west.Store.GetStringAsync("accounts/bonus"));
+    }
+
+    [Fact]
     public async Task An_effect_that_conflicts_is_made_by_the_consumer()
     {
         await FailOverAsync();

@@ -130,7 +130,7 @@ public sealed class ReportParserTests
 
         public override ImportSummary Summary => new(0, 0);
 
-        protected override bool IsLog => isLog;
+        public override bool IsLog => isLog;
 
         protected override Task<Func<Task>> PrepareAsync(StagedReport report, CancellationToken cancellationToken)
         {

@@ -22,9 +22,9 @@ internal static class PartitionOptions
         context.Arguments.GetValue(Number) is not null || context.Arguments.GetValue(Key) is not null;
 
     /// <summary>Opens a partitioned store; null if the store is ordinary or the user chose a partition.</summary>
-    public static async Task<PartitionedStore?> OpenWholeStoreAsync(this ClientContext context)
+    public static async Task<PartitionedStore?> OpenWholeStoreAsync(this ClientContext context, string? store = null)
     {
-        string name = context.StoreName ?? "kv";
+        string name = store ?? context.StoreName ?? "kv";
         return !context.HasChosenPartition() && await context.CountPartitionsAsync(name) is int count
             ? new(name, [.. PartitionName.GroupsOf(name, count).Select(group => PartitionOf(context, group))])
             : null;

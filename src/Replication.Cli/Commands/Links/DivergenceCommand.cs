@@ -87,7 +87,8 @@ internal static class DivergenceCommand
 
     private static async Task ExportAsync(ClientContext context, KeptReport[] reports, string file)
     {
-        long count = await Terminal.WithProgressAsync("Exporting", ReportFile.WriteAsync(reports, file, Export.Name));
+        long count = await Terminal.WithProgressAsync(
+            "Exporting", ReportFile.WriteAsync(reports, LinkCommands.StoreOf(context), file, Export.Name));
         context.Print($"Changes exported to {file}: {count}.", new JsonObject { ["file"] = file, ["changes"] = count });
     }
 

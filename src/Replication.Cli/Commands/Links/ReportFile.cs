@@ -10,7 +10,7 @@ internal static class ReportFile
     /// <summary>Writes a new file, and returns the number of changes.</summary>
     /// <remarks>The file gets its name only when it is whole and flushed, because a report may be deleted next.
     /// </remarks>
-    public static async Task<long> WriteAsync(IEnumerable<KeptReport> reports, string file, string option)
+    public static async Task<long> WriteAsync(IEnumerable<KeptReport> reports, string name, string file, string option)
     {
         string partial = Path.GetFullPath(Path.Combine(file, "..", $"divergence-{Guid.NewGuid():N}.partial"));
         long count = 0;
@@ -23,7 +23,7 @@ internal static class ReportFile
                 foreach (KeptReport kept in reports)
                 {
                     count += await ReportExport.WriteAsync(
-                        output, kept.Report, kept.Partition, kept.Revision, kept.ReadAsync(CancellationToken.None));
+                        output, kept.Report, kept.Partition, kept.Revision, kept.ReadAsync(default), name);
                 }
             }
 

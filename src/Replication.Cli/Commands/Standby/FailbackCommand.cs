@@ -14,7 +14,7 @@ namespace Replication.Cli.Commands;
 internal static class FailbackCommand
 {
     private static readonly Option<string> Output = CommandLine.Option(
-        "--output", "DIRECTORY", "save the lost writes of each store and log here, in files that 'import' accepts",
+        "--output", "DIRECTORY", "save the lost writes of each store and log here, for 'import DIRECTORY'",
         SettingText.Path);
 
     public static Command Create() => StandbyCommands.Define(
@@ -88,7 +88,7 @@ internal static class FailbackCommand
             reports.Add(new(links, report, partition, (await links.GetStatusAsync()).Revision));
         }
 
-        await ReportFile.WriteAsync(reports, lost.File!, Output.Name);
+        await ReportFile.WriteAsync(reports, lost.Name, lost.File!, Output.Name);
     }
 
     private static void CreateDirectory(string path)

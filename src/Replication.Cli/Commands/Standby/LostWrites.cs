@@ -33,7 +33,7 @@ internal sealed record LostWrites(string Name, GroupKind Kind, GroupDivergence[]
     /// <summary>Formats one report for the cluster, and says what to do with it.</summary>
     public static IEnumerable<string> Describe(LostWrites[] all) =>
     [
-        $"Lost changes: {all.Sum(lost => lost.Changes)}.",
+        $"Lost changes: {all.Sum(lost => lost.Changes)}. Each key and record counts, also the library's own.",
         .. all.Select(lost => $"  {StandbyText.NameOf(lost.Kind)} "
             + $"{GroupNames.Join(lost.Reports.Select(each => each.Group))}: {lost.Changes}"
             + (lost.IsComplete ? "" : ", incomplete (the history was compacted)")
@@ -41,8 +41,8 @@ internal sealed record LostWrites(string Name, GroupKind Kind, GroupDivergence[]
             + (lost.File is null ? "" : $", in {lost.File}")),
         all.Any(lost => lost.File is null)
             ? "'standby failback --output DIRECTORY' saves them, and 'link divergence' prints those of one group."
-            : "To apply a store's file, run 'replication import FILE --store NAME --dry-run' on the primary, and then "
-                + "without --dry-run. A log takes --log NAME.",
+            : $"To bring them back, run 'replication import {Path.GetDirectoryName(all[0].File)} --dry-run' on the "
+                + "primary, and then without --dry-run.",
     ];
 
     public static JsonArray ToJson(LostWrites[] all) => new([.. all.Select(lost => new JsonObject

@@ -11,13 +11,13 @@ internal sealed class EventHolds
     private static readonly TimeSpan Ttl = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan RenewAfter = TimeSpan.FromMinutes(2);
 
-    private readonly Dictionary<UInt128, (IKeyValueStore Store, byte[] Key)> _holds = [];
+    private readonly Dictionary<(string Store, UInt128 Id), (IKeyValueStore Store, byte[] Key)> _holds = [];
     private long? _renewedAt;
 
     public void Add(IKeyValueStore store, ReadOnlySpan<byte> row)
     {
         byte[] key = ImportHold.KeyOf(row);
-        _holds.TryAdd(ReportKeys.IdOf(key), (store, key));
+        _holds.TryAdd((store.Name, ReportKeys.IdOf(key)), (store, key));
     }
 
     /// <summary>Takes the holds, or renews them when that is due.</summary>

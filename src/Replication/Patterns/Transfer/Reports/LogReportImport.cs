@@ -24,7 +24,7 @@ internal sealed class LogReportImport(IReadOnlyList<IReplicatedLog> partitions, 
     public override ImportSummary Summary =>
         new(Result.Records - Result.Skipped + Repeated, Repeated) { EventsLeftToStores = _eventsLeft };
 
-    protected override bool IsLog => true;
+    public override bool IsLog => true;
 
     protected override async Task<Func<Task>> PrepareAsync(StagedReport report, CancellationToken cancellationToken)
     {

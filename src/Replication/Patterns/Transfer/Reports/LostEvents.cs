@@ -5,7 +5,7 @@ using Replication.Patterns.Collections;
 namespace Replication.Transfer;
 
 /// <summary>An outbox event in a store's report.</summary>
-internal sealed record LostEvent(StagedReport Report, long Revision)
+internal sealed record LostEvent(ReportReplay Replay, long Revision)
 {
     /// <summary>Gets or sets whether its log has it. A failover cuts a store and its log at separate points, so an
     /// event can survive its write.</summary>
@@ -15,13 +15,16 @@ internal sealed record LostEvent(StagedReport Report, long Revision)
     public bool IsImported { get; set; }
 }
 
-/// <summary>The outbox events of a store's reports, under the hashes by which inboxes record them.</summary>
+/// <summary>The outbox events in the reports of an import, under the hashes by which inboxes record them.</summary>
 internal sealed class LostEvents
 {
     // A store and a log have separate clocks.
     private static readonly TimeSpan ClockSkew = TimeSpan.FromHours(1);
 
     private readonly Dictionary<string, LostEvent> _events = [];
+    private readonly HashSet<string> _excluded = [];
+
+    public EventHolds Holds { get; } = new();
 
     /// <summary>Passes the id of each event that a log has received since about a time.</summary>
     public static Task SearchAsync(
@@ -50,6 +53,16 @@ internal sealed class LostEvents
     public LostEvent? Find(in LostChange row) =>
         ReportKeys.EventHeaderOf(row, OutboxEvent.IdHeader) is { } id ? Find(id) : null;
 
-    /// <summary>Finds the event of an inbox record; null if it survived, or was lost in another store or log.</summary>
+    /// <summary>Notes the events of a report that is not part of this import, so that their effects stay out too.
+    /// </summary>
+    public void Exclude(ReportImport other) => _excluded.UnionWith(
+        other.AllChanges.Select(change => ReportKeys.EventHeaderOf(change, OutboxEvent.IdHeader)).OfType<string>()
+            .Select(InboxKeys.HashOfEvent));
+
+    /// <summary>Tells whether a key is the inbox record of an event that only an excluded report has.</summary>
+    public bool IsExcluded(ReadOnlySpan<byte> key) =>
+        InboxKeys.HashIn(key) is { } hash && _excluded.Contains(hash) && !_events.ContainsKey(hash);
+
+    /// <summary>Finds the event of an inbox record; null if no report of this import has it in an outbox.</summary>
     public LostEvent? FindCause(ReadOnlySpan<byte> record) => _events.GetValueOrDefault(InboxKeys.HashIn(record)!);
 }

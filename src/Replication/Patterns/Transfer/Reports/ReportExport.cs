@@ -48,9 +48,10 @@ internal static class ReportExport
     /// <param name="partition">Its partition, if the export is of a whole partitioned store or log.</param>
     /// <param name="revision">The current revision of the group that has the report.</param>
     /// <param name="changes">The changes of the report.</param>
+    /// <param name="name">Its store or log, by which the import of a folder finds the target.</param>
     public static async Task<long> WriteAsync(
         Stream output, DivergenceReport report, int? partition, long revision,
-        IAsyncEnumerable<DivergentChange> changes)
+        IAsyncEnumerable<DivergentChange> changes, string? name = null)
     {
         ReportSummary summary =
             new(report.FirstRevision - 1, report.Changes, report.IsComplete, report.HistoryId, revision);
@@ -75,6 +76,10 @@ internal static class ReportExport
                     ["historyId"] = Text(summary.HistoryId),
                     ["exportedAtRevision"] = summary.ExportedAt,
                 };
+                if (name is not null)
+                {
+                    json["summary"]!["name"] = name;
+                }
             }
 
             json["checksum"] = checksum.Add(change);

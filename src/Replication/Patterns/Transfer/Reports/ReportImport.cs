@@ -11,6 +11,7 @@ internal abstract class ReportImport : IDisposable
     private readonly Spool _spool = new();
     private readonly ArrayBufferWriter<byte> _buffer = new();
     private readonly List<StagedReport> _reports = [];
+    private readonly List<Func<Task>> _writes = [];
     private long _lastLine;
 
     protected ReportImport(ImportOptions options)
@@ -31,11 +32,44 @@ internal abstract class ReportImport : IDisposable
     /// <summary>Gets the changes that an earlier run has written.</summary>
     public long Repeated { get; private set; }
 
+    /// <summary>Gets the number of skipped revisions that need a decision.</summary>
+    public long UnresolvedRevisions { get; private set; }
+
     public bool IsWriting { get; private set; }
 
     public abstract ImportSummary Summary { get; }
 
-    protected abstract bool IsLog { get; }
+    public abstract bool IsLog { get; }
+
+    /// <summary>Gets or sets the lost events. Imports that are written together share them.</summary>
+    public LostEvents Events { get; set; } = new();
+
+    public IEnumerable<LostChange> AllChanges =>
+        _reports.SelectMany(report => report.ReadRevisions(IsLog, default)).SelectMany(revision => revision);
+
+    /// <summary>Writes checked imports as one. They must share their <see cref="Events"/> and options.</summary>
+    /// <remarks>An effect can be in another partition or store than its event. So no event leaves its outbox, and no
+    /// record reaches its log, until all stores are written.</remarks>
+    public static async Task WriteAsync(IReadOnlyList<ReportImport> imports, CancellationToken stop)
+    {
+        ReportImport[] writing = [.. imports.Where(import => !import.Options.DryRun)];
+        foreach (ReportImport import in writing)
+        {
+            import.IsWriting = true;
+            await import.HoldHistoryAsync(isNeeded: true, stop).ConfigureAwait(false);
+        }
+
+        foreach (Func<Task> write in imports.OrderBy(import => import.IsLog).SelectMany(import => import._writes))
+        {
+            await write().ConfigureAwait(false);
+        }
+
+        await (writing is [] ? Task.CompletedTask : writing[0].Events.Holds.ReleaseAsync(stop)).ConfigureAwait(false);
+        foreach (ReportImport import in writing)
+        {
+            await import.HoldHistoryAsync(isNeeded: false, stop).ConfigureAwait(false);
+        }
+    }
 
     /// <exception cref="ImportFormatException">The line is invalid.</exception>
     public void Add(JsonElement json, long number)
@@ -71,8 +105,22 @@ internal abstract class ReportImport : IDisposable
 
     public async Task<ImportResult> CompleteAsync(CancellationToken cancellationToken)
     {
+        await CheckAsync(cancellationToken).ConfigureAwait(false);
+        await WriteAsync([this], cancellationToken).ConfigureAwait(false);
+        if (Result.Unresolved > 0 && Options.OnSkipped is null)
+        {
+            throw new ReplicationException(
+                $"Items brought back: {Summary.BroughtBack}. Items that need a decision: {Summary.NeedDecision}. "
+                + "Repeat the import with ImportOptions.OnSkipped to list their revisions.");
+        }
+
+        return Result;
+    }
+
+    /// <summary>Checks each report against its target.</summary>
+    public async Task CheckAsync(CancellationToken cancellationToken)
+    {
         Options.Progress?.Report(Result);
-        List<Func<Task>> writes = [];
         foreach (StagedReport report in _reports)
         {
             if (report.Summary is null)
@@ -86,23 +134,17 @@ internal abstract class ReportImport : IDisposable
             }
             else if (report.Summary.HistoryId == 0)
             {
-                RequireConsent(report, "does not name its history, so it may not belong to the target");
+                RequireConsent(report, "shares no known history with its target, as when the old primary has deleted "
+                    + "and recreated the store or log. An import would merge the two, so in that case first delete "
+                    + "and create it here too");
             }
 
-            writes.Add(await PrepareAsync(report, cancellationToken).ConfigureAwait(false));
+            _writes.Add(await PrepareAsync(report, cancellationToken).ConfigureAwait(false));
         }
-
-        IsWriting = !Options.DryRun;
-        await WriteAsync(writes, cancellationToken).ConfigureAwait(false);
-        if (Result.Unresolved > 0 && Options.OnSkipped is null)
-        {
-            throw new ReplicationException(
-                $"Items brought back: {Summary.BroughtBack}. Items that need a decision: {Summary.NeedDecision}. "
-                + "Repeat the import with ImportOptions.OnSkipped to list their revisions.");
-        }
-
-        return Result;
     }
+
+    /// <summary>Keeps or releases the history by which a repeated import finds what this one has written.</summary>
+    public virtual Task HoldHistoryAsync(bool isNeeded, CancellationToken stop) => Task.CompletedTask;
 
     /// <summary>Reads the items that need a decision, once the import has ended.</summary>
     public virtual IAsyncEnumerable<ItemDecision> ReadDecisionsAsync(CancellationToken stop) =>
@@ -132,6 +174,7 @@ internal abstract class ReportImport : IDisposable
     public void Skip(SkippedRevision revision, int itemChanges = 0)
     {
         Options.OnSkipped?.Invoke(revision);
+        UnresolvedRevisions += revision.IsUnresolved ? 1 : 0;
         Result = Result with { Unresolved = Result.Unresolved + (revision.IsUnresolved ? itemChanges : 0) };
         CountSkipped(revision.Changes);
     }
@@ -141,14 +184,6 @@ internal abstract class ReportImport : IDisposable
     /// <summary>Checks a report against its target, and returns the step that writes it or completes its dry run.
     /// </summary>
     protected abstract Task<Func<Task>> PrepareAsync(StagedReport report, CancellationToken cancellationToken);
-
-    protected virtual async Task WriteAsync(List<Func<Task>> writes, CancellationToken cancellationToken)
-    {
-        foreach (Func<Task> write in writes)
-        {
-            await write().ConfigureAwait(false);
-        }
-    }
 
     private void Count(ImportResult result)
     {

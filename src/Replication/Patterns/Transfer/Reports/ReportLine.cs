@@ -43,6 +43,32 @@ internal sealed record ReportLine(
         return missing.Count == 0;
     }
 
+    /// <summary>Reads the first line of an input; null if that is no report.</summary>
+    /// <exception cref="ImportFormatException">The line is invalid.</exception>
+    public static async Task<ReportLine?> ReadFirstAsync(Stream input, CancellationToken stop)
+    {
+        using Stream text = await ImportText.OpenAsync(input, null, stop).ConfigureAwait(false);
+        (byte[] sample, Stream rest) =
+            await ImportText.PeekAsync(text, JsonInput.MaxRecordBytes, stop).ConfigureAwait(false);
+        await rest.DisposeAsync().ConfigureAwait(false);
+        if (!Starts(sample, default))
+        {
+            return null;
+        }
+
+        try
+        {
+            Utf8JsonReader reader = new(sample);
+            reader.Read();
+            using JsonDocument first = BoundedJson.TryParse(ref reader, 1, JsonInput.MaxRecordBytes)!;
+            return Parse(first.RootElement, 1);
+        }
+        catch (Exception error) when (error is JsonException or InvalidOperationException)
+        {
+            throw new ImportFormatException(1, $"The line is not valid JSON. {Remedy}", error);
+        }
+    }
+
     /// <exception cref="ImportFormatException">The object is not such a line.</exception>
     public static ReportLine Parse(JsonElement json, long line)
     {
@@ -79,7 +105,10 @@ internal sealed record ReportLine(
 
         return new(
             fields.Number("cut", MaxRevision), fields.Number("changes"), fields.Flag("complete"),
-            fields.Number("historyId"), fields.Number("exportedAtRevision", MaxRevision));
+            fields.Number("historyId"), fields.Number("exportedAtRevision", MaxRevision))
+        {
+            Name = fields.Has("name") ? fields.Text("name") : null,
+        };
     }
 
     private readonly record struct Fields(JsonElement Json, long Line)

@@ -63,6 +63,18 @@ internal sealed class ReportReplay(
     private static ReplayStep[] PendingOf(ReplayStep[] steps) =>
         Array.FindAll(steps, step => step.State == StepState.Pending);
 
+    private static ReplayStep[] ItemsOf(ReplayStep[] steps) =>
+        Array.FindAll(steps, step => step.Kind == ChangeKind.Item);
+
+    /// <summary>Tells whether a client has made the same transaction again in the target.</summary>
+    /// <remarks>Equal values alone prove nothing, because two increments of a counter also lead to them. A new key
+    /// that is written together with other items identifies the request.</remarks>
+    private static bool IsRetried(ReplayStep[] steps, DateTimeOffset now) =>
+        steps is not [{ Kind: ChangeKind.InboxRecord }, ..]
+        && ItemsOf(steps) is [{ Target.Next: { } retry }, _, ..] items
+        && Array.TrueForAll(items, step => step.Target.Next?.Revision == retry.Revision && step.IsInTarget(now))
+        && Array.Exists(items, step => step is { Target.Exists: false, Change.IsDelete: false });
+
     private static Refusal? CheckBlocked(ReplayStep[] steps) =>
         Array.Find(steps, step => step.Target.IsBlocked) is { } blocked
             ? new(SkipReason.FollowsSkipped, blocked.Change.Key)
@@ -128,6 +140,14 @@ internal sealed class ReportReplay(
 
             bool isBegun = await FindEarlierRunAsync(steps, now, stop).ConfigureAwait(false);
             ReplayStep[] pending = PendingOf(steps);
+            if (!isBegun && IsRetried(pending, now))
+            {
+                // The retry has its own events, and later lost writes of the items still apply.
+                Array.ForEach(pending, step => step.State = StepState.Dropped);
+                Array.ForEach(ItemsOf(pending), step => step.Accept(StepState.Dropped));
+                return null;
+            }
+
             if (!Array.Exists(pending, step => step.HasEffect(now)))
             {
                 Array.ForEach(pending, step => step.State = StepState.Dropped);
@@ -194,11 +214,12 @@ internal sealed class ReportReplay(
         LostEvent? cause = import.Events.FindCause(record.Change.Key.Span);
         if (cause is { IsPublished: false })
         {
-            // The event may be in another partition.
-            await import.ReplayOf(cause.Report).AdvanceAsync(cause.Revision, stop).ConfigureAwait(false);
+            // The event may be in another partition or store.
+            await cause.Replay.AdvanceAsync(cause.Revision, stop).ConfigureAwait(false);
         }
 
         return record.Target.Exists || cause is { IsPublished: false, IsImported: false }
+            || import.Events.IsExcluded(record.Change.Key.Span)
             ? new(SkipReason.LeftToConsumer)
             : null;
     }

@@ -10,4 +10,7 @@ namespace Replication.Transfer;
 internal sealed record ReportSummary(long Cut, long Changes, bool IsComplete, long HistoryId, long ExportedAt)
 {
     public const int Format = 1;
+
+    /// <summary>Gets the store or log that lost the writes; null if the file does not say.</summary>
+    public string? Name { get; init; }
 }

@@ -48,7 +48,8 @@ public enum SkipReason
     /// <summary>One of its keys or values exceeds the limits of the target.</summary>
     TooLarge = 3,
 
-    /// <summary>It would change nothing: its keys have expired or are already absent.</summary>
+    /// <summary>It would change nothing: its keys have expired or are already absent, or a client has made the same
+    /// transaction again.</summary>
     NoEffect = 4,
 
     /// <summary>It has only keys of the library, such as locks.</summary>

@@ -13,7 +13,6 @@ internal sealed class StoreReportImport(IReadOnlyList<IKeyValueStore> partitions
     private const int ConcurrentReads = 32;
 
     private readonly OrderedDictionary<StagedReport, ReportReplay> _replays = [];
-    private readonly EventHolds _holds = new();
     private readonly ItemTally _items = new();
     private long _effectsBroughtBack;
     private long _effectsLeft;
@@ -21,17 +20,16 @@ internal sealed class StoreReportImport(IReadOnlyList<IKeyValueStore> partitions
     /// <summary>Gets the report that would first write each key, in a dry run.</summary>
     public Dictionary<UInt128, StagedReport> Planned { get; } = [];
 
-    public LostEvents Events { get; } = new();
-
     public override ImportSummary Summary =>
         _items.Summary with { EffectsBroughtBack = _effectsBroughtBack, EffectsLeftToConsumers = _effectsLeft };
 
-    protected override bool IsLog => false;
-
-    public ReportReplay ReplayOf(StagedReport report) => _replays[report];
+    public override bool IsLog => false;
 
     public Task RenewHoldsAsync(CancellationToken stop) =>
-        Options.DryRun ? Task.CompletedTask : _holds.RenewAsync(stop);
+        Options.DryRun ? Task.CompletedTask : Events.Holds.RenewAsync(stop);
+
+    public override Task HoldHistoryAsync(bool isNeeded, CancellationToken stop) =>
+        Task.WhenAll(_replays.Values.Select(replay => replay.HoldHistoryAsync(isNeeded, stop)));
 
     /// <summary>Counts a revision that is decided, and blocks the items whose changes the target lacks.</summary>
     public void Count(StagedReport report, List<LostChange> revision, ReplayStep[] steps, Refusal? refusal)
@@ -110,7 +108,6 @@ internal sealed class StoreReportImport(IReadOnlyList<IKeyValueStore> partitions
         IKeyValueStore store = partitions[PartitionOf(report, changes)];
         TargetHistory history = new(store, report, this);
         await history.LoadAsync(changes, cancellationToken).ConfigureAwait(false);
-        await FindEventsAsync(report, store, changes, cancellationToken).ConfigureAwait(false);
         IndexedPrefixes indexed = await Import
             .RetryAsync(() => IndexedPrefixes.ReadAsync(store, cancellationToken), cancellationToken)
             .ConfigureAwait(false);
@@ -122,6 +119,7 @@ internal sealed class StoreReportImport(IReadOnlyList<IKeyValueStore> partitions
         ];
         ReportReplay replay = _replays[report] =
             new(store, report, this, history, indexed, lockLeases, changes.First().Key);
+        await FindEventsAsync(report, replay, changes, cancellationToken).ConfigureAwait(false);
         return () => replay.RunAsync(cancellationToken);
 
         Task SkipAllAsync()
@@ -133,19 +131,6 @@ internal sealed class StoreReportImport(IReadOnlyList<IKeyValueStore> partitions
 
             return Task.CompletedTask;
         }
-    }
-
-    // An effect can be in another partition than its event, so the holds last until all reports are written.
-    protected override async Task WriteAsync(List<Func<Task>> writes, CancellationToken cancellationToken)
-    {
-        await HoldHistoriesAsync(isNeeded: true).ConfigureAwait(false);
-        await base.WriteAsync(writes, cancellationToken).ConfigureAwait(false);
-        await (Options.DryRun ? Task.CompletedTask : _holds.ReleaseAsync(cancellationToken)).ConfigureAwait(false);
-        await HoldHistoriesAsync(isNeeded: false).ConfigureAwait(false);
-
-        Task HoldHistoriesAsync(bool isNeeded) => Options.DryRun
-            ? Task.CompletedTask
-            : Task.WhenAll(_replays.Values.Select(replay => replay.HoldHistoryAsync(isNeeded, cancellationToken)));
     }
 
     private static IEnumerable<LostChange> ChangesOf(StagedReport report, CancellationToken stop) =>
@@ -168,7 +153,7 @@ internal sealed class StoreReportImport(IReadOnlyList<IKeyValueStore> partitions
 
     /// <summary>Notes the report's events, and which of them their logs already have.</summary>
     private async Task FindEventsAsync(
-        StagedReport report, IKeyValueStore store, IEnumerable<LostChange> changes, CancellationToken stop)
+        StagedReport report, ReportReplay replay, IEnumerable<LostChange> changes, CancellationToken stop)
     {
         Dictionary<string, long> earliest = [];
         foreach (LostChange change in changes)
@@ -176,8 +161,8 @@ internal sealed class StoreReportImport(IReadOnlyList<IKeyValueStore> partitions
             if (ReportKeys.EventHeaderOf(change, OutboxEvent.IdHeader) is { } id)
             {
                 string log = OutboxRows.LogOf(change.Key.Span);
-                Events.Add(id, new(report, change.Revision));
-                _holds.Add(store, change.Key.Span);
+                Events.Add(id, new(replay, change.Revision));
+                Events.Holds.Add(replay.Store, change.Key.Span);
                 earliest[log] =
                     Math.Min(change.Timestamp.UnixMilliseconds, earliest.GetValueOrDefault(log, long.MaxValue));
             }

@@ -39,7 +39,8 @@ internal sealed class TargetHistory(IKeyValueStore store, StagedReport report, R
         if (_hasGap)
         {
             import.RequireConsent(report, $"needs the history of store '{store.Name}' from revision {cut + 1}, but it "
-                + $"starts at {_feedStart}. A key that was deleted in between would come back");
+                + $"starts at {_feedStart}. If another cluster took over in that failover, switch over to it, and "
+                + "import there. Here, a key that was deleted in between would come back");
         }
 
         ParallelOptions parallel = new() { MaxDegreeOfParallelism = MaxConcurrentReads, CancellationToken = stop };
