@@ -66,6 +66,7 @@ public sealed class GroupKindTests : IDisposable
             await _node.RunAsync(wrong);
         }
 
+        _node.Engines = ReplicaHostDefinition.DefaultEngines;
         await _node.RunAsync(kind, [5]);
 
         await AssertOthersRefusedAsync(kind);
