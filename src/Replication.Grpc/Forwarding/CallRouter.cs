@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Replication.Cluster.Placement.Shell;
 using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
@@ -242,7 +243,7 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
 
         if (route is { Hint.Replicas.Count: 0 } && peers.Router!.View.FindGroup(group) is { IsLost: true })
         {
-            throw errors.Of(group, RejectReason.NoQuorum, WriteOutcome.Rejected, peers.Router.View.DescribeLoss(group));
+            throw errors.Of(group, RejectReason.NoQuorum, WriteOutcome.Rejected, ClusterView.DescribeLoss(group));
         }
 
         string? obstacle = !peers.HoldsData(peers.Self) ? "it is a witness or not a member"

@@ -40,7 +40,7 @@ public sealed class ApplicationFindingTests : DoctorTest
     {
         Define = node => node.ReplicatedLogs.Add("events");
         await StartAsync();
-        IReplicatedLog log = Client.ReplicatedLog("events");
+        RemoteReplicatedLog log = Client.ReplicatedLog("events");
         await log.AppendBatchAsync([.. Enumerable.Repeat(new LogMessage(new byte[10]), 4)]);
         await log.ClaimConsumerAsync("billing", "a", TimeSpan.FromHours(1));
         await log.ClaimConsumerAsync("search", "a", TimeSpan.FromHours(1), LogStart.End);

@@ -83,7 +83,7 @@ public sealed class LinkFindingTests : TwoSiteTest
     [Fact]
     public async Task A_standby_that_holds_retention_back_is_named_by_its_link()
     {
-        IReplicatedLog log = East.Client.ReplicatedLog("log");
+        RemoteReplicatedLog log = East.Client.ReplicatedLog("log");
         await log.SetRetentionAsync(new() { MaxBytes = 30 });
         await West.Client.ReplicatedLog("log").GetInfoAsync();
         await West.FollowAsync(East, "log");

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Diagnostics.CodeAnalysis;
 using Replication.Diagnostics;
 using Replication.Federation;
 using Replication.Grpc.Tests.Stores;

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Replication.Geo;
-using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Primitives;

@@ -1,5 +1,4 @@
 using Replication.Storage.Files;
-using Replication.Tests.Hosting;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Repair;

@@ -129,7 +129,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, O
     }
 
     // This may be the only copy of the writes after the cut, so an operator decides.
-    private async Task StopAsync(GroupHead head, Link link, long cut, CopyPipeline pipeline)
+    private static async Task StopAsync(GroupHead head, Link link, long cut, CopyPipeline pipeline)
     {
         GeoState stopped = LinkRules.Fence(head.Geo, link, head.Geo.Epoch) with
         {

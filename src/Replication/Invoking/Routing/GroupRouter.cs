@@ -188,7 +188,7 @@ internal sealed class GroupRouter : IGroupAccess
 
         if (View.FindGroup(group) is { IsLost: true })
         {
-            throw new QuorumUnavailableException(View.DescribeLoss(group), RejectReason.NoQuorum, NodeId.None);
+            throw new QuorumUnavailableException(ClusterView.DescribeLoss(group), RejectReason.NoQuorum, NodeId.None);
         }
 
         if (_definition.Transport is not InMemoryTransport memory)

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
-using Replication.Cluster.Levels;
 using Replication.Cluster.Levels.Gates;
 using Replication.Cluster.Record;
 using Replication.Groups.Resources;

@@ -74,7 +74,7 @@ public abstract class BackupToolTest : IDisposable
         return text[exitCode == 0 ? 0 : 1];
     }
 
-    private ProcessStartInfo Prepare(string arguments) => KvNodeProgram.Prepare(
+    private static ProcessStartInfo Prepare(string arguments) => KvNodeProgram.Prepare(
         arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries),
         assembly: ToolProgram.Location);
 }

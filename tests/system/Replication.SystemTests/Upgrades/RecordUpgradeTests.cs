@@ -144,7 +144,7 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
         await client.ChangeMembershipAsync(group, change).WaitAsync(Wait.Patience);
     }
 
-    private Task StartAllAsync(string build) => Task.WhenAll(Cluster.Nodes.NodeIds.Select(node => Cluster.Nodes
+    private async Task StartAllAsync(string build) => await Task.WhenAll(Cluster.Nodes.NodeIds.Select(node => Cluster.Nodes
         .StartAsync(node, at => at with { Assembly = build, Options = [.. at.Options, .. OptionsOf(node)] })));
 
     private Task StopAllAsync() => Task.WhenAll(Cluster.Nodes.NodeIds.Select(StopAsync));

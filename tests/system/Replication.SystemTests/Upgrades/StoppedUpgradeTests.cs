@@ -100,8 +100,9 @@ public sealed class StoppedUpgradeTests : IAsyncLifetime
     private Task<ProgramResult> RunAsync(string build, int node, params string[] arguments) =>
         RunToolAsync(build, [.. arguments, "--timeout", "50s", "--endpoints", _cluster.Addresses[node].Authority]);
 
-    private Task StartAsync(params int[] nodes) =>
-        Task.WhenAll(nodes.Select(node => _cluster.StartAsync(node, launch => launch with { Assembly = Current })));
+    private async Task StartAsync(params int[] nodes) =>
+        await Task.WhenAll(nodes.Select(node =>
+            _cluster.StartAsync(node, launch => launch with { Assembly = Current })));
 
     private Task StopAsync(params int[] nodes) => Task.WhenAll(nodes.Select(async node =>
     {

@@ -40,7 +40,7 @@ internal sealed class ClusterView(CatalogState catalog, PlacementState placement
         : null;
 
     /// <summary>Says what to do about a group that <see cref="GroupView.IsLost"/>.</summary>
-    public string DescribeLoss(string group) =>
+    public static string DescribeLoss(string group) =>
         $"A recovery lost '{group}', which has no replica. Run 'replication recover' with --fill or --empty.";
 
     private GroupView ViewOf(CatalogChange creation)
