@@ -20,7 +20,8 @@ public static class NewestLevel
 
         if (host.Placement.View.Placement.Level is var level && level != FormatLevels.Newest)
         {
-            yield return $"Node {host.NodeId} has level {level}.";
+            yield return $"Node {host.NodeId} has level {level}, and waits for "
+                + $"[{string.Join(", ", host.Record.WaitingFor)}].";
         }
 
         int newest = FormatLevels.GroupFormatOf(FormatLevels.Newest);

@@ -93,7 +93,8 @@ internal sealed class RecordLoop : IRecordNode
             .Select(record => new HeldGroup(record, IsDeclared: false, Status: null, IsIsolated: false)),
     ];
 
-    public NodeId[] ListNodes() => _host.Nodes();
+    // A placed group lists a lost node until another replaces it. That node can never report, or run again.
+    public NodeId[] ListNodes() => [.. _host.Nodes().Except(_host.Placement.LostNodes)];
 
     public bool Allows(string store, NodeId node) => _host.Allows(store, node);
 
