@@ -56,9 +56,10 @@ public sealed class StoppedUpgradeTests : IAsyncLifetime
         await StopAsync(2);
         await StartAsync(2);
 
-        const string Refusal = "(?i)node 3 runs a release before 0.5";
-        await Wait.PassesAsync(async () => Assert.Matches(Refusal, await File.ReadAllTextAsync(_cluster.LogFile(2))));
-        await Wait.PassesAsync(async () => Assert.Matches(Refusal, (await RunAsync(Current, 1, "doctor")).Output));
+        await Wait.PassesAsync(async () =>
+            Assert.Matches("node 3 runs a release before 0.5", await File.ReadAllTextAsync(_cluster.LogFile(2))));
+        await Wait.PassesAsync(async () =>
+            Assert.Matches("refuses peers before 0.5. Stop node 3,", (await RunAsync(Current, 1, "doctor")).Output));
         await WriteAsync(Current, 1, "third");
 
         await StopAsync(3);
