@@ -79,7 +79,7 @@ public sealed class VersionTests
         Assert.NotEqual(batch.Id.Index, batch.Operations[2].Version);
     }
 
-    private static async Task<LogIndex[]> WriteAsync(IKeyValueStore store, int count)
+    private static async Task<LogIndex[]> WriteAsync(KeyValueStore store, int count)
     {
         LogIndex[] versions = new LogIndex[count];
         for (int i = 0; i < count; i++)
@@ -92,7 +92,7 @@ public sealed class VersionTests
     }
 
     // Returns the version that matches.
-    private static async Task<LogIndex> AssertConditionsAsync(IKeyValueStore store, LogIndex[] stale)
+    private static async Task<LogIndex> AssertConditionsAsync(KeyValueStore store, LogIndex[] stale)
     {
         LogIndex current = (await store.GetAsync(Key)).Version;
         foreach (LogIndex version in stale.Append(current))
