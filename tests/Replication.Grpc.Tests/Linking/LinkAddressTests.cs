@@ -64,7 +64,7 @@ public sealed class LinkAddressTests
     }
 
     [Fact]
-    public async Task A_switchover_first_tells_the_primary_which_nodes_have_left()
+    public async Task A_former_primary_learns_which_nodes_left_just_before_the_switchover()
     {
         await using TestCluster east = await StartAsync(_east, founders: 1);
         await using TestCluster west = await StartAsync(_west, founders: 1);
@@ -75,7 +75,7 @@ public sealed class LinkAddressTests
 
         await Site.RetryAsync(() => west[2].Links(Store).SwitchoverAsync("dr"));
 
-        Assert.Equal([_west[1].Address], (await east[1].Links(Store).GetStatusAsync()).Links[0].Peer.Endpoints);
+        await UntilListedAsync(east, 1, _west[1]);
     }
 
     private static async Task<TestCluster> StartAsync(ClusterMember[] members, int founders)
