@@ -31,9 +31,7 @@ public sealed class ApiErrorTests
 
         using ReplicationClient client = new(new() { Endpoints = { node.Channel.Address } });
         Kv.KeyValueWriteResult result = await client.KeyValueStore(Put.Group).TryPutAsync(Put.Key.Memory, default);
-
-        // The client resends the write with its stamp, which this host does not recognize.
-        Assert.Equal((Primitives.WriteOutcome.Indeterminate, true), (result.Outcome, node.Host.Executed >= 2));
+        Assert.Equal((Primitives.WriteOutcome.Indeterminate, 2), (result.Outcome, node.Host.Executed));
     }
 
     [Fact]

@@ -184,6 +184,12 @@ internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedSto
             }
         }
 
+        // This host remembers no stamps, so it cannot tell whether a resent write has executed.
+        if ((request.Stamp ?? WriteStamp.Ambient) is { IsResent: true })
+        {
+            return new() { Outcome = WriteOutcome.Rejected, Reason = WriteStamp.Refused };
+        }
+
         if (OnWrite() is { } answer)
         {
             return answer;

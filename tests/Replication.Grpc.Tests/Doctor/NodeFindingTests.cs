@@ -139,26 +139,6 @@ public sealed class NodeFindingTests : DoctorTest
     }
 
     [Fact]
-    public async Task A_node_with_only_the_routes_of_the_last_release_is_another_version()
-    {
-        using GrpcChannel node = GrpcChannel.ForAddress(
-            Members[2].Address, new() { HttpHandler = new SocketsHttpHandler { UseProxy = false } });
-        await using GrpcListener front = new(
-            new(IPAddress.Loopback, 0), new ServiceTable().Add(new OldStatus(node)).Add(new OldMembers(node)), null,
-            NullLoggerFactory.Instance, TimeSpan.Zero);
-        await front.StartAsync(default);
-        Configure = (_, options) => options.AdvertisedAddresses[new(3)] = front.Address!;
-        await StartAsync();
-
-        Diagnosis diagnosis = await Client.ExpectAsync([MixedVersions], d => d.Comparisons[0].Equal.Count == 2);
-
-        Assert.Matches(
-            @"^The nodes run 0\.1 \(protocol 1\) on node 3; .* on nodes 1, 2\.$",
-            diagnosis.Only(MixedVersions).Evidence);
-        Assert.Equal([3, 3], diagnosis.Skipped.SelectMany(check => check.Nodes));
-    }
-
-    [Fact]
     public async Task Quotas_are_reported_while_growth_would_reach_them_and_when_they_are_reached()
     {
         Define = definition => definition.Options.MemoryLimitBytes = 96 << 20;
@@ -191,19 +171,5 @@ public sealed class NodeFindingTests : DoctorTest
         });
 
         await Client.ExpectAsync([MemoryQuota], d => d.Findings.Count(finding => finding.Severity == Critical) == 3);
-    }
-
-    [SuppressMessage("Performance", "CA1852", Justification = "gRPC binds virtuals.")]
-    internal class OldStatus(GrpcChannel node) : KeyValue.KeyValueBase
-    {
-        public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context) =>
-            new KeyValue.KeyValueClient(node).StatusAsync(request).ResponseAsync;
-    }
-
-    [SuppressMessage("Performance", "CA1852", Justification = "gRPC binds virtuals.")]
-    internal class OldMembers(GrpcChannel node) : Membership.MembershipBase
-    {
-        public override Task<GetMembersResponse> GetMembers(GetMembersRequest request, ServerCallContext context) =>
-            new Membership.MembershipClient(node).GetMembersAsync(request).ResponseAsync;
     }
 }

@@ -30,8 +30,9 @@ public class SlowDependencyTests
             nth: 0,
             DiskError.NoSpace);
 
+        MemoryJudge peer = new(2, versionMin: PeerMessageCodec.Version, versionMax: PeerMessageCodec.VersionMax);
         var result = new DirectoryJudge(new PeerHandshake(directory))
-            .JudgeAsync(new MemoryJudge(2).Hello, NodeId.None, NodeId.None, default);
+            .JudgeAsync(peer.Hello, NodeId.None, NodeId.None, default);
 
         Assert.False(await isOnPool.Task.WaitAsync(Patience));
         Assert.False(result.IsCompleted);

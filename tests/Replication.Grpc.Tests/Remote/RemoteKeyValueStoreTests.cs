@@ -228,7 +228,7 @@ public class RemoteKeyValueStoreTests
     }
 
     [Fact]
-    public async Task An_indeterminate_write_without_a_session_is_returned_as_such_at_once()
+    public async Task An_indeterminate_write_whose_resend_is_refused_stays_indeterminate()
     {
         await using ServedNode node = await new ServedNode(1, _members).StartAsync();
         int attempt = 0;
@@ -242,7 +242,7 @@ public class RemoteKeyValueStoreTests
         };
         using ReplicationClient client = Client(1);
         KeyValueWriteResult result = await client.KeyValueStore("orders").TryPutAsync(Bytes("k"), Bytes("v"));
-        Assert.Equal((WriteOutcome.Indeterminate, 7L, 1), (result.Outcome, result.Id.Index.Value, attempt));
+        Assert.Equal((WriteOutcome.Indeterminate, 1), (result.Outcome, attempt));
     }
 
     [Fact]

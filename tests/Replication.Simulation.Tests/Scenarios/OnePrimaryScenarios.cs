@@ -210,7 +210,7 @@ public sealed class OnePrimaryScenarios
         {
             From = scene.West.Address.ClusterId,
             LinkId = scene.East.State.Links[0].Id,
-            Sender = new(GeoRole.Standby, 1, new(scene.West.Leader!.Head!.Epochs, 1, 0)),
+            Sender = new(GeoRole.Standby, 1, new(scene.West.Leader!.Head!.Epochs, 1, 0)) { AllowsIndexes = true },
             Attempt = 1,
         }.Encode();
         return LinkMessage.DecodeReply(scene.Run(

@@ -1,3 +1,4 @@
+using Replication.Kv.History;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Counters;
 using Replication.Testing.Checkers.Linearizability;
@@ -15,7 +16,13 @@ internal static class HistoryVerdicts
     /// <returns>The verdicts, each with the name of what was checked.</returns>
     public static IEnumerable<(string Rule, Verdict Verdict)> Of(IReadOnlyList<OperationRecord> records, int groups)
     {
-        yield return ("linearizability-by-version", VersionOrderCheck.Check(records, groups) is { } wrong
+        // After a recovery, a read's version is no log index. Only the checks of its value apply then.
+        OperationRecord[] indexed =
+        [
+            .. records.Where(record => record.Version < StoreHead.RevisionVersionBase
+                && record.Scanned.All(item => item.Version < StoreHead.RevisionVersionBase)),
+        ];
+        yield return ("linearizability-by-version", VersionOrderCheck.Check(indexed, groups) is { } wrong
             ? Verdict.Invalid(wrong) : Verdict.Valid("Reads saw the versions that they must."));
         yield return ("strict-serializability",
             TransactionCheck.ListAppend(HistoryForms.Transactions(records)).Verdict);

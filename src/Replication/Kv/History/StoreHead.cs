@@ -28,7 +28,7 @@ internal sealed record StoreHead : GroupHead
     private const long IndexCountsTag = 61;
 
     // Above every log index. Revisions stay below it, so versions are exact as doubles.
-    private const long RevisionVersionBase = 1L << 52;
+    internal const long RevisionVersionBase = 1L << 52;
 
     /// <summary>Gets or sets the oldest revision that can be read.</summary>
     public long OldestRevision { get; set; }
