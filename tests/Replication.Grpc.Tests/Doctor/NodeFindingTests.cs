@@ -1,12 +1,7 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Net;
 using Grpc.Core;
-using Grpc.Net.Client;
-using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Doctor;
-using Replication.Grpc.Serving;
 using Replication.Grpc.Surveys;
 using Replication.Grpc.Tests.Api;
 using Replication.Grpc.Tests.Peers;
