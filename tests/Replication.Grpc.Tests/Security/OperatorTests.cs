@@ -56,6 +56,9 @@ public sealed class OperatorTests : IDisposable
             },
         };
         await cluster.StartNodesAsync(1);
+
+        // A learner that joins before the record, and never runs, would hold the record up.
+        await NewestLevel.WaitAsync([cluster[1]]);
         await cluster[1].ChangeMembershipAsync(Store, new() { Learners = [absent[0]] });
         using ReplicationClient two = Client(_authority.IssueNode(MemoryJudge.Cluster, 2));
 

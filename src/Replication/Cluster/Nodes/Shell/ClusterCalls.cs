@@ -176,8 +176,8 @@ internal sealed class ClusterCalls(
     /// <summary>Makes an operator's change to one group. Its leader then reports it to the record.</summary>
     public async Task<Membership> ChangeGroupAsync(HostedGroup group, MembershipChange change, CancellationToken token)
     {
-        // Only the record makes a catalog follow the other groups. A new cluster is about to get one.
-        if ((host.Groups.Catalog is not null || host.Groups.Level.IsFounding) && !placement.View.Catalog.HasRecord)
+        // Only the record makes a catalog follow the other groups.
+        if (host.Groups.Catalog is not null && !placement.View.Catalog.HasRecord)
         {
             await placement.RequireRecordAsync(change.Removed, token).ConfigureAwait(false);
         }
