@@ -77,6 +77,9 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     public string WhyCutOff(int node) => ConnectionRules.Reason(after, view.Status.Leader.NodeId, node)
         + ConnectionRules.Reason(after, node, view.Status.Leader.NodeId);
 
+    /// <summary>Tells whether a node runs a release that this one refuses as a peer.</summary>
+    public bool IsTooOld(int node) => after.Find(node)?.Report?.Protocol < Transport.PeerMessageCodec.Version;
+
     /// <inheritdoc cref="Liveness.IsGivenUp"/>
     public bool IsGivenUp(int node) => after.IsGivenUp(node);
 

@@ -174,6 +174,8 @@ internal static class GroupRules
                         + $"node {group.View.Status.Leader.NodeId}.{group.WhyCutOff(node)}",
                     group.IsNamedAsLost(node)
                         ? "A recovery names it as lost, so the survivors refuse it. Keep clients away from it."
+                    : group.IsTooOld(node)
+                        ? "It runs a release before 0.5. Stop it, and start this release on the same directory."
                         : "Check the network between the two, and that the node hosts the group. Their logs say why a "
                             + "connection is refused.")
                 { Nodes = [node] };

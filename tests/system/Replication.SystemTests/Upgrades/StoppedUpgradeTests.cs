@@ -59,7 +59,11 @@ public sealed class StoppedUpgradeTests : IAsyncLifetime
         await Wait.PassesAsync(async () =>
             Assert.Matches("node 3 runs a release before 0.5", await File.ReadAllTextAsync(_cluster.LogFile(2))));
         await Wait.PassesAsync(async () =>
-            Assert.Matches("refuses peers before 0.5. Stop node 3,", (await RunAsync(Current, 1, "doctor")).Output));
+        {
+            string advice = (await RunAsync(Current, 1, "doctor")).Output;
+            Assert.Matches("refuses peers before 0.5. Stop node 3,", advice);
+            Assert.DoesNotContain("Check the network", advice);
+        });
         await WriteAsync(Current, 1, "third");
 
         await StopAsync(3);
