@@ -7,7 +7,7 @@ namespace Replication.Raft.Roles;
 /// <summary>Tells followers of each commit at once, if they have asked for it.</summary>
 /// <remarks>Request and notice are the ReadIndex messages with <see cref="ReadIndexRequest.NoRead"/>. Unlike a
 /// heartbeat, a notice may name entries that the follower has not acknowledged, which saves a distant follower a round
-/// trip. A leader of release 0.3 takes the request for a read and responds once.</remarks>
+/// trip.</remarks>
 internal sealed class CommitNotices(RaftState state)
 {
     /// <summary>The number of commits that one request covers. It is not a time, so an idle group needs no messages.

@@ -126,7 +126,7 @@ internal sealed class LeaderReads(RaftState state)
         if (state.Peers.Find(read.From) is { } reader
             && reader.CommitTold < LogIndex.Min(read.Index, reader.MatchIndex))
         {
-            // A follower of release 0.3 does not take the commit index from the reply.
+            // The follower must apply up to the read's index, so it should not wait for the next heartbeat.
             TellCommit(reader);
         }
 

@@ -15,7 +15,7 @@ public sealed class BackupOptions
     public bool Incremental { get; set; }
 
     /// <summary>Gets or sets how long stores hold their history for the next incremental backup, from zero to 30
-    /// days. The default is 8 days. A store holds it for at most a day until it is upgraded to release 0.3.</summary>
+    /// days. The default is 8 days.</summary>
     public TimeSpan HoldDuration { get; set; } = TimeSpan.FromDays(8);
 
     /// <summary>Gets or sets whether stores that are copied in full leave out their retained history. They then cannot

@@ -6,7 +6,6 @@ namespace Replication.Transport;
 internal sealed class ResourceReport(GroupId group, long indexBytesMax, bool isDiskFull, bool wantsReply)
     : PeerMessage(group)
 {
-    // Release 0.2 reads a number with this bit as a quota that is never reached.
     private const long NoQuotaBit = 1L << 62;
 
     /// <summary>Gets <see cref="MemoryBytes"/> and <see cref="HasKeyQuota"/> as they are sent.</summary>

@@ -44,7 +44,7 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
 
     public bool HasIndex => machine.HasIndex;
 
-    // Where the scenario has a key quota, the first two nodes stand for members of release 0.2.
+    // Where the scenario has a key quota, the first two nodes stand for an engine with keys in memory.
     public bool HasKeysOnDisk =>
         machine.HasKeysOnDisk && replica.Process.Node is not { Cluster.Config.IndexBytesMax: > 0, Number: <= 2 };
 

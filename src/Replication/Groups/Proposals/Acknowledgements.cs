@@ -13,7 +13,7 @@ internal sealed class Acknowledgements(RaftView raft, Func<Proposal, bool> mayAc
     private readonly List<Held> _held = [];
 
     /// <summary>Gets the rule that stands for every voter with data, whoever those are when the leader responds.
-    /// Release 0.1 rejects it as unsatisfiable.</summary>
+    /// </summary>
     public static CopyRule AllVoters { get; } = new(Membership.MembersMax, Membership.MembersMax);
 
     public bool IsEmpty => _held.Count == 0;

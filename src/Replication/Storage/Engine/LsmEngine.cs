@@ -19,7 +19,7 @@ internal sealed class LsmEngine : IRevisionEngine
 {
     private const int MaxKeyBytes = 1 << 20;
 
-    // What a key costs a member of release 0.2, whose quota a leader must still respect.
+    // What a key would cost an engine that keeps it in memory.
     private const int IndexBytesPerKey = 64;
 
     private AppliedRows _rows;
