@@ -38,6 +38,9 @@ jobs:
       - run: dotnet run -c Release --project samples/QuickStart
       - run: dotnet test Replication.sln
         if: ${{ !cancelled() }}
+        env:
+          # On Linux, .ci/run has the large tests.
+          TEST_SIZE: ${{ matrix.os == 'ubuntu-latest' && 'Quick' || 'Full' }}
       - run: dotnet build Replication.sln
         if: ${{ !cancelled() }}
 

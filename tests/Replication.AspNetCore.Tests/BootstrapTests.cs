@@ -12,6 +12,7 @@ using Replication.Storage.Identity;
 
 namespace Replication.AspNetCore.Tests;
 
+[Trait("Size", "Large")]
 public sealed class BootstrapTests : Applications
 {
     [Fact]

@@ -8,6 +8,7 @@ using Replication.Storage.Inspection;
 
 namespace Replication.AspNetCore.Tests;
 
+[Trait("Size", "Large")]
 public sealed class ClusterTests : Applications
 {
     [Fact]

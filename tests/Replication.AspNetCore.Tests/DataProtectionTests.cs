@@ -12,6 +12,7 @@ using Replication.Stores;
 
 namespace Replication.AspNetCore.Tests;
 
+[Trait("Size", "Large")]
 public sealed class DataProtectionTests : Applications
 {
     private readonly X509Certificate2 _certificate = NewCertificate();

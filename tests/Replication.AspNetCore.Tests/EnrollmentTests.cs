@@ -15,6 +15,7 @@ using Replication.Storage.Identity;
 
 namespace Replication.AspNetCore.Tests;
 
+[Trait("Size", "Large")]
 public sealed class EnrollmentTests : Applications
 {
     [Fact]

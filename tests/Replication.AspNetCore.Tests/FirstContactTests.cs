@@ -5,6 +5,7 @@ using Replication.Storage.Records;
 
 namespace Replication.AspNetCore.Tests;
 
+[Trait("Size", "Large")]
 public sealed class FirstContactTests : Applications
 {
     [Fact]

@@ -7,6 +7,7 @@ using Replication.Storage.Files;
 
 namespace Replication.AspNetCore.Tests;
 
+[Trait("Size", "Large")]
 public sealed class JsonCollectionFailoverTests : Applications
 {
     [Fact]

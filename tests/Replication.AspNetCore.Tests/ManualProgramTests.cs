@@ -6,6 +6,7 @@ using Replication.Grpc;
 namespace Replication.AspNetCore.Tests;
 
 /// <summary>Runs the programs with which the manual's pages begin. Each returns what it prints.</summary>
+[Trait("Size", "Large")]
 public sealed class ManualProgramTests : Applications
 {
     [Fact]

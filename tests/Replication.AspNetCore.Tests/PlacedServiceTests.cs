@@ -8,6 +8,7 @@ using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests;
 
+[Trait("Size", "Large")]
 public sealed class PlacedServiceTests : Applications
 {
     [Fact]

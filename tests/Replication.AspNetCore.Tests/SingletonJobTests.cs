@@ -6,6 +6,7 @@ using Replication.Grpc;
 
 namespace Replication.AspNetCore.Tests;
 
+[Trait("Size", "Large")]
 public sealed class SingletonJobTests : Applications
 {
     private readonly Channel<Run> _runs = Channel.CreateUnbounded<Run>();

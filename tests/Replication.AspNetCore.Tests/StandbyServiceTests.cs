@@ -16,6 +16,7 @@ using Replication.Log;
 namespace Replication.AspNetCore.Tests;
 
 /// <summary>One program runs in two regions, and the second one's groups become standbys.</summary>
+[Trait("Size", "Large")]
 public sealed class StandbyServiceTests : Applications
 {
     private const int East = 1;

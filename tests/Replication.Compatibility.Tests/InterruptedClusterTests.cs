@@ -7,6 +7,7 @@ using Replication.Storage.Inspection;
 namespace Replication.Compatibility.Tests;
 
 /// <summary>Opens clusters whose nodes release 0.5 left with different logs.</summary>
+[Trait("Size", "Large")]
 public sealed class InterruptedClusterTests
 {
     [Theory]

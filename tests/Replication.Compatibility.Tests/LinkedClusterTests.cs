@@ -5,6 +5,7 @@ using Replication.Kv;
 namespace Replication.Compatibility.Tests;
 
 /// <summary>Opens two clusters that release 0.5 left with single links, an active-active link and a standby.</summary>
+[Trait("Size", "Large")]
 public sealed class LinkedClusterTests
 {
     [Theory]

@@ -7,6 +7,7 @@ using Replication.Testing.Tests.Conformance.Storage;
 namespace Replication.Compatibility.Tests;
 
 /// <summary>Cuts the power while clusters with a catalog go to the newest level.</summary>
+[Trait("Size", "Large")]
 public sealed class PowerCutTests(ITestOutputHelper output)
 {
     public static TheoryData<string> Situations => PowerCuts.AreAll

@@ -12,6 +12,7 @@ using Replication.Storage.Inspection;
 namespace Replication.Compatibility.Tests;
 
 /// <summary>Opens a cluster that a release left while node 3 was down and node 2 was being drained onto it.</summary>
+[Trait("Size", "Large")]
 public sealed class ReleasedClusterTests
 {
     public static TheoryData<string> Fixtures => ReleasedFixture.Names;

@@ -7,6 +7,7 @@ using Replication.Kv;
 namespace Replication.Compatibility.Tests;
 
 /// <summary>Uses the backups, restored directories and exports that a release made of its cluster.</summary>
+[Trait("Size", "Large")]
 public sealed class ReleasedCopyTests
 {
     public static TheoryData<string> Fixtures => ReleasedFixture.Names;

@@ -6,6 +6,7 @@ using Replication.Hosting;
 namespace Replication.Compatibility.Tests;
 
 /// <summary>Opens the survivors of a cluster that lost nodes 3 and 4, as a release's recovery left them.</summary>
+[Trait("Size", "Large")]
 public sealed class ReleasedRecoveryTests
 {
     public static TheoryData<string> Fixtures => ReleasedFixture.Recoveries;

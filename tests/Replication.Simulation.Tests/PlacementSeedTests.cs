@@ -5,6 +5,7 @@ using Replication.Testing.Simulation.Probes;
 namespace Replication.Simulation.Tests;
 
 /// <summary><see cref="DefaultMixTests"/> runs further seeds, until every probe of a move is reached.</summary>
+[Trait("Size", "Large")]
 public sealed class PlacementSeedTests
 {
     [Fact]

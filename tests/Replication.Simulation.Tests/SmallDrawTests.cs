@@ -7,6 +7,7 @@ namespace Replication.Simulation.Tests;
 
 /// <summary>The small runs in which shrinking looks for a failure: what it finds there must be the bug's, not
 /// theirs.</summary>
+[Trait("Size", "Large")]
 public sealed class SmallDrawTests
 {
     private static readonly ShrinkOptions Options = new();

@@ -2,6 +2,7 @@ namespace Replication.Simulation.Tests;
 
 /// <summary>Seeds with many faults and few operations; a class of their own, so that they run beside those of the
 /// swarm.</summary>
+[Trait("Size", "Large")]
 public sealed class SparseSeedTests
 {
     private const int SeedsOfPortion = 16;

@@ -9,6 +9,7 @@ using Replication.Primitives;
 namespace Replication.AspNetCore.Tests.Collections;
 
 /// <summary>A hosted consumer with an inbox, across the forced failover of a standby cluster.</summary>
+[Trait("Size", "Large")]
 public sealed class InboxFailoverTests : Regions
 {
     private IHost _east = null!;

@@ -8,6 +8,7 @@ using Replication.Kv;
 namespace Replication.AspNetCore.Tests.Collections;
 
 /// <summary>Services that declare indexes.</summary>
+[Trait("Size", "Large")]
 public sealed class IndexHostingTests : Applications
 {
     [Fact]

@@ -5,6 +5,7 @@ using Replication.Partitioning;
 
 namespace Replication.AspNetCore.Tests.Kinds;
 
+[Trait("Size", "Large")]
 public sealed class PartitionedRegionTests : Regions
 {
     [Theory]

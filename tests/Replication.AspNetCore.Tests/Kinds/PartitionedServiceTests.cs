@@ -19,6 +19,7 @@ using Replication.Stores;
 
 namespace Replication.AspNetCore.Tests.Kinds;
 
+[Trait("Size", "Large")]
 public sealed class PartitionedServiceTests : Applications
 {
     private readonly ConcurrentQueue<string> _seen = [];

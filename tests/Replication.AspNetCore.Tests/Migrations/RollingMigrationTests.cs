@@ -5,6 +5,7 @@ using Recipes;
 namespace Replication.AspNetCore.Tests.Migrations;
 
 /// <summary>The manual's order of deploys, with each rollback, under load.</summary>
+[Trait("Size", "Large")]
 public sealed class RollingMigrationTests : Applications
 {
     private const int Workers = 4;

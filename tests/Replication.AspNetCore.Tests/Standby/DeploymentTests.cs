@@ -9,6 +9,7 @@ using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests.Standby;
 
+[Trait("Size", "Large")]
 public sealed class DeploymentTests : Regions
 {
     [Theory]

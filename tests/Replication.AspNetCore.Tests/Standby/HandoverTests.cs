@@ -9,6 +9,7 @@ using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests.Standby;
 
+[Trait("Size", "Large")]
 public sealed class HandoverTests : Regions
 {
     private static readonly RangeQuery JobLocks = new(KeyRange.Prefix("_locks/job:"));

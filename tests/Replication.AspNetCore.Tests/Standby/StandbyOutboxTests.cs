@@ -16,6 +16,7 @@ using Replication.Transfer;
 namespace Replication.AspNetCore.Tests.Standby;
 
 /// <summary>An outbox across the forced failover of a standby cluster.</summary>
+[Trait("Size", "Large")]
 public sealed class StandbyOutboxTests : Applications
 {
     private const int East = 1;

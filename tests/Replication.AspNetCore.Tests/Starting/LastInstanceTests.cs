@@ -7,6 +7,7 @@ using Replication.Log;
 
 namespace Replication.AspNetCore.Tests.Starting;
 
+[Trait("Size", "Large")]
 public sealed class LastInstanceTests : Applications
 {
     [Fact]

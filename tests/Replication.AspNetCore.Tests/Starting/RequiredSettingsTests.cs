@@ -11,6 +11,7 @@ using Replication.Grpc;
 
 namespace Replication.AspNetCore.Tests.Starting;
 
+[Trait("Size", "Large")]
 public sealed class RequiredSettingsTests : Applications
 {
     private readonly TaskCompletionSource<string> _seenByJob = new(TaskCreationOptions.RunContinuationsAsynchronously);

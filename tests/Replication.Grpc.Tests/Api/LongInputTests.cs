@@ -11,6 +11,7 @@ using Excerpt = Replication.Primitives.Excerpt;
 namespace Replication.Grpc.Tests.Api;
 
 /// <summary>Input of any size gets a short error.</summary>
+[Trait("Size", "Large")]
 public sealed class LongInputTests
 {
     private const int MaxErrorChars = 700;

@@ -8,6 +8,7 @@ using Replication.Storage.Identity;
 namespace Replication.Grpc.Tests.Api;
 
 /// <summary>Many calls over one stream, as a client in any language makes them.</summary>
+[Trait("Size", "Large")]
 public class PipelineTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);

@@ -6,6 +6,7 @@ using Replication.Sessions;
 
 namespace Replication.Grpc.Tests.Authorization;
 
+[Trait("Size", "Large")]
 public sealed class BindingTests : GuardedNodeTest
 {
     private const string Shared = Policy + """

@@ -8,6 +8,7 @@ using GroupKind = Replication.Primitives.GroupKind;
 
 namespace Replication.Grpc.Tests.Authorization;
 
+[Trait("Size", "Large")]
 public sealed class CatalogAccessTests() : GuardedNodeTest("eu", "us")
 {
     [Fact]

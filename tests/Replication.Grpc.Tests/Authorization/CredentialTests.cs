@@ -13,6 +13,7 @@ using Replication.Grpc.Tests.Stores;
 
 namespace Replication.Grpc.Tests.Authorization;
 
+[Trait("Size", "Large")]
 public sealed class CredentialTests : GuardedNodeTest
 {
     [Fact]

@@ -9,6 +9,7 @@ using Replication.Kv;
 namespace Replication.Grpc.Tests.Authorization;
 
 /// <summary>Puts that arrive in one stream message.</summary>
+[Trait("Size", "Large")]
 public sealed class FramedPutTests : GuardedNodeTest
 {
     [Fact]

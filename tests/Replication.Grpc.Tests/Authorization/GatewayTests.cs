@@ -5,6 +5,7 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Authorization;
 
+[Trait("Size", "Large")]
 public sealed class GatewayTests : GuardedNodeTest
 {
     [Fact]

@@ -6,6 +6,7 @@ using Replication.Grpc.Tests.Placement;
 namespace Replication.Grpc.Tests.Authorization;
 
 /// <summary>Nodes 1 and 2 may store "orders", and node 3 may not even pass it on.</summary>
+[Trait("Size", "Large")]
 public sealed class PlacedBackupAccessTests() : GuardedNodeTest("eu", "us")
 {
     [Fact]

@@ -9,6 +9,7 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Authorization;
 
+[Trait("Size", "Large")]
 public sealed class ResidencyTests : GuardedNodeTest
 {
     private const string Open = """

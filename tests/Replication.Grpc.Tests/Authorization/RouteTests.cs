@@ -15,6 +15,7 @@ using Replication.Storage.Files;
 namespace Replication.Grpc.Tests.Authorization;
 
 /// <summary>Calls every route that the servers have mapped, so a new route is tested without being listed.</summary>
+[Trait("Size", "Large")]
 public sealed class RouteTests : GuardedNodeTest
 {
     private static readonly Marshaller<byte[]> Bytes = new(bytes => bytes, bytes => bytes);

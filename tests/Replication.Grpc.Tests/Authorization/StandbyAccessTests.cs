@@ -12,6 +12,7 @@ using Replication.Kv;
 namespace Replication.Grpc.Tests.Authorization;
 
 /// <summary>A primary in the region "eu" and its standby in "us", with mutual TLS.</summary>
+[Trait("Size", "Large")]
 public sealed class StandbyAccessTests : IDisposable
 {
     private const string Rules = """

@@ -6,6 +6,7 @@ using LogClient = Replication.Grpc.Api.V1.Log.LogClient;
 
 namespace Replication.Grpc.Tests.Authorization;
 
+[Trait("Size", "Large")]
 public sealed class StoreAccessTests : GuardedNodeTest
 {
     [Theory]
@@ -138,6 +139,7 @@ public sealed class StoreAccessTests : GuardedNodeTest
     }
 }
 
+[Trait("Size", "Large")]
 public sealed class TwoRegionTests() : GuardedNodeTest("us")
 {
     [Fact]

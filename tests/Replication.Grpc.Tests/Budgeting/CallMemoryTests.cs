@@ -12,6 +12,7 @@ using LogClient = Replication.Grpc.Api.V1.Log.LogClient;
 
 namespace Replication.Grpc.Tests.Budgeting;
 
+[Trait("Size", "Large")]
 public sealed class CallMemoryTests : IAsyncLifetime
 {
     private const string Group = "kv";

@@ -8,6 +8,7 @@ namespace Replication.Grpc.Tests.Continuity;
 
 /// <summary>Runs each event of the table in docs/operate/continuity.md with all rows alive, and compares what
 /// happens with the table's cells.</summary>
+[Trait("Size", "Large")]
 public sealed class ContinuityTests
 {
     private static readonly Row[] AllRows =

@@ -3,6 +3,7 @@ using Replication.Backup;
 
 namespace Replication.Grpc.Tests.Continuity;
 
+[Trait("Size", "Large")]
 public sealed class DormantBackupTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("replication-dormant-").FullName;

@@ -14,6 +14,7 @@ using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Continuity;
 
+[Trait("Size", "Large")]
 public sealed class RestoredCopyTests : IDisposable
 {
     // Each takes a page of its own.

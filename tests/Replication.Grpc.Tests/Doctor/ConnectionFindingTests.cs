@@ -3,6 +3,7 @@ using static Replication.Grpc.Doctor.FindingKind;
 
 namespace Replication.Grpc.Tests.Doctor;
 
+[Trait("Size", "Large")]
 public sealed class ConnectionFindingTests : DoctorTest
 {
     [Fact]

@@ -11,6 +11,7 @@ using static Replication.Grpc.Doctor.FindingKind;
 
 namespace Replication.Grpc.Tests.Doctor;
 
+[Trait("Size", "Large")]
 public sealed class DamageFindingTests : DoctorTest
 {
     private static readonly byte[] Key = [1];

@@ -11,6 +11,7 @@ using static Replication.Grpc.Doctor.Severity;
 
 namespace Replication.Grpc.Tests.Doctor;
 
+[Trait("Size", "Large")]
 public sealed class DataFindingTests : DoctorTest
 {
     private const int Keys = 4000;

@@ -12,6 +12,7 @@ using HashCall = Grpc.Core.AsyncDuplexStreamingCall<
 namespace Replication.Grpc.Tests.Doctor;
 
 /// <summary>The diagnostics routes under an access policy.</summary>
+[Trait("Size", "Large")]
 public sealed class DiagnosticsRouteTests() : GuardedNodeTest("eu")
 {
     [Fact]

@@ -6,6 +6,7 @@ using static Replication.Grpc.Doctor.FindingKind;
 
 namespace Replication.Grpc.Tests.Doctor;
 
+[Trait("Size", "Large")]
 public sealed class LinkFindingTests : TwoSiteTest
 {
     [Fact]

@@ -17,6 +17,7 @@ using static Replication.Grpc.Doctor.FindingKind;
 namespace Replication.Grpc.Tests.Doctor;
 
 /// <summary>The remedy for an unplaced group of which a recovery found no complete replica.</summary>
+[Trait("Size", "Large")]
 public sealed class LostGroupFindingTests
 {
     private const string Lost = "lost";

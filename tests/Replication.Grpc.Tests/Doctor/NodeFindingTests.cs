@@ -14,6 +14,7 @@ using static Replication.Grpc.Doctor.Severity;
 
 namespace Replication.Grpc.Tests.Doctor;
 
+[Trait("Size", "Large")]
 public sealed class NodeFindingTests : DoctorTest
 {
     [Fact]

@@ -6,6 +6,7 @@ using Replication.Patterns.Collections;
 
 namespace Replication.Grpc.Tests.Doctor;
 
+[Trait("Size", "Large")]
 public sealed class OutboxFindingTests : DoctorTest
 {
     public OutboxFindingTests()

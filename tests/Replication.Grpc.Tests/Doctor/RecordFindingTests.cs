@@ -5,6 +5,7 @@ using static Replication.Grpc.Doctor.FindingKind;
 
 namespace Replication.Grpc.Tests.Doctor;
 
+[Trait("Size", "Large")]
 public sealed class RecordFindingTests : DoctorTest
 {
     [Fact]

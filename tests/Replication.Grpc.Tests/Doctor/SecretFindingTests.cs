@@ -14,6 +14,7 @@ using static Grpc.Health.V1.Health;
 
 namespace Replication.Grpc.Tests.Doctor;
 
+[Trait("Size", "Large")]
 public sealed class SecretFindingTests : IDisposable
 {
     private const string Policy = """

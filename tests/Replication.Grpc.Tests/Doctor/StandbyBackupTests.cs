@@ -11,6 +11,7 @@ using Replication.Storage.Files;
 namespace Replication.Grpc.Tests.Doctor;
 
 /// <summary>Two clusters with the same backup settings.</summary>
+[Trait("Size", "Large")]
 public sealed class StandbyBackupTests : IAsyncLifetime
 {
     private readonly TemporaryDirectory _directory = new("standby-backups");

@@ -11,6 +11,7 @@ using static Replication.Grpc.Tests.Etcd.EtcdCluster;
 
 namespace Replication.Grpc.Tests.Etcd;
 
+[Trait("Size", "Large")]
 public sealed class EtcdMemoryTests : IAsyncLifetime
 {
     private static readonly string Large = new('v', 1 << 20);

@@ -15,6 +15,7 @@ using ClusterClient = Replication.Etcd.Protocol.Cluster.ClusterClient;
 
 namespace Replication.Grpc.Tests.Etcd;
 
+[Trait("Size", "Large")]
 public sealed class EtcdPortTests
 {
     [Fact]

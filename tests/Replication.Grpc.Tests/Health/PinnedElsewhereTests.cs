@@ -5,6 +5,7 @@ using Replication.Storage.Identity;
 namespace Replication.Grpc.Tests.Health;
 
 /// <summary>Node 3 has only an unused replica of a store that is pinned to nodes 1 and 2.</summary>
+[Trait("Size", "Large")]
 public sealed class PinnedElsewhereTests : IDisposable
 {
     private const string Store = "kv";

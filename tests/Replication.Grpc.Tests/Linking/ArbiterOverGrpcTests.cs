@@ -4,6 +4,7 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Linking;
 
+[Trait("Size", "Large")]
 public sealed class ArbiterOverGrpcTests
 {
     [Fact]

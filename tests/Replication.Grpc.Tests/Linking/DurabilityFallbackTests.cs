@@ -7,6 +7,7 @@ using V1 = Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Tests.Linking;
 
+[Trait("Size", "Large")]
 public sealed class DurabilityFallbackTests : TwoSiteTest
 {
     private static readonly WriteDurability Geo = WriteDurability.GeoAcked("dr");

@@ -11,6 +11,7 @@ using Replication.Stores;
 namespace Replication.Grpc.Tests.Linking;
 
 /// <summary>Calls that change nothing, and so rest on earlier writes.</summary>
+[Trait("Size", "Large")]
 public sealed class DurableAnswerTests : TwoSiteTest
 {
     private static readonly WriteDurability Geo = WriteDurability.GeoAcked("dr");

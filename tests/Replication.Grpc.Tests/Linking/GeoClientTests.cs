@@ -6,6 +6,7 @@ using Replication.Sessions;
 
 namespace Replication.Grpc.Tests.Linking;
 
+[Trait("Size", "Large")]
 public sealed class GeoClientTests : TwoSiteTest
 {
     [Fact]

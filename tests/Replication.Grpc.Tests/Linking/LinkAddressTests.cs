@@ -6,6 +6,7 @@ using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Linking;
 
+[Trait("Size", "Large")]
 public sealed class LinkAddressTests
 {
     private const string Store = "kv";

@@ -8,6 +8,7 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Linking;
 
+[Trait("Size", "Large")]
 public sealed class LinkTransportTests : TwoSiteTest
 {
     [Fact]

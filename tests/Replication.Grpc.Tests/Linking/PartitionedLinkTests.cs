@@ -8,6 +8,7 @@ using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Linking;
 
+[Trait("Size", "Large")]
 public sealed class PartitionedLinkTests : TwoSiteTest
 {
     private static readonly string[] Keys = [.. Enumerable.Range(0, 12).Select(number => $"k{number}")];

@@ -2,6 +2,7 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Linking;
 
+[Trait("Size", "Large")]
 public sealed class PrefixProbeTests : TwoSiteTest
 {
     [Fact]

@@ -2,6 +2,7 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Linking;
 
+[Trait("Size", "Large")]
 public sealed class SlowLineTests : TwoSiteTest
 {
     // One fragment takes longer than the silence limit.

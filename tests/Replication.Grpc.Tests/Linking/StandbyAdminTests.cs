@@ -7,6 +7,7 @@ using State = Replication.Grpc.Api.V1.StandbyGroup.Types.State;
 namespace Replication.Grpc.Tests.Linking;
 
 /// <summary>Operates a standby cluster with generated stubs, as a program in another language would.</summary>
+[Trait("Size", "Large")]
 public sealed class StandbyAdminTests : TwoSiteTest
 {
     private static readonly StandbyRequest None = new();

@@ -9,6 +9,7 @@ using Replication.Kv;
 namespace Replication.Grpc.Tests.Placement;
 
 /// <summary>Only node 1 may store "orders". Node 2 may receive all its keys, and node 3 only some.</summary>
+[Trait("Size", "Large")]
 public sealed class ForwardedAccessTests() : GuardedNodeTest("ch", "us")
 {
     private const string Partition = "orders#0/1";

@@ -16,6 +16,7 @@ using Replication.Storage.Inspection;
 namespace Replication.Grpc.Tests.Placement;
 
 /// <summary>Plain gRPC calls to nodes without a replica. The groups have one replica, so their leaders stay.</summary>
+[Trait("Size", "Large")]
 public sealed class ForwardingTests
 {
     [Fact]

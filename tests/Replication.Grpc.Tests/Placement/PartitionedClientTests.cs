@@ -7,6 +7,7 @@ using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Placement;
 
+[Trait("Size", "Large")]
 public sealed class PartitionedClientTests
 {
     [Fact]

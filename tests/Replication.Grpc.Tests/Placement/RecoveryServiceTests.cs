@@ -3,6 +3,7 @@ using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Tests.Placement;
 
+[Trait("Size", "Large")]
 public sealed class RecoveryServiceTests
 {
     [Fact]

@@ -8,6 +8,7 @@ using Replication.Sessions;
 
 namespace Replication.Grpc.Tests.Placement;
 
+[Trait("Size", "Large")]
 public sealed class RoutingTests(ITestOutputHelper output)
 {
     [Fact]

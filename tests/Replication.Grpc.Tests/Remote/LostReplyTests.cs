@@ -12,6 +12,7 @@ namespace Replication.Grpc.Tests.Remote;
 
 /// <summary>A change takes effect, its reply is lost, and the client repeats it. The result must not deny the change.
 /// </summary>
+[Trait("Size", "Large")]
 public sealed class LostReplyTests : IAsyncLifetime
 {
     private const string Store = "kv";

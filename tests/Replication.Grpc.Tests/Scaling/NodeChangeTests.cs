@@ -6,6 +6,7 @@ using static Replication.Grpc.Tests.Scaling.Growth;
 
 namespace Replication.Grpc.Tests.Scaling;
 
+[Trait("Size", "Large")]
 public sealed class NodeChangeTests
 {
     [Theory]

@@ -6,6 +6,7 @@ using static Replication.Grpc.Tests.Scaling.Growth;
 namespace Replication.Grpc.Tests.Scaling;
 
 /// <summary>Node changes that meet an obstacle. Node 1 is the store's only voter, so it always leads.</summary>
+[Trait("Size", "Large")]
 public sealed class UnfinishedNodeChangeTests
 {
     private const string Store = "kv";

@@ -9,6 +9,7 @@ using static Replication.Grpc.Tests.Scaling.Growth;
 namespace Replication.Grpc.Tests.Scaling;
 
 /// <summary>An address at which something other than the new node replies. Silence would give another error.</summary>
+[Trait("Size", "Large")]
 public sealed class WrongReplyTests : IAsyncLifetime
 {
     private readonly ClusterMember[] _members = TestCluster.OnLoopback(1);

@@ -6,6 +6,7 @@ using Replication.Sessions;
 
 namespace Replication.Grpc.Tests.Standby;
 
+[Trait("Size", "Large")]
 public sealed class AbsentStandbyTests : RegionsTest
 {
     private static readonly WriteDurability Geo = WriteDurability.GeoAcked();

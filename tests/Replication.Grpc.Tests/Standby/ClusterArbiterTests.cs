@@ -5,6 +5,7 @@ using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Standby;
 
+[Trait("Size", "Large")]
 public sealed class ClusterArbiterTests : RegionsTest
 {
     private static readonly TimeSpan Lease = TimeSpan.FromSeconds(4);

@@ -9,6 +9,7 @@ using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Standby;
 
+[Trait("Size", "Large")]
 public sealed class CoverageTests : RegionsTest
 {
     [Fact]

@@ -8,6 +8,7 @@ using Replication.Storage.Files;
 
 namespace Replication.Grpc.Tests.Standby;
 
+[Trait("Size", "Large")]
 public sealed class DeletionTests : RegionsTest
 {
     [Fact]

@@ -10,6 +10,7 @@ using Replication.Storage.Files;
 
 namespace Replication.Grpc.Tests.Standby;
 
+[Trait("Size", "Large")]
 public sealed class RoleTests : RegionsTest
 {
     [Fact]

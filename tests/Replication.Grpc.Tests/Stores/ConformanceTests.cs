@@ -7,6 +7,7 @@ using Replication.Testing.Conformance.Stores;
 
 namespace Replication.Grpc.Tests.Stores;
 
+[Trait("Size", "Large")]
 public sealed class ConformanceTests
 {
     // The classes that each kind of handle puts to the test.

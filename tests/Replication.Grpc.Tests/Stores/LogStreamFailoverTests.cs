@@ -4,6 +4,7 @@ using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Stores;
 
+[Trait("Size", "Large")]
 public sealed class LogStreamFailoverTests : ThreeNodeTest
 {
     [Theory]

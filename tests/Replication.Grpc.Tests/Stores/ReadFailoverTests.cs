@@ -3,6 +3,7 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Stores;
 
+[Trait("Size", "Large")]
 public sealed class ReadFailoverTests : ThreeNodeTest
 {
     private static readonly byte[] Key = "k"u8.ToArray();

@@ -8,6 +8,7 @@ using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Stores;
 
+[Trait("Size", "Large")]
 public sealed class RemoteLogTests
 {
     private readonly ClusterMember[] _members = TestCluster.OnLoopback(3);

@@ -6,6 +6,7 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Stores;
 
+[Trait("Size", "Large")]
 public sealed class RemoteWatchTests : SingleNodeTest
 {
     private const int MaxWatchers = 10_000;

@@ -2,6 +2,7 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Stores;
 
+[Trait("Size", "Large")]
 public sealed class WatchFailoverTests : ThreeNodeTest
 {
     [Theory]

@@ -4,6 +4,7 @@ using Replication.Grpc.Api.V1;
 namespace Replication.Grpc.Tests.Stores;
 
 /// <summary>What a node sends on a <c>WatchMany</c> stream.</summary>
+[Trait("Size", "Large")]
 public sealed class WatchProtocolTests : SingleNodeTest
 {
     private const uint Wide = 1 << 20;

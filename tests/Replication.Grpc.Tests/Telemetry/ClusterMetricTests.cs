@@ -9,6 +9,7 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Grpc.Tests.Telemetry;
 
+[Trait("Size", "Large")]
 public sealed class ClusterMetricTests
 {
     [Fact]

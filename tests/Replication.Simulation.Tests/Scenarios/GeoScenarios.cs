@@ -7,6 +7,7 @@ using Replication.Testing.Simulation.Faults;
 
 namespace Replication.Simulation.Tests.Scenarios;
 
+[Trait("Size", "Large")]
 public sealed class GeoScenarios
 {
     private static readonly (string, ulong)[] FirstSeeds =

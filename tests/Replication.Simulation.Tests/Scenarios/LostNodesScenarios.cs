@@ -3,6 +3,7 @@ using Replication.Testing.Simulation;
 
 namespace Replication.Simulation.Tests.Scenarios;
 
+[Trait("Size", "Large")]
 public sealed class LostNodesScenarios
 {
     [Fact]

@@ -11,6 +11,7 @@ using Replication.Testing.Simulation.Workloads;
 namespace Replication.Simulation.Tests.Scenarios;
 
 /// <summary>Read levels and leases of a store with revisions.</summary>
+[Trait("Size", "Large")]
 public sealed class RevisionScenarios
 {
     private static readonly SimulationConfig Config = new()

@@ -7,6 +7,7 @@ using Replication.Testing.Files;
 
 namespace Replication.Tests.Backup;
 
+[Trait("Size", "Large")]
 public sealed class BackupFailureTests : BackupTestBase
 {
     [Fact]

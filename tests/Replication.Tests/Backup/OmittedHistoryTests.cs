@@ -14,6 +14,7 @@ using Replication.Tests.Kv.Indexes;
 
 namespace Replication.Tests.Backup;
 
+[Trait("Size", "Large")]
 public sealed class OmittedHistoryTests : ScheduleTestBase
 {
     [Fact]

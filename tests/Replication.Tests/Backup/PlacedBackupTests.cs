@@ -18,6 +18,7 @@ using static Replication.Tests.Catalog.CatalogCluster;
 
 namespace Replication.Tests.Backup;
 
+[Trait("Size", "Large")]
 public sealed class PlacedBackupTests
 {
     private readonly MemoryStorage _storage = new();

@@ -6,6 +6,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Catalog;
 
+[Trait("Size", "Large")]
 public sealed class CatalogMemberTests
 {
     [Fact]

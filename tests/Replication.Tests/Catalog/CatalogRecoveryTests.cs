@@ -13,6 +13,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Catalog;
 
+[Trait("Size", "Large")]
 public sealed class CatalogRecoveryTests : IDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("replication-catalog-").FullName;

@@ -9,6 +9,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Catalog;
 
 /// <summary>Declarations in clusters that got their data from another one.</summary>
+[Trait("Size", "Large")]
 public sealed class DeclaredElsewhereTests : IDisposable
 {
     private const string Added = "invoices";

@@ -12,6 +12,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Catalog;
 
 /// <summary>Deploys of a service whose next version declares one more store.</summary>
+[Trait("Size", "Large")]
 public sealed class DeclaredGroupTests : IAsyncLifetime
 {
     private const string Added = "invoices";

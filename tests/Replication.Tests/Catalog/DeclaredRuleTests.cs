@@ -9,6 +9,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Catalog;
 
 /// <summary>Deploys that add a store together with a rule, while the leaders run the previous version.</summary>
+[Trait("Size", "Large")]
 public sealed class DeclaredRuleTests
 {
     private const string Added = "invoices";

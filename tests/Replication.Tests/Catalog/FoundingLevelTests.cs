@@ -12,6 +12,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Catalog;
 
 /// <summary>The level of a new cluster, and the nodes that come late.</summary>
+[Trait("Size", "Large")]
 public sealed class FoundingLevelTests
 {
     [Fact]

@@ -10,6 +10,7 @@ using Replication.Testing.Simulation.Randomness;
 namespace Replication.Tests.Collections;
 
 /// <summary>Checks the history of transactions on collections, while leaders are cut off, crash and restart.</summary>
+[Trait("Size", "Large")]
 public sealed class TransactionFaultTests(ITestOutputHelper output)
 {
     private const int Clients = 6;

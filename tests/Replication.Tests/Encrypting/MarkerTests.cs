@@ -17,6 +17,7 @@ namespace Replication.Tests.Encrypting;
 
 /// <summary>Watches every write to the disks while marked data passes through each feature. Each cluster has one
 /// voter, so leaders never change.</summary>
+[Trait("Size", "Large")]
 public sealed class MarkerTests : IDisposable
 {
     private const string Audit = "audit";

@@ -10,6 +10,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Epochs;
 
+[Trait("Size", "Large")]
 public sealed class CursorTests
 {
     private static readonly RangeQuery Orders = new(KeyRange.Prefix("orders/")) { Limit = 2 };

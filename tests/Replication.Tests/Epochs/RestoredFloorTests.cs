@@ -6,6 +6,7 @@ using static Replication.Tests.Catalog.CatalogCluster;
 namespace Replication.Tests.Epochs;
 
 /// <summary>The epochs of stores that are created after a restore.</summary>
+[Trait("Size", "Large")]
 public sealed class RestoredFloorTests : BackupTestBase
 {
     [Theory]

@@ -7,6 +7,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Geo;
 
+[Trait("Size", "Large")]
 public sealed class ArbiterTests
 {
     [Fact]

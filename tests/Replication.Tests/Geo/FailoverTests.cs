@@ -4,6 +4,7 @@ using Replication.Kv;
 
 namespace Replication.Tests.Geo;
 
+[Trait("Size", "Large")]
 public sealed class FailoverTests
 {
     [Fact]

@@ -8,6 +8,7 @@ using Replication.Storage.Inspection;
 
 namespace Replication.Tests.Geo;
 
+[Trait("Size", "Large")]
 public sealed class LogFailoverTests
 {
     [Fact]

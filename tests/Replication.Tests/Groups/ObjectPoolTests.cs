@@ -4,6 +4,7 @@ using Replication.Groups.Shell;
 namespace Replication.Tests.Groups;
 
 /// <summary>Objects that some threads rent and others return.</summary>
+[Trait("Size", "Large")]
 public sealed class ObjectPoolTests
 {
     private const int Rounds = 100_000;

@@ -7,6 +7,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Healing;
 
+[Trait("Size", "Large")]
 public sealed class SelfHealingTests
 {
     [Fact]

@@ -6,6 +6,7 @@ using Replication.Raft.Primitives;
 namespace Replication.Tests.Hosting;
 
 /// <summary>The groups of a host share <see cref="ReplicaHostOptions.CheckpointLogBytes"/>.</summary>
+[Trait("Size", "Large")]
 public sealed class CheckpointShareTests
 {
     private const int ValueBytes = 64 << 10;

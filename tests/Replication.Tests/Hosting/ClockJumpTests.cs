@@ -12,6 +12,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
+[Trait("Size", "Large")]
 public sealed class ClockJumpTests
 {
     private readonly SkippingClock _clock = new();

@@ -10,6 +10,7 @@ using static Replication.Tests.Hosting.SmallTableNode;
 
 namespace Replication.Tests.Hosting;
 
+[Trait("Size", "Large")]
 public sealed class CompactionHostTests
 {
     private const int Keys = 20;

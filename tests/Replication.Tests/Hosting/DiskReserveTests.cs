@@ -11,6 +11,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
+[Trait("Size", "Large")]
 public sealed class DiskReserveTests
 {
     private const long BelowReserve = 128 << 20;

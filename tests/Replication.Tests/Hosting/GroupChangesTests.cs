@@ -12,6 +12,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Hosting;
 
 /// <summary>Groups that come and go while hosts run.</summary>
+[Trait("Size", "Large")]
 public sealed class GroupChangesTests
 {
     private static readonly GroupDefinition New = new("new", GroupKind.KeyValueStore);

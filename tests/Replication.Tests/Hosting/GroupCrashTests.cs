@@ -12,6 +12,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Hosting;
 
 /// <summary>The power goes before each change of the disk that a creation or a removal makes.</summary>
+[Trait("Size", "Large")]
 public sealed class GroupCrashTests
 {
     private static readonly GroupDefinition New = new("new", GroupKind.KeyValueStore);

@@ -12,6 +12,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
+[Trait("Size", "Large")]
 public sealed class ManyStoresMemoryTests
 {
     [Fact]

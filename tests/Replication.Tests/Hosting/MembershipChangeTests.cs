@@ -8,6 +8,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
+[Trait("Size", "Large")]
 public sealed class MembershipChangeTests
 {
     [Fact]

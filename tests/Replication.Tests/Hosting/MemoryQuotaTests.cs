@@ -5,6 +5,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
+[Trait("Size", "Large")]
 public sealed class MemoryQuotaTests
 {
     // A third of it holds about 25,000 keys of 160 bytes.

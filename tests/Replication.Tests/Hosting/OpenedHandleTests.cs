@@ -10,6 +10,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Hosting;
 
 /// <summary>Programs cast the handles of <c>OpenStore</c> and <c>OpenLog</c> to their classes.</summary>
+[Trait("Size", "Large")]
 public sealed class OpenedHandleTests
 {
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);

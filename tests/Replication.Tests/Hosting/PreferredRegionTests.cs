@@ -5,6 +5,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Hosting;
 
 /// <summary>Leaders go where the priorities of regions say, on real hosts.</summary>
+[Trait("Size", "Large")]
 public sealed class PreferredRegionTests
 {
     private static readonly RegionPriorities Priorities = new([new("north", 3), new("south", 2), new("west", 1)]);

@@ -9,6 +9,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Hosting;
 
 /// <summary>Two of three nodes are gone for good.</summary>
+[Trait("Size", "Large")]
 public sealed class QuorumRecoveryTests
 {
     private const int Keys = 20;

@@ -9,6 +9,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
+[Trait("Size", "Large")]
 public sealed class ReplicaHostTests
 {
     [Theory]

@@ -11,6 +11,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Hosting;
 
 /// <summary>A dependency that blocks delays only the requests that need it.</summary>
+[Trait("Size", "Large")]
 public sealed class SlowDependencyTests
 {
     private const string Group = "slow";

@@ -7,6 +7,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
+[Trait("Size", "Large")]
 public sealed class SpillOnFullDiskTests
 {
     [Fact]

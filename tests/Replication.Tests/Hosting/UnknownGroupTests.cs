@@ -4,6 +4,7 @@ using Replication.Transport;
 
 namespace Replication.Tests.Hosting;
 
+[Trait("Size", "Large")]
 public sealed class UnknownGroupTests
 {
     [Fact]

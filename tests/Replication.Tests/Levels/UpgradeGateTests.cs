@@ -12,6 +12,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Levels;
 
+[Trait("Size", "Large")]
 public sealed class UpgradeGateTests
 {
     [Fact]

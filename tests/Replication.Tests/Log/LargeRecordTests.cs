@@ -18,6 +18,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Log;
 
 /// <summary>Large records in payload files, on hosts with the default sizes.</summary>
+[Trait("Size", "Large")]
 public sealed class LargeRecordTests : IAsyncDisposable
 {
     private const string Name = "audit";

@@ -7,6 +7,7 @@ using static Replication.Tests.Catalog.CatalogCluster;
 
 namespace Replication.Tests.Partitioning;
 
+[Trait("Size", "Large")]
 public sealed class PartitionOutageTests() : PartitionTestBase(nodes: 3)
 {
     [Fact]

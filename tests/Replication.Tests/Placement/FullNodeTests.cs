@@ -7,6 +7,7 @@ using static Replication.Tests.Catalog.CatalogCluster;
 
 namespace Replication.Tests.Placement;
 
+[Trait("Size", "Large")]
 public sealed class FullNodeTests
 {
     [Fact]

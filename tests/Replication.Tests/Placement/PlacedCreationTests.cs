@@ -12,6 +12,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Placement;
 
+[Trait("Size", "Large")]
 public sealed class PlacedCreationTests
 {
     [Fact]

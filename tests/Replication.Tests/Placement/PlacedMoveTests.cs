@@ -6,6 +6,7 @@ using static Replication.Tests.Catalog.CatalogCluster;
 
 namespace Replication.Tests.Placement;
 
+[Trait("Size", "Large")]
 public sealed class PlacedMoveTests
 {
     // The group whose messages do not reach node 4.

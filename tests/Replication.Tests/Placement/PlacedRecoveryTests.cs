@@ -15,6 +15,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Placement;
 
+[Trait("Size", "Large")]
 public sealed class PlacedRecoveryTests : IDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("replication-placed-").FullName;

@@ -14,6 +14,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Placement;
 
+[Trait("Size", "Large")]
 public sealed class StoreUpdateTests
 {
     [Theory]

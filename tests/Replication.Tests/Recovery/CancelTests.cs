@@ -13,6 +13,7 @@ using static Replication.Tests.Recovery.LostNodesTests;
 namespace Replication.Tests.Recovery;
 
 /// <summary>Interrupted recoveries: the point after which none can be cancelled, and what follows from it.</summary>
+[Trait("Size", "Large")]
 public sealed class CancelTests
 {
     [Fact]

@@ -14,6 +14,7 @@ using static Replication.Tests.Recovery.LostNodesTests;
 namespace Replication.Tests.Recovery;
 
 /// <summary>Whose backup fills a group without a survivor.</summary>
+[Trait("Size", "Large")]
 public sealed class FillOwnerTests
 {
     [Fact]

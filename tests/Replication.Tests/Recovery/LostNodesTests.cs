@@ -19,6 +19,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Recovery;
 
+[Trait("Size", "Large")]
 public sealed class LostNodesTests : IDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("replication-lost-").FullName;

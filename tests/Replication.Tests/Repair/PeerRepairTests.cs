@@ -3,6 +3,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Repair;
 
+[Trait("Size", "Large")]
 public sealed class PeerRepairTests : RepairTest
 {
     [Fact]

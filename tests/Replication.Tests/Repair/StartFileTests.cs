@@ -12,6 +12,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Repair;
 
 /// <summary>Damage to the files that a start needs, other than tables.</summary>
+[Trait("Size", "Large")]
 public sealed class StartFileTests : RepairTest
 {
     [Theory]

@@ -11,6 +11,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Repair;
 
 /// <summary>The third node has room for three quarters of a second copy.</summary>
+[Trait("Size", "Large")]
 public sealed class TableDropTests : RepairTest
 {
     private const int Values = 100;

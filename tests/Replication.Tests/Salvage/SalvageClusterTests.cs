@@ -16,6 +16,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Salvage;
 
 /// <summary>Salvages members of larger and linked clusters, and directories of earlier releases.</summary>
+[Trait("Size", "Large")]
 public sealed class SalvageClusterTests : IDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("replication-salvage-").FullName;

@@ -10,6 +10,7 @@ using static Replication.Tests.Salvage.SalvageNode;
 namespace Replication.Tests.Salvage;
 
 /// <summary>Whatever is damaged, the salvaged node serves, and differs only where the report says so.</summary>
+[Trait("Size", "Large")]
 public sealed class SalvagePropertyTests
 {
     public static TheoryData<int> Seeds => [.. Enumerable.Range(

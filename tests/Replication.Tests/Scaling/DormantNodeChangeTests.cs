@@ -8,6 +8,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Scaling;
 
 /// <summary>A state machine of nodes 1 to 3 is dormant, and node 4 has replaced node 3.</summary>
+[Trait("Size", "Large")]
 public sealed class DormantNodeChangeTests : IAsyncLifetime
 {
     private const string Machine = "counter";

@@ -10,6 +10,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Scaling;
 
+[Trait("Size", "Large")]
 public sealed class NodeIntentTests
 {
     [Fact]

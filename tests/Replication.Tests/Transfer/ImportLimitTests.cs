@@ -3,6 +3,7 @@ using Replication.Transfer;
 
 namespace Replication.Tests.Transfer;
 
+[Trait("Size", "Large")]
 public sealed class ImportLimitTests
 {
     [Theory]

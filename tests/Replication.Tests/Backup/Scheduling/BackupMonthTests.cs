@@ -7,6 +7,7 @@ using Replication.Storage.Identity;
 namespace Replication.Tests.Backup.Scheduling;
 
 /// <summary>Three schedulers take turns on one real node. The seed decides the writes and the faults.</summary>
+[Trait("Size", "Large")]
 public sealed class BackupMonthTests(ITestOutputHelper output) : ScheduleTestBase
 {
     private readonly SortedDictionary<string, string> _keys = new(StringComparer.Ordinal);

@@ -4,6 +4,7 @@ using Replication.Hosting;
 
 namespace Replication.Tests.Backup.Scheduling;
 
+[Trait("Size", "Large")]
 public sealed class HostBackupsTests
 {
     [Fact]

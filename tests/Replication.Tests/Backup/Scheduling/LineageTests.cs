@@ -7,6 +7,7 @@ using Replication.Tests.Geo;
 namespace Replication.Tests.Backup.Scheduling;
 
 /// <summary>Every restore here has the cluster id of its source.</summary>
+[Trait("Size", "Large")]
 public sealed class LineageTests : ScheduleTestBase
 {
     [Theory]

@@ -10,6 +10,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Kv.Indexes;
 
+[Trait("Size", "Large")]
 public sealed class IndexClusterTests
 {
     private static readonly ReadConsistency Local = ReadConsistency.ConsistentPrefix;

@@ -12,6 +12,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Kv.Revisions;
 
 /// <summary>Compares every replica with a model. HISTORY_SEEDS sets the number of seeds.</summary>
+[Trait("Size", "Large")]
 public sealed class HistoryPropertyTests
 {
     private const int Keys = 3000;

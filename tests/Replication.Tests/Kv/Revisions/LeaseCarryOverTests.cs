@@ -17,6 +17,7 @@ using static Replication.Testing.Conformance.Stores.StoreSteps;
 namespace Replication.Tests.Kv.Revisions;
 
 /// <summary>What a restore, a promotion and a recovery do to the time that keys have left.</summary>
+[Trait("Size", "Large")]
 public sealed class LeaseCarryOverTests : BackupTestBase
 {
     private static readonly DateTimeOffset Future = new(2999, 1, 1, 0, 0, 0, TimeSpan.Zero);

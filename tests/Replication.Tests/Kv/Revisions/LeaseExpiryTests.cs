@@ -7,6 +7,7 @@ using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.Revisions;
 
+[Trait("Size", "Large")]
 public sealed class LeaseExpiryTests
 {
     [Theory]

@@ -11,6 +11,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Kv.Revisions;
 
+[Trait("Size", "Large")]
 public sealed class ReadLevelTests
 {
     [Fact]

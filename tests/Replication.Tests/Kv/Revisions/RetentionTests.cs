@@ -9,6 +9,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Kv.Revisions;
 
+[Trait("Size", "Large")]
 public sealed class RetentionTests
 {
     // An overwrite adds its old and new value, so about 10,000 bytes of history.

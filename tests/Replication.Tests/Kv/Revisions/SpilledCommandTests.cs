@@ -16,6 +16,7 @@ using Replication.Tests.Storage.Engine;
 namespace Replication.Tests.Kv.Revisions;
 
 /// <summary>Applies each kind of large command to a replica that spills and to one that does not.</summary>
+[Trait("Size", "Large")]
 public sealed class SpilledCommandTests : IDisposable
 {
     private const int Keys = ChangeSequence.MaxKeptChanges + 100;

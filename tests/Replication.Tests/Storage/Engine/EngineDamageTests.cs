@@ -9,6 +9,7 @@ using Replication.Storage.Tables;
 namespace Replication.Tests.Storage.Engine;
 
 /// <summary>Damage gives an error that names the file. It never gives a wrong value, and never "absent".</summary>
+[Trait("Size", "Large")]
 public sealed class EngineDamageTests
 {
     private readonly SampleState _sample = new();

@@ -10,6 +10,7 @@ using Replication.Tests.Storage.Engine.Model;
 
 namespace Replication.Tests.Storage.Engine;
 
+[Trait("Size", "Large")]
 public sealed class EngineModelTests
 {
     [Fact]
