@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Numerics;
 using MessagePack;
 using SerializerFoundation;
 
@@ -8,13 +9,20 @@ namespace Replication.Values;
 [RequiresUnreferencedCode("Uses reflection."), RequiresDynamicCode("Uses reflection.")]
 internal sealed class MessagePackFormatters : MessagePackFormatterFactory
 {
+    // Stored values have these as maps of their members, where the package now writes arrays.
+    private static readonly Type[] Maps =
+    [
+        typeof(Vector2), typeof(Vector3), typeof(Vector4), typeof(Quaternion), typeof(Plane), typeof(Matrix3x2),
+        typeof(Matrix4x4),
+    ];
+
     // Stored values can have members of the two types whose factories are obsolete.
 #pragma warning disable CS0618
     private readonly MessagePackFormatterFactory _standard =
         Combine(new TypeFormatterFactory(), new ExpandoObjectFormatterFactory(), Default.WithContractless());
 #pragma warning restore CS0618
 
-    private readonly ReflectionFormatterFactory _reflection = new(annotatedOnly: true);
+    private readonly ReflectionFormatterFactory _reflection = new(annotatedOnly: false);
 
     /// <summary>Gets options that also accept null in any member, and values that lack a later member.</summary>
     public static MessagePackSerializerOptions Options { get; } = new(
@@ -32,12 +40,17 @@ internal sealed class MessagePackFormatters : MessagePackFormatterFactory
         FactoryOf(valueType).CreateFormatter(writeBufferType, readBufferType, valueType),
         writeBufferType, readBufferType, valueType);
 
-    // A generated formatter ignores the initializer of an init member that the stored value lacks.
-    private MessagePackFormatterFactory FactoryOf(Type type) =>
-        !type.IsAbstract && type.IsDefined(typeof(MessagePackObjectAttribute), inherit: false)
-            && !type.IsDefined(typeof(MessagePackFormatterAttribute), inherit: false)
-            ? _reflection
-            : _standard;
+    private MessagePackFormatterFactory FactoryOf(Type type)
+    {
+        MessagePackKeys.Check(type);
+
+        // A generated formatter ignores the initializer of an init member that the stored value lacks.
+        return Maps.Contains(type) || (!type.IsAbstract && IsAnnotated(type)) ? _reflection : _standard;
+    }
+
+    private static bool IsAnnotated(Type type) =>
+        type.IsDefined(typeof(MessagePackObjectAttribute), inherit: false)
+        && !type.IsDefined(typeof(MessagePackFormatterAttribute), inherit: false);
 
     // The package has faster paths for its own formatters of primitives and strings.
     private static object? Wrap(object? formatter, Type writeBuffer, Type readBuffer, Type type) =>
@@ -53,6 +66,8 @@ internal sealed class MessagePackFormatters : MessagePackFormatterFactory
         where TWriteBuffer : struct, IWriteBuffer, allows ref struct
         where TReadBuffer : struct, IReadBuffer, allows ref struct
     {
+        private readonly bool _isUnion = typeof(T).IsAbstract && IsAnnotated(typeof(T));
+
         public void Initialize(MessagePackFormatterResolver resolver) => formatter.Initialize(resolver);
 
         public void Serialize(ref TWriteBuffer buffer, ref SerializeState state, T value) =>
@@ -61,7 +76,19 @@ internal sealed class MessagePackFormatters : MessagePackFormatterFactory
         public void Deserialize(ref TReadBuffer buffer, ref DeserializeState state, ref T value)
         {
             value = default!;
+            if (_isUnion && buffer.TryReadNil())
+            {
+                return;
+            }
+
+            // The package reads a case that it does not know as null.
             formatter.Deserialize(ref buffer, ref state, ref value);
+            if (_isUnion && value is null)
+            {
+                throw new MessagePackSerializationException(
+                    $"The value has a union tag that {typeof(T)} does not declare. Add a [UnionTag] for each "
+                    + "stored case, with the number that it was stored under.");
+            }
         }
     }
 }

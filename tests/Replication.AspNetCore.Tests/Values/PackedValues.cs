@@ -39,6 +39,10 @@ public static class PackedValues
         Of("enums", (DayOfWeek.Friday, FileAccess.ReadWrite, (DayOfWeek?)null, (Wide)(-(1L << 40)))),
         Of("numbers", (long.MinValue, ulong.MaxValue, 0.1f, double.MaxValue, 'é', (Half)1.5, BigInteger.Pow(7, 40))),
         Of("identifiers", (new Guid("6f1b9f0e-8f0b-4a53-a3a5-0d6d6f3d9c11"), new Uri("a/b", UriKind.Relative))),
+        Of("vectors", (new Vector2(1, 2), new Vector3(1, 2, 3), new Vector4(1, 2, 3, 4), new Complex(1, 2))),
+        Of("transforms", (
+            new Quaternion(1, 2, 3, 4), new Plane(1, 2, 3, 4), Matrix3x2.CreateTranslation(1, 2),
+            Matrix4x4.CreateTranslation(1, 2, 3))),
         Of("bytes", (new byte[] { 1, 200 }, new List<byte> { 1, 200 })),
         Of("dictionary", new Dictionary<int, List<Order>> { [1] = [Tea], [2] = [] }),
         Of("set", new SortedSet<string>(["b", "a"])),

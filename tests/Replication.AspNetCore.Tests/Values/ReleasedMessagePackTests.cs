@@ -1,3 +1,6 @@
+using System.Runtime.Serialization;
+using MessagePack;
+
 namespace Replication.AspNetCore.Tests.Values;
 
 /// <summary>Values that release 0.5 stored with version 2 of the MessagePack package.</summary>
@@ -39,5 +42,45 @@ public sealed class ReleasedMessagePackTests : StoredJson
 
         Assert.Equal("Oslo", (await Store.GetMessagePackAsync<PackedValues.Profile>("a"))?.Home.City);
         Assert.Null(PackedValues.Address.Unknown.City);
+    }
+
+    [Fact]
+    public Task A_key_that_the_release_ignored_is_refused() =>
+        AssertRefusedAsync<RenamedCity>("""{"City":"Oslo"}""", "[Key(\"c\")] would look for another name");
+
+    [Fact]
+    public Task A_constructor_that_the_release_matched_by_position_is_refused() =>
+        AssertRefusedAsync<Positional>("[7]", "Name it like the member with key 0, 'Id'");
+
+    [Fact]
+    public Task A_union_case_that_is_not_declared_is_refused() =>
+        AssertRefusedAsync<PackedValues.IShape>("[9,[1]]", "Add a [UnionTag] for each stored case");
+
+    private async Task AssertRefusedAsync<T>(string json, string advice)
+    {
+        await Store.PutBytesAsync("a", MessagePackSerializer.ConvertFromJson(json));
+
+        Exception error = await Assert.ThrowsAnyAsync<Exception>(() => Store.GetMessagePackAsync<T>("a"));
+
+        Assert.Contains(advice, error.Message, StringComparison.Ordinal);
+    }
+
+    [MessagePackObject(true)]
+    public sealed class RenamedCity
+    {
+        [Key("c")]
+        public string? City { get; set; }
+    }
+
+    [DataContract]
+    public sealed class Positional(int identifier)
+    {
+        public Positional()
+            : this(0)
+        {
+        }
+
+        [DataMember(Order = 0)]
+        public int Id { get; } = identifier;
     }
 }
