@@ -22,6 +22,7 @@ using static Replication.Faster.Tests.Compatibility.FixtureCluster;
 namespace Replication.Faster.Tests.Compatibility;
 
 /// <summary>Opens data directories that earlier releases wrote. See docs/contribute/formats.md.</summary>
+[Trait("Size", "Large")]
 public sealed class ReleasedDataTests(ITestOutputHelper output) : IDisposable
 {
     private static readonly string Folder = Path.Combine(AppContext.BaseDirectory, "Compatibility", "fixtures");

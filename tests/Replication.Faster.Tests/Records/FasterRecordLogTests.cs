@@ -22,6 +22,7 @@ public sealed class FasterRecordLogDamageTests : RecordLogDamage
     protected override IRecordLogFactory Factory { get; } = new FasterRecordLogFactory();
 }
 
+[Trait("Size", "Large")]
 public sealed class FasterRecordLogFaultTests : RecordLogFaults
 {
     protected override IRecordLogFactory Factory { get; } = new FasterRecordLogFactory();
