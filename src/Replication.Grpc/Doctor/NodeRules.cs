@@ -264,13 +264,16 @@ internal static class NodeRules
         {
             IEnumerable<string> parts = versions.Select(
                 nodes => $"{nodes.Key.Version} (protocol {nodes.Key.Protocol}) on {Amounts.Nodes(nodes)}");
+
+            // Such nodes must stop even if the others need them for a majority.
+            bool isRefused = versions[0].Key.Protocol < Transport.PeerMessageCodec.Version;
             yield return new(
                 FindingKind.MixedVersions, Severity.Warning, $"The nodes run {string.Join("; ", parts)}.",
-                versions[0].Key.Protocol < Transport.PeerMessageCodec.Version
+                isRefused
                     ? $"This release refuses peers before 0.5. Stop {Amounts.Nodes(versions[0])}, and start this "
                         + "release on the same directories."
                     : "Finish the rolling upgrade, one node at a time. New features wait until every node has them.")
-            { Stops = [.. versions[..^1].SelectMany(nodes => nodes)] };
+            { Stops = isRefused ? [] : [.. versions[..^1].SelectMany(nodes => nodes)] };
         }
     }
 }

@@ -194,7 +194,7 @@ internal static class RecordRules
                     : "the cluster has no record of its nodes and groups."),
                 holding.Length > 0
                     ? $"To finish it, restart {Amounts.Nodes(holding)} without '--hold-upgrade true'. "
-                        + "Define or remove any dormant group that has no name."
+                        + "That ends the rollback. Define or remove any dormant group that has no name."
                     : $"Run release {release} there without '--hold-upgrade true', or remove a lost node with "
                         + "'replication node remove ID'.")
             { Nodes = blocking, Stops = holding.Length > 0 ? holding : blocking };

@@ -6,7 +6,7 @@ namespace Replication.Diagnostics;
 internal static partial class ConversionEvents
 {
     [LoggerMessage(3700, LogLevel.Information,
-        "Converting {Groups} stores and logs to the storage format of release 0.3. The node serves once that is done.")]
+        "Converting {Groups} stores and logs to the current storage engine. The node serves once that is done.")]
     public static partial void ConversionStarted(this ILogger logger, int groups);
 
     [LoggerMessage(3701, LogLevel.Information,

@@ -48,9 +48,10 @@ public sealed class CombinedFindingTests
     [Fact]
     public void A_node_of_a_release_before_0_5_is_named()
     {
-        Node(3).Protocol = 7;
+        Node(1).Protocol = Node(2).Protocol = 7;
+        Node(3).Groups[0].Status.Applied.Index = 1;
 
-        Assert.Matches("refuses peers before 0.5. Stop node 3,", RemedyOf(MixedVersions));
+        Assert.Matches("refuses peers before 0.5. Stop nodes 1, 2,", RemedyOf(MixedVersions));
     }
 
     [Fact]

@@ -50,7 +50,7 @@ internal static class DirectoryConversion
         if (free < needed)
         {
             throw new DataDirectoryException(
-                $"Converting the data directory to the storage format of release 0.3 needs {(needed >> 20) + 1} MiB "
+                $"Converting the data directory to the current storage engine needs {(needed >> 20) + 1} MiB "
                 + $"of free disk space, but there are {free >> 20} MiB. Add space and start again, or replace the "
                 + "node. "
                 + (directory.HasOldFormat
