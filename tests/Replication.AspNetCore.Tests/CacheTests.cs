@@ -6,6 +6,7 @@ using static Replication.AspNetCore.Tests.Waiting;
 namespace Replication.AspNetCore.Tests;
 
 [Collection(nameof(SharedCluster))]
+[Trait("Size", "Large")]
 public sealed class CacheTests(SharedCluster.Nodes cluster)
 {
     [Theory, InlineData(false), InlineData(true)]

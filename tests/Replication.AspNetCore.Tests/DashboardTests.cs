@@ -14,6 +14,7 @@ using Replication.Grpc.Tests.Security;
 
 namespace Replication.AspNetCore.Tests;
 
+[Trait("Size", "Large")]
 public sealed class DashboardTests : Applications
 {
     private const string Policy = """

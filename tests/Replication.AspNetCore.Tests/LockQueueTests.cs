@@ -7,6 +7,7 @@ using static Replication.AspNetCore.Tests.Waiting;
 namespace Replication.AspNetCore.Tests;
 
 [Collection(nameof(SharedCluster))]
+[Trait("Size", "Large")]
 public sealed class LockQueueTests(SharedCluster.Nodes cluster)
 {
     [Theory, InlineData(false), InlineData(true)]

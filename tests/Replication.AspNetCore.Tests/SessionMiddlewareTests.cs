@@ -9,6 +9,7 @@ using Replication.Kv;
 namespace Replication.AspNetCore.Tests;
 
 [Collection(nameof(SharedCluster))]
+[Trait("Size", "Large")]
 public sealed class SessionMiddlewareTests(SharedCluster.Nodes cluster) : Applications
 {
     private const string Header = "Replication-Session";

@@ -7,6 +7,7 @@ using Replication.Testing.Tests.Conformance.Storage;
 namespace Replication.Compatibility.Tests;
 
 /// <summary>Opens clusters that release 0.5 ran at each level.</summary>
+[Trait("Size", "Large")]
 public sealed class HeldClusterTests
 {
     [Theory]

@@ -15,6 +15,7 @@ namespace Replication.Simulation.Tests;
 
 /// <summary>A default <c>run --seeds 2000</c> covers every option, setting, profile, fault and probe. Adding one that
 /// it does not reach fails a test here.</summary>
+[Trait("Size", "Large")]
 public sealed class DefaultMixTests(ITestOutputHelper log)
 {
     private static readonly SimulationConfig[] Configs =

@@ -15,6 +15,7 @@ using Replication.Transport;
 namespace Replication.Simulation.Tests;
 
 /// <summary>Several groups on every node, over its one log.</summary>
+[Trait("Size", "Large")]
 public sealed class GroupTests
 {
     private const int Groups = 3;

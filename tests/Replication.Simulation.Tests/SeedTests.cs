@@ -3,6 +3,7 @@ using Replication.Testing.Simulation;
 namespace Replication.Simulation.Tests;
 
 /// <summary>Runs of whole clusters by seed. A failure names the command that replays it.</summary>
+[Trait("Size", "Large")]
 public sealed class SeedTests
 {
     private const int SeedsOfPortion = 4;

@@ -8,6 +8,7 @@ using Replication.Testing.Simulation.Workloads;
 namespace Replication.Simulation.Tests;
 
 /// <summary>Bugs that exist in these tests alone, and the least that shows them.</summary>
+[Trait("Size", "Large")]
 public sealed class ShrinkerTests
 {
     private const string Rule = "planted";

@@ -10,6 +10,7 @@ using static Replication.AspNetCore.Tests.Waiting;
 namespace Replication.AspNetCore.Tests.Caching;
 
 [Collection(nameof(SharedCluster))]
+[Trait("Size", "Large")]
 public sealed class CacheQuotaTests(SharedCluster.Nodes cluster)
 {
     [Fact]

@@ -6,6 +6,7 @@ using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests.Collections;
 
+[Trait("Size", "Large")]
 public sealed class LinkedCollectionTests : Applications
 {
     [Fact]

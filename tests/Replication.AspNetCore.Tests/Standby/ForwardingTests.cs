@@ -13,6 +13,7 @@ using Replication.Sessions;
 
 namespace Replication.AspNetCore.Tests.Standby;
 
+[Trait("Size", "Large")]
 public sealed class ForwardingTests : Regions
 {
     public ForwardingTests() => Options = options => options.Host.Standby.ForwardToPrimary = true;

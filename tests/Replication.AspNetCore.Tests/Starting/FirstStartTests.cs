@@ -14,6 +14,7 @@ namespace Replication.AspNetCore.Tests.Starting;
 /// <remarks>It runs alone, because it looks at the sockets of the process.</remarks>
 [Collection(nameof(FirstStartTests))]
 [CollectionDefinition(nameof(FirstStartTests), DisableParallelization = true)]
+[Trait("Size", "Large")]
 public sealed class FirstStartTests : Regions
 {
     private const string Keys = "data-protection-keys";

@@ -7,6 +7,7 @@ using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests.Starting;
 
+[Trait("Size", "Large")]
 public sealed class MissingGroupTests : Applications
 {
     [Theory, InlineData(false), InlineData(true)]

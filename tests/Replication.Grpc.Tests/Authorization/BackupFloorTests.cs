@@ -3,6 +3,7 @@ using Replication.Backup;
 
 namespace Replication.Grpc.Tests.Authorization;
 
+[Trait("Size", "Large")]
 public sealed class BackupFloorTests : GuardedNodeTest
 {
     [Fact]

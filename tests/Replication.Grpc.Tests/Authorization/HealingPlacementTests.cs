@@ -3,6 +3,7 @@ using Replication.Transport;
 
 namespace Replication.Grpc.Tests.Authorization;
 
+[Trait("Size", "Large")]
 public sealed class HealingPlacementTests() : GuardedNodeTest("eu", "us")
 {
     [Theory]

@@ -14,6 +14,7 @@ using Replication.Grpc.Tests.Api;
 namespace Replication.Grpc.Tests.Calls;
 
 /// <summary>What the client concludes from a failed call, and what the server logs.</summary>
+[Trait("Size", "Large")]
 public class CallTests
 {
     private const int HandlerFailed = 2002;

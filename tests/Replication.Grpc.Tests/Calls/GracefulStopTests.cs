@@ -13,6 +13,7 @@ using WriteOutcome = Replication.Primitives.WriteOutcome;
 namespace Replication.Grpc.Tests.Calls;
 
 /// <summary>What is on the wire when a node stops must not be left in doubt.</summary>
+[Trait("Size", "Large")]
 public sealed class GracefulStopTests
 {
     private static readonly TimeSpan StopGrace = TimeSpan.FromSeconds(10);

@@ -3,6 +3,7 @@ using Replication.Backup.Copying;
 
 namespace Replication.Grpc.Tests.Continuity;
 
+[Trait("Size", "Large")]
 public sealed class RestoredCopyLineageTests : IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("replication-lineage-");

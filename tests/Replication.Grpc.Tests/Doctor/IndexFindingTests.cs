@@ -10,6 +10,7 @@ using static Replication.Grpc.Doctor.FindingKind;
 
 namespace Replication.Grpc.Tests.Doctor;
 
+[Trait("Size", "Large")]
 public sealed class IndexFindingTests : DoctorTest
 {
     private static readonly IndexDefinition Mail = new("u/", "mail", [new("mail", IndexMemberType.String)], true);

@@ -10,6 +10,7 @@ using ClusterClient = Replication.Etcd.Protocol.Cluster.ClusterClient;
 
 namespace Replication.Grpc.Tests.Etcd;
 
+[Trait("Size", "Large")]
 public sealed class EtcdLoginTests
 {
     private const string Failed = "authentication failed, invalid user ID or password";

@@ -16,6 +16,7 @@ using static Replication.Grpc.Tests.Etcd.EtcdCluster;
 
 namespace Replication.Grpc.Tests.Etcd;
 
+[Trait("Size", "Large")]
 public sealed class EtcdSiteTests : TwoSiteTest
 {
     [Fact]

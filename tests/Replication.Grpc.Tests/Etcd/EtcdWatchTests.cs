@@ -4,6 +4,7 @@ using static Replication.Grpc.Tests.Etcd.EtcdCluster;
 
 namespace Replication.Grpc.Tests.Etcd;
 
+[Trait("Size", "Large")]
 public sealed class EtcdWatchTests
 {
     [Fact]

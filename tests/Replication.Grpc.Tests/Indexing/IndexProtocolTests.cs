@@ -9,6 +9,7 @@ using Replication.Kv;
 namespace Replication.Grpc.Tests.Indexing;
 
 /// <summary>What a client in another language sees, under a policy.</summary>
+[Trait("Size", "Large")]
 public sealed class IndexProtocolTests : GuardedNodeTest
 {
     private static readonly IndexSpec Name =

@@ -16,6 +16,7 @@ using static Replication.Grpc.Tests.Etcd.EtcdCluster;
 namespace Replication.Grpc.Tests.Indexing;
 
 /// <summary>How an indexed store looks to clients that know nothing of indexes.</summary>
+[Trait("Size", "Large")]
 public sealed class IndexedStoreTests
 {
     private const string Ann = """{"mail":"ann"}""";

@@ -6,6 +6,7 @@ using static Replication.Grpc.Tests.Linking.AdminCalls;
 namespace Replication.Grpc.Tests.Linking;
 
 /// <summary>Operates links with generated stubs only, as a program in another language would.</summary>
+[Trait("Size", "Large")]
 public sealed class LinkAdminTests : TwoSiteTest
 {
     private static readonly NamedLinkRequest Dr = new() { Group = "kv", Link = "dr" };

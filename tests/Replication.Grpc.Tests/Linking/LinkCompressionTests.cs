@@ -7,6 +7,7 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Linking;
 
+[Trait("Size", "Large")]
 public sealed class LinkCompressionTests : TwoSiteTest
 {
     private const int Full = LinkFragments.FragmentBytes;

@@ -11,6 +11,7 @@ using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Linking;
 
+[Trait("Size", "Large")]
 public sealed class LinkWireTests : SingleNodeTest
 {
     [Fact]

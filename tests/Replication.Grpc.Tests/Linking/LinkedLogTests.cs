@@ -5,6 +5,7 @@ using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Linking;
 
+[Trait("Size", "Large")]
 public sealed class LinkedLogTests : TwoSiteTest
 {
     private static readonly WriteDurability Geo = WriteDurability.GeoAcked("dr");

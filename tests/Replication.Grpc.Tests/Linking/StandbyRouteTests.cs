@@ -4,6 +4,7 @@ using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Linking;
 
+[Trait("Size", "Large")]
 public sealed class StandbyRouteTests : TwoSiteTest
 {
     private static readonly WriteDurability Geo = WriteDurability.GeoAcked("dr");

@@ -7,6 +7,7 @@ using Replication.Storage.Identity;
 namespace Replication.Grpc.Tests.Peers;
 
 /// <summary>The dialling side, against a peer that does what no node would.</summary>
+[Trait("Size", "Large")]
 public class PeerConnectionTests
 {
     private readonly ClusterMember[] _members = TestCluster.OnLoopback(2);

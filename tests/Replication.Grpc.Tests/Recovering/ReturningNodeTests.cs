@@ -19,6 +19,7 @@ using static Replication.Grpc.Tests.Placement.PlacedGroups;
 namespace Replication.Grpc.Tests.Recovering;
 
 /// <summary>Nodes that a recovery names as lost, but that run.</summary>
+[Trait("Size", "Large")]
 public sealed class ReturningNodeTests : IAsyncLifetime
 {
     private const string Store = "kv";

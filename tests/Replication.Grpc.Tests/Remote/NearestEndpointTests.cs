@@ -6,6 +6,7 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Remote;
 
+[Trait("Size", "Large")]
 public sealed class NearestEndpointTests
 {
     [Theory]

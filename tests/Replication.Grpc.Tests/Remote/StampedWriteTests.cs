@@ -11,6 +11,7 @@ namespace Replication.Grpc.Tests.Remote;
 
 /// <summary>Writes without a request id whose requests or responses are lost. Appends show a second execution.
 /// </summary>
+[Trait("Size", "Large")]
 public sealed class StampedWriteTests
 {
     [Fact]

@@ -12,6 +12,7 @@ using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Security;
 
+[Trait("Size", "Large")]
 public sealed class CertificateFileTests : IDisposable
 {
     private const string Password = "pass word";

@@ -17,6 +17,7 @@ using Replication.Transport;
 
 namespace Replication.Grpc.Tests.Security;
 
+[Trait("Size", "Large")]
 public sealed class PeerTlsTests : IDisposable
 {
     private readonly TestAuthority _authority = new();

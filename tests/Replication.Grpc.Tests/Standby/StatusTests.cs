@@ -3,6 +3,7 @@ using Replication.Geo;
 
 namespace Replication.Grpc.Tests.Standby;
 
+[Trait("Size", "Large")]
 public sealed class StatusTests : RegionsTest
 {
     [Fact]

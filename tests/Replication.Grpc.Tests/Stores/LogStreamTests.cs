@@ -5,6 +5,7 @@ using Replication.Log;
 
 namespace Replication.Grpc.Tests.Stores;
 
+[Trait("Size", "Large")]
 public sealed class LogStreamTests : SingleNodeTest
 {
     private RemoteReplicatedLog Remote => Client.ReplicatedLog("log");

@@ -6,6 +6,7 @@ using Replication.Log;
 namespace Replication.Grpc.Tests.Stores;
 
 /// <summary>Whichever layer refuses a request, its error gives the subject, the size, the limit and a remedy.</summary>
+[Trait("Size", "Large")]
 public sealed class OversizedRequestTests : SingleNodeTest
 {
     private const string AnyValueLimit = "ValueBytesMax is 1 MiB by default, and at most 2 MiB. Split the";

@@ -9,6 +9,7 @@ using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
 namespace Replication.Grpc.Tests.Stores;
 
 /// <summary>The store as a generated stub sees it. Its default level is ConsistentPrefix.</summary>
+[Trait("Size", "Large")]
 public sealed class RawStoreTests : SingleNodeTest
 {
     private IKeyValueStore Local => StoreOf(isRemote: false);

@@ -11,6 +11,7 @@ using static Replication.Grpc.Tests.Streams.StreamCalls;
 namespace Replication.Grpc.Tests.Streams;
 
 /// <summary>Several batches of one writer are in flight, and the test decides when each arrives.</summary>
+[Trait("Size", "Large")]
 public sealed class ChainedBatchTests : SingleNodeTest
 {
     private static readonly LogAppendResult Full =

@@ -13,6 +13,7 @@ using static Replication.Grpc.Tests.Streams.StreamCalls;
 
 namespace Replication.Grpc.Tests.Streams;
 
+[Trait("Size", "Large")]
 public sealed class ConsumerTests : SingleNodeTest
 {
     private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);

@@ -4,6 +4,7 @@ using Replication.Log;
 
 namespace Replication.Grpc.Tests.Streams;
 
+[Trait("Size", "Large")]
 public sealed class ProducerGapTests
 {
     [Theory(Timeout = 180_000)]

@@ -11,6 +11,7 @@ using static Replication.Grpc.Tests.Streams.StreamCalls;
 
 namespace Replication.Grpc.Tests.Streams;
 
+[Trait("Size", "Large")]
 public sealed class ProducerTests : SingleNodeTest
 {
     [Fact(Timeout = Limit)]

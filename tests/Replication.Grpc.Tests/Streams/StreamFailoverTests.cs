@@ -7,6 +7,7 @@ using static Replication.Grpc.Tests.Streams.StreamCalls;
 namespace Replication.Grpc.Tests.Streams;
 
 /// <summary>A producer and a consumer run through an event that loses the response to a committed batch.</summary>
+[Trait("Size", "Large")]
 public sealed class StreamFailoverTests
 {
     [Fact(Timeout = Limit)]

@@ -7,6 +7,7 @@ using Replication.Testing.Simulation.Probes;
 namespace Replication.Simulation.Tests.Scenarios;
 
 /// <summary>Self-healing under chosen faults. Each run also passes the rules that the random search checks.</summary>
+[Trait("Size", "Large")]
 public sealed class HealingScenarios
 {
     private const string Acts = "5301";

@@ -9,6 +9,7 @@ using static Replication.Simulation.Tests.Scenarios.LinkScene;
 namespace Replication.Simulation.Tests.Scenarios;
 
 /// <summary>A cluster's disks go back, or it is restored, while the other end of its link has more.</summary>
+[Trait("Size", "Large")]
 public sealed class OnlyCopyScenarios
 {
     [Theory]

@@ -7,6 +7,7 @@ namespace Replication.Simulation.Tests.Scenarios;
 
 /// <summary>Rows 30 to 35 of docs/contribute/scenarios.md on whole clusters: every read of every run is checked for
 /// linearizability.</summary>
+[Trait("Size", "Large")]
 public sealed class ReadScenarios
 {
     private static readonly Script Base = new()

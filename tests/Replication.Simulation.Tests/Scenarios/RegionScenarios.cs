@@ -5,6 +5,7 @@ using Replication.Testing.Simulation.Probes;
 namespace Replication.Simulation.Tests.Scenarios;
 
 /// <summary>Who leads where members have priorities, and what waits for a region.</summary>
+[Trait("Size", "Large")]
 public sealed class RegionScenarios
 {
     // Node 2 is preferred, then node 1; node 3 has priority 0.

@@ -10,6 +10,7 @@ namespace Replication.Simulation.Tests.Scenarios;
 
 /// <summary>Scripts for a primary, its armed standby and their arbiter. The oracle of the profile watches each.
 /// </summary>
+[Trait("Size", "Large")]
 public sealed class StandbyScenarios
 {
     private static readonly FailoverOptions Force = new() { Force = true };

@@ -5,6 +5,7 @@ using Replication.Testing.Simulation.Probes;
 namespace Replication.Simulation.Tests.Scenarios;
 
 /// <summary>Rows 36 to 55, 65, 72, 73 and 75 of docs/contribute/scenarios.md on whole clusters.</summary>
+[Trait("Size", "Large")]
 public sealed class StorageScenarios
 {
     private static readonly Script Base = new();

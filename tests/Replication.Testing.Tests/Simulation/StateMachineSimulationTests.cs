@@ -6,6 +6,7 @@ using SimulatedStateMachine;
 namespace Replication.Testing.Tests.Simulation;
 
 /// <summary>State machines of users under the simulator: good ones pass, each kind of bad one is found.</summary>
+[Trait("Size", "Large")]
 public sealed class StateMachineSimulationTests
 {
     [Fact]

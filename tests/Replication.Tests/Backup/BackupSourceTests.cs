@@ -10,6 +10,7 @@ using Replication.Tests.Geo.Merging;
 
 namespace Replication.Tests.Backup;
 
+[Trait("Size", "Large")]
 public sealed class BackupSourceTests : BackupTestBase
 {
     private static BackupOptions Increment => new() { Incremental = true };

@@ -13,6 +13,7 @@ using Replication.Tests.StateMachines;
 
 namespace Replication.Tests.Backup;
 
+[Trait("Size", "Large")]
 public sealed class EncryptedBackupTests : BackupTestBase
 {
     private const string Marker = "top-secret-marker/";

@@ -12,6 +12,7 @@ using static Replication.Tests.Log.LogStreams;
 
 namespace Replication.Tests.Backup;
 
+[Trait("Size", "Large")]
 public sealed class LogIncrementTests : BackupTestBase
 {
     private ReplicatedLog Events => Source.ReplicatedLog("log");

@@ -11,6 +11,7 @@ using Replication.Tests.Log;
 
 namespace Replication.Tests.Backup;
 
+[Trait("Size", "Large")]
 public sealed class OutboxRestoreTests : BackupTestBase
 {
     private static readonly string[] Groups = ["kv", "log"];

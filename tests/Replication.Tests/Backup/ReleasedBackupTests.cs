@@ -7,6 +7,7 @@ using Replication.Kv;
 namespace Replication.Tests.Backup;
 
 /// <summary>Restores the chains that write-backup-fixture made with the tool of a commit.</summary>
+[Trait("Size", "Large")]
 public sealed class ReleasedBackupTests : BackupTestBase
 {
     private static readonly string Fixtures = Path.Combine(AppContext.BaseDirectory, "Backup");

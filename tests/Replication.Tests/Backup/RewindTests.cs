@@ -8,6 +8,7 @@ using Replication.Tests.Geo;
 
 namespace Replication.Tests.Backup;
 
+[Trait("Size", "Large")]
 public sealed class RewindTests : BackupTestBase
 {
     [Theory]

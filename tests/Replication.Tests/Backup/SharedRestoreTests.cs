@@ -19,6 +19,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Backup;
 
+[Trait("Size", "Large")]
 public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClassFixture<SharedRestoreTests.Source>
 {
     private static readonly string[] Partitions = PartitionName.GroupsOf("items", 6);

@@ -8,6 +8,7 @@ using Replication.Primitives;
 
 namespace Replication.Tests.Backup;
 
+[Trait("Size", "Large")]
 public sealed class UndoTests : BackupTestBase
 {
     [Fact]

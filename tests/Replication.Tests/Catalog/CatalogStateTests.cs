@@ -8,6 +8,7 @@ using Replication.Storage.Identity;
 
 namespace Replication.Tests.Catalog;
 
+[Trait("Size", "Large")]
 public sealed class CatalogStateTests
 {
     private static readonly Membership Members = new([new(new(1)), new(new(2), Role: MemberRole.Learner)]);

@@ -10,6 +10,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Catalog;
 
+[Trait("Size", "Large")]
 public sealed class CatalogTests
 {
     [Fact]

@@ -14,6 +14,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Catalog;
 
 /// <summary>The directory of node 2, which was enrolled with another id and outlived nodes 1 and 3.</summary>
+[Trait("Size", "Large")]
 public sealed class RecordFixtureTests : IDisposable
 {
     private const int ConfiguredId = 7;

@@ -20,6 +20,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Epochs;
 
+[Trait("Size", "Large")]
 public sealed class EpochTests
 {
     [Theory]

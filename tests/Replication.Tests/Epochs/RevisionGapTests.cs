@@ -9,6 +9,7 @@ using Replication.Tests.Salvage;
 
 namespace Replication.Tests.Epochs;
 
+[Trait("Size", "Large")]
 public sealed class RevisionGapTests : BackupTestBase
 {
     private const long Step = RevisionGaps.Step;

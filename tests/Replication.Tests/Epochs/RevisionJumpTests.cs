@@ -14,6 +14,7 @@ using Replication.Tests.Kv.Revisions;
 
 namespace Replication.Tests.Epochs;
 
+[Trait("Size", "Large")]
 public sealed class RevisionJumpTests : BackupTestBase
 {
     private const long Step = 1L << 36;

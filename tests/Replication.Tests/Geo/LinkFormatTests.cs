@@ -6,6 +6,7 @@ using static Replication.Tests.Geo.Merging.ActiveActiveTests;
 namespace Replication.Tests.Geo;
 
 /// <summary>Opens the data directories of linked clusters, from a fixture or from this build.</summary>
+[Trait("Size", "Large")]
 public sealed class LinkFormatTests : IDisposable
 {
     private static readonly string[] Names = ["east", "west", "north", "south"];

@@ -4,6 +4,7 @@ using Replication.Tests.Geo.Merging;
 
 namespace Replication.Tests.Geo;
 
+[Trait("Size", "Large")]
 public sealed class LinkMemoryTests
 {
     [Theory, InlineData(false), InlineData(true)]

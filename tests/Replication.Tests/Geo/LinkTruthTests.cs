@@ -9,6 +9,7 @@ using Replication.Transfer;
 namespace Replication.Tests.Geo;
 
 /// <summary>What links do after an operator's second step. The simulator's scenarios cover rollbacks.</summary>
+[Trait("Size", "Large")]
 public sealed class LinkTruthTests : IAsyncLifetime
 {
     private readonly Sites _sites = new();

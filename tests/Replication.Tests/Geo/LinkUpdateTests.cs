@@ -7,6 +7,7 @@ using static Replication.Tests.Geo.Merging.ActiveActiveTests;
 
 namespace Replication.Tests.Geo;
 
+[Trait("Size", "Large")]
 public sealed class LinkUpdateTests
 {
     private const string Second = "second";

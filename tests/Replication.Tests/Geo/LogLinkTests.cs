@@ -7,6 +7,7 @@ using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Geo;
 
+[Trait("Size", "Large")]
 public sealed class LogLinkTests
 {
     [Fact]

@@ -8,6 +8,7 @@ using static Replication.Tests.Geo.LinkTests;
 
 namespace Replication.Tests.Geo;
 
+[Trait("Size", "Large")]
 public sealed class OlderClusterTests
 {
     [Fact]

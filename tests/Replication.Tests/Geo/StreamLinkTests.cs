@@ -9,6 +9,7 @@ using static Replication.Tests.Log.LogStreams;
 
 namespace Replication.Tests.Geo;
 
+[Trait("Size", "Large")]
 public sealed class StreamLinkTests
 {
     [Fact]

@@ -4,6 +4,7 @@ using Replication.Groups.Shell;
 namespace Replication.Tests.Groups;
 
 /// <summary>How a sleeping thread is woken.</summary>
+[Trait("Size", "Large")]
 public sealed class ThreadSignalTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);

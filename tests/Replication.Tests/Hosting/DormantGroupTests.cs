@@ -10,6 +10,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
+[Trait("Size", "Large")]
 public sealed class DormantGroupTests : IDisposable
 {
     private static readonly GroupId Id = GroupId.FromName("x");

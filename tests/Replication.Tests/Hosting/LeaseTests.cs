@@ -6,6 +6,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Hosting;
 
 /// <summary>Reads by a leader's lease on real hosts.</summary>
+[Trait("Size", "Large")]
 public sealed class LeaseTests
 {
     [Fact]

@@ -9,6 +9,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Hosting;
 
 /// <summary>A caller that is alone and has promised not to block goes on behind the step that ended its call.</summary>
+[Trait("Size", "Large")]
 public sealed class LoneCallerTests
 {
     // The executor's own thread may run a step too, or something may wait for the next.

@@ -11,6 +11,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
+[Trait("Size", "Large")]
 public sealed class MemoryBudgetTests
 {
     [Theory]

@@ -17,6 +17,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.Hosting;
 
 /// <summary>Real hosts found, free and take back a placed group, without a catalog. Node 1 is its only voter.</summary>
+[Trait("Size", "Large")]
 public sealed class PlacedReplicaTests : IAsyncLifetime
 {
     private const string Name = "placed";

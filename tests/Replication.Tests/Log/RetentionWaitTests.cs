@@ -10,6 +10,7 @@ using static Replication.Tests.Log.LogStreams;
 namespace Replication.Tests.Log;
 
 /// <summary>The default wait of retention, for a consumer that needs the last 8 of 10 records of 10 bytes.</summary>
+[Trait("Size", "Large")]
 public sealed class RetentionWaitTests : IDisposable
 {
     private readonly TestReplica _replica = new(isLog: true);

@@ -5,6 +5,7 @@ using Replication.Partitioning;
 
 namespace Replication.Tests.Partitioning;
 
+[Trait("Size", "Large")]
 public sealed class PartitionScanTests : PartitionTestBase
 {
     private readonly FakeTimeProvider _time = new();

@@ -9,6 +9,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Partitioning;
 
+[Trait("Size", "Large")]
 public sealed class PartitionedLogTests : PartitionTestBase
 {
     private readonly ConcurrentQueue<(int Partition, long Position)> _handled = [];

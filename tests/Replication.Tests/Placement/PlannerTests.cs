@@ -4,6 +4,7 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Tests.Placement;
 
+[Trait("Size", "Large")]
 public sealed class PlannerTests(ITestOutputHelper output)
 {
     public static TheoryData<int, int, int> Growths => new(TestSize.Of<(int, int, int)[]>(

@@ -8,6 +8,7 @@ using static Replication.Tests.Catalog.CatalogCluster;
 namespace Replication.Tests.Placement;
 
 /// <summary>Moves on real hosts of a group whose log is compacted, so that its files are shipped.</summary>
+[Trait("Size", "Large")]
 public sealed class ShippedMoveTests
 {
     private const int Keys = 100;

@@ -6,6 +6,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Repair;
 
+[Trait("Size", "Large")]
 public sealed class InaccessibleFileTests : RepairTest
 {
     private const int TooManyOpenFiles = 24;

@@ -16,6 +16,7 @@ using static Replication.Tests.Salvage.SalvageNode;
 
 namespace Replication.Tests.Salvage;
 
+[Trait("Size", "Large")]
 public sealed class SalvageTests
 {
     private static readonly string Large = "LARGE" + new Random(1).GetHexString(40_000);

@@ -7,6 +7,7 @@ using Replication.Storage.Identity;
 
 namespace Replication.Tests.Scaling;
 
+[Trait("Size", "Large")]
 public sealed class MoveWatcherTests
 {
     private static readonly ClusterNode Node =

@@ -4,6 +4,7 @@ using Replication.Sessions;
 
 namespace Replication.Tests.Sessions;
 
+[Trait("Size", "Large")]
 public sealed class SessionPartsTests
 {
     [Fact]

@@ -15,6 +15,7 @@ using static Replication.TestSupport.TestCluster;
 namespace Replication.Tests.StateMachines;
 
 /// <summary>Custom state machines whose snapshots throw, or are not read to their end.</summary>
+[Trait("Size", "Large")]
 public sealed class FaultySnapshotTests
 {
     private const string Name = "counter";

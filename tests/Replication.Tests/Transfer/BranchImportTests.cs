@@ -10,6 +10,7 @@ namespace Replication.Tests.Transfer;
 
 /// <summary>Imports reports whose branch has the target's history id and revision numbers, as after a rollback.
 /// </summary>
+[Trait("Size", "Large")]
 public sealed class BranchImportTests : PartitionTestBase
 {
     [Fact]

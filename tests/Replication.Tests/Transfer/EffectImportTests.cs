@@ -9,6 +9,7 @@ using static Replication.Tests.Transfer.ReportFiles;
 namespace Replication.Tests.Transfer;
 
 /// <summary>Imports the lost writes of a wallet, whose consumer adds a bonus of 1 for each deposit of 100.</summary>
+[Trait("Size", "Large")]
 public sealed class EffectImportTests : IAsyncLifetime
 {
     private readonly Sites _sites = new();

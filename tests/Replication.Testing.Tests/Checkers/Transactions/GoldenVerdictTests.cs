@@ -6,6 +6,7 @@ using Replication.Testing.Histories;
 namespace Replication.Testing.Tests.Checkers.Transactions;
 
 /// <summary>Histories of simulated databases with the verdicts of the field's reference checker.</summary>
+[Trait("Size", "Large")]
 public sealed class GoldenVerdictTests
 {
     private static readonly string Folder = Path.Combine(AppContext.BaseDirectory, "Golden", "elle");

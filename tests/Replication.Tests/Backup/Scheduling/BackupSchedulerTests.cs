@@ -8,6 +8,7 @@ using Replication.Tests.Geo;
 
 namespace Replication.Tests.Backup.Scheduling;
 
+[Trait("Size", "Large")]
 public sealed class BackupSchedulerTests : ScheduleTestBase
 {
     [Fact]

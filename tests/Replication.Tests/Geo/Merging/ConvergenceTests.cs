@@ -8,6 +8,7 @@ namespace Replication.Tests.Geo.Merging;
 
 /// <summary>After every step, compares each cluster with a model that keeps every write and what it had seen.
 /// MERGE_SEEDS sets the number of seeds.</summary>
+[Trait("Size", "Large")]
 public sealed class ConvergenceTests
 {
     private static readonly string[] Keys = ["r0", "r1", "c0", "c1", "s0", "s1"];

@@ -7,6 +7,7 @@ using Replication.Testing.Disks;
 namespace Replication.Tests.Groups.SharedLogs;
 
 /// <summary>One group is busy, and others, which need little, hold the beginning of the log.</summary>
+[Trait("Size", "Large")]
 public sealed class SegmentCleanerTests
 {
     private const int SegmentBits = 13;

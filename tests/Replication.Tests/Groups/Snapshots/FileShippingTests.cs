@@ -6,6 +6,7 @@ using Replication.Testing.Disks;
 
 namespace Replication.Tests.Groups.Snapshots;
 
+[Trait("Size", "Large")]
 public sealed class FileShippingTests
 {
     private const int Keys = 400;

@@ -14,6 +14,7 @@ using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.EtcdMode;
 
+[Trait("Size", "Large")]
 public sealed class EtcdMachineTests : IDisposable
 {
     private static readonly long[] Limits = [1 << 20, 1 << 20, 1 << 20, 6];

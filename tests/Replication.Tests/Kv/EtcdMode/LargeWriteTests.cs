@@ -10,6 +10,7 @@ using Replication.Tests.StateMachines;
 namespace Replication.Tests.Kv.EtcdMode;
 
 /// <summary>What etcd's writes may do in format 5.</summary>
+[Trait("Size", "Large")]
 public sealed class LargeWriteTests : IDisposable
 {
     private static readonly EtcdKeys Prefix = new(TestReplica.Bytes("k"), TestReplica.Bytes("l"));

@@ -12,6 +12,7 @@ using Replication.Tests.Storage.Engine;
 namespace Replication.Tests.Kv.EtcdMode;
 
 /// <summary>The disk space, reads and turns that etcd's large writes take on a worker.</summary>
+[Trait("Size", "Large")]
 public sealed class WriteResourceTests : IDisposable
 {
     private const int Keys = 20_000;

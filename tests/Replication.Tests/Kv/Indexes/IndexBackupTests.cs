@@ -6,6 +6,7 @@ using static Replication.Tests.Kv.Indexes.IndexModel;
 
 namespace Replication.Tests.Kv.Indexes;
 
+[Trait("Size", "Large")]
 public sealed class IndexBackupTests : BackupTestBase
 {
     [Fact]

@@ -19,6 +19,7 @@ namespace Replication.Tests.Kv.Indexes;
 /// <summary>Applies seeded commands of every kind. A model predicts each refusal, and each lookup must equal a scan.
 /// </summary>
 /// <remarks>INDEX_SEEDS=FROM,COUNT runs other seeds.</remarks>
+[Trait("Size", "Large")]
 public sealed class IndexModelTests
 {
     [Fact]

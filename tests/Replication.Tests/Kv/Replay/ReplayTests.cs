@@ -3,6 +3,7 @@ using Replication.Storage.Engine;
 
 namespace Replication.Tests.Kv.Replay;
 
+[Trait("Size", "Large")]
 public sealed class ReplayTests
 {
     // Only release 0.3 may write this file: see ReleasedReplayTests among the system tests.

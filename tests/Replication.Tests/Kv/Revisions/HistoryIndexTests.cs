@@ -13,6 +13,7 @@ using Replication.Tests.Storage.Engine;
 
 namespace Replication.Tests.Kv.Revisions;
 
+[Trait("Size", "Large")]
 public sealed class HistoryIndexTests : IDisposable
 {
     private readonly InterceptingFileSystem _files = new(new InMemoryFileSystem(), _ => { });

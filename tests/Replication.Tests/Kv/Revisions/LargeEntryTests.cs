@@ -18,6 +18,7 @@ using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.Revisions;
 
+[Trait("Size", "Large")]
 public sealed class LargeEntryTests
 {
     private const int ManyKeys = ChangeSequence.MaxKeptChanges + 100;

@@ -13,6 +13,7 @@ using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.Revisions;
 
+[Trait("Size", "Large")]
 public sealed class MutatedCommandTests
 {
     private static readonly long[] Extremes = [long.MinValue, -1, 0, 1, int.MaxValue, long.MaxValue];

@@ -8,6 +8,7 @@ using static Replication.Testing.Conformance.Stores.StoreSteps;
 namespace Replication.Tests.Kv.Revisions;
 
 /// <summary>Comparisons and caches must tell apart inputs that differ in one byte or one field.</summary>
+[Trait("Size", "Large")]
 public sealed class NearEqualInputTests
 {
     private static readonly string Stem = new('k', 40);

@@ -4,6 +4,7 @@ using Replication.Raft.Primitives;
 namespace Replication.Tests.Placement.Stepped;
 
 /// <summary>One group on nodes 1 to 3 of five. Node 1 leads it, and node 5 leads the catalog.</summary>
+[Trait("Size", "Large")]
 public sealed class MoveProtocolTests
 {
     private const string Copying = "(1 2 3 4:Learner)";

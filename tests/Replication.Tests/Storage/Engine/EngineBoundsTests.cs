@@ -10,6 +10,7 @@ using Replication.Tests.Storage.Engine.Model;
 namespace Replication.Tests.Storage.Engine;
 
 /// <summary>Bounds on the engine's work and resources. They are counted, not timed.</summary>
+[Trait("Size", "Large")]
 public sealed class EngineBoundsTests
 {
     private readonly InMemoryFileSystem _files = new();

@@ -10,6 +10,7 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Storage.Inspection;
 
+[Trait("Size", "Large")]
 public sealed class DataDirectoryInspectionTests : IAsyncLifetime
 {
     private const int Puts = 40;

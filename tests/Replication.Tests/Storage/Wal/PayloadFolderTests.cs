@@ -13,6 +13,7 @@ using Replication.Tests.Encrypting;
 
 namespace Replication.Tests.Storage.Wal;
 
+[Trait("Size", "Large")]
 public sealed class PayloadFolderTests
 {
     private const int Large = 300 << 10;

@@ -8,6 +8,7 @@ namespace Replication.Tests.Testing.CrashImages;
 /// <summary>
 /// A small part of what tests/Replication.CrashImages explores, and that careless storage does not pass.
 /// </summary>
+[Trait("Size", "Large")]
 public class CrashImageTests
 {
     private static readonly ExploringLimits Limits = new(ImagesMax: 512, RecoveryImagesMax: 16);
