@@ -5,9 +5,12 @@ namespace Replication.Architecture.Tests.Sources;
 /// <summary>The product uses its dependencies through their public API only.</summary>
 public sealed partial class ReflectionTests
 {
-    // These read back the state of an application's own types, and fill its collections through their public methods.
+    // These check and read back an application's own types, and fill its collections through their public methods.
     private static readonly string[] Serializers =
-        ["src/Replication/Values/PrivateState.cs", "src/Replication/Values/Sequences.cs"];
+    [
+        "src/Replication/Values/MessagePackKeys.cs", "src/Replication/Values/PrivateState.cs",
+        "src/Replication/Values/Sequences.cs",
+    ];
 
     private static readonly Dictionary<string, string> Sources = Repository.CSharpFiles
         .Where(path => path.StartsWith("src/", StringComparison.Ordinal))
