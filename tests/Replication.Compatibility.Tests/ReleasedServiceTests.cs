@@ -7,7 +7,6 @@ using Replication.Hosting;
 namespace Replication.Compatibility.Tests;
 
 /// <summary>Uses the cluster, backups, exports and tokens of a service that ran on a release.</summary>
-[Trait("Size", "Large")]
 public sealed class ReleasedServiceTests
 {
     public static TheoryData<string> Fixtures => ReleasedFixture.NamesIn("service");
