@@ -56,18 +56,18 @@ internal sealed class MessagePackFormatters : MessagePackFormatterFactory
     private static object? Wrap(object? formatter, Type writeBuffer, Type readBuffer, Type type) =>
         formatter is null || Type.GetTypeCode(type) != TypeCode.Object
             ? formatter
-            : Activator.CreateInstance(typeof(Replacing<,,>).MakeGenericType(writeBuffer, readBuffer, type), formatter);
+            : Activator.CreateInstance(
+                typeof(Replacing<,,>).MakeGenericType(writeBuffer, readBuffer, type),
+                formatter, type.IsAbstract && IsAnnotated(type));
 
     /// <summary>Reads into a new object. The package fills the one from a member's initializer, and if that is a shared
     /// default, one read changes every value that has it.</summary>
     private sealed class Replacing<TWriteBuffer, TReadBuffer, T>(
-        IMessagePackFormatter<TWriteBuffer, TReadBuffer, T> formatter)
+        IMessagePackFormatter<TWriteBuffer, TReadBuffer, T> formatter, bool isUnion)
         : IMessagePackFormatter<TWriteBuffer, TReadBuffer, T>
         where TWriteBuffer : struct, IWriteBuffer, allows ref struct
         where TReadBuffer : struct, IReadBuffer, allows ref struct
     {
-        private readonly bool _isUnion = typeof(T).IsAbstract && IsAnnotated(typeof(T));
-
         public void Initialize(MessagePackFormatterResolver resolver) => formatter.Initialize(resolver);
 
         public void Serialize(ref TWriteBuffer buffer, ref SerializeState state, T value) =>
@@ -76,14 +76,14 @@ internal sealed class MessagePackFormatters : MessagePackFormatterFactory
         public void Deserialize(ref TReadBuffer buffer, ref DeserializeState state, ref T value)
         {
             value = default!;
-            if (_isUnion && buffer.TryReadNil())
+            if (isUnion && buffer.TryReadNil())
             {
                 return;
             }
 
             // The package reads a case that it does not know as null.
             formatter.Deserialize(ref buffer, ref state, ref value);
-            if (_isUnion && value is null)
+            if (isUnion && value is null)
             {
                 throw new MessagePackSerializationException(
                     $"The value has a union tag that {typeof(T)} does not declare. Add a [UnionTag] for each "
