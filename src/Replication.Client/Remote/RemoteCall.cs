@@ -35,7 +35,9 @@ internal readonly record struct RemoteResult<TResponse>
 
     /// <summary>Gets the last failure and its address, for messages.</summary>
     public string? FailureText => Failure is null ? null
-        : Failure.Message.TrimEnd('.') + (Failure.Address is { } address ? $" (at {address.Authority})" : "");
+        : Failure.Message.TrimEnd('.') + (Failure.Address is { } address ? $" (at {address.Authority})" : "")
+            + (Failure.StatusCode == StatusCode.Unimplemented && Error is null
+                ? ". The server may run an older release" : "");
 
     /// <summary>Gets what the cluster said about the last failure; null if it said nothing.</summary>
     public ReplicationError? Error { get; init; }

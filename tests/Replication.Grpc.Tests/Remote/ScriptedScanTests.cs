@@ -76,6 +76,14 @@ public sealed class ScriptedScanTests
         Assert.Equal((Pages, streams), (_node.Reads, _node.Streams.Count));
     });
 
+    [Fact]
+    public Task A_call_that_the_node_lacks_names_the_likely_cause() => RunAsync(async store =>
+    {
+        var error = await Assert.ThrowsAsync<ReplicationException>(() => store.GetBytesAsync("key"));
+
+        Assert.Contains("The server may run an older release.", error.Message, StringComparison.Ordinal);
+    });
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
