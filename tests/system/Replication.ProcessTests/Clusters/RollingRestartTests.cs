@@ -6,6 +6,7 @@ using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Clusters;
 
+[Trait("Size", "Full")]
 public sealed class RollingRestartTests : IDisposable
 {
     // Above the size that the client pipelines, so that each write is a call of its own.

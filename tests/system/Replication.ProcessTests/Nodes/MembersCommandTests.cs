@@ -7,6 +7,7 @@ using Replication.Storage.Identity;
 namespace Replication.ProcessTests.Nodes;
 
 /// <summary>What the command <c>members</c> refuses, with which exit code and words.</summary>
+[Trait("Size", "Full")]
 public sealed class MembersCommandTests
 {
     [Fact]

@@ -10,6 +10,7 @@ namespace Replication.SystemTests.Packages;
 
 /// <summary>Follows docs/start/getting-started.md with packages of the current build.</summary>
 [Collection(Tool.ReleaseBuilds)]
+[Trait("Size", "Full")]
 public sealed class PackagedServiceTests : IDisposable
 {
     private const string Order = """{"item":"tea","quantity":2}""";
