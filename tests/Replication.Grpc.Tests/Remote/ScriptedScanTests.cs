@@ -82,7 +82,7 @@ public sealed class ScriptedScanTests
         var error = await Assert.ThrowsAsync<ReplicationException>(() => store.GetBytesAsync("key"));
 
         Assert.Contains("The server may run an older release.", error.Message, StringComparison.Ordinal);
-    });
+    }, new ServiceTable());
 
     [Theory]
     [InlineData(false)]
@@ -171,10 +171,11 @@ public sealed class ScriptedScanTests
         return store.ReadRangeAsync(Query.ContinueAfter(first.Items[^1].Key), level).AsTask();
     }
 
-    private async Task RunAsync(Func<IKeyValueStore, Task> test)
+    private async Task RunAsync(Func<IKeyValueStore, Task> test, ServiceTable? services = null)
     {
         await using GrpcListener server = new(
-            new(IPAddress.Loopback, 0), new ServiceTable().Add(_node), null, NullLoggerFactory.Instance, default);
+            new(IPAddress.Loopback, 0), services ?? new ServiceTable().Add(_node), null, NullLoggerFactory.Instance,
+            default);
         await server.StartAsync(default);
         ReplicationClientOptions options = new()
         {
