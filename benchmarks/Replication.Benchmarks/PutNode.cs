@@ -3,6 +3,7 @@ using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Persistence;
 using Replication.Groups.Scheduling;
+using Replication.Hosting;
 using Replication.Kv.Machine;
 using Replication.Raft;
 using Replication.Raft.Members;

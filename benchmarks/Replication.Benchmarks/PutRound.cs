@@ -4,6 +4,7 @@ using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Kv.Machine;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 

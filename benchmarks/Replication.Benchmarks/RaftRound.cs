@@ -1,7 +1,6 @@
 using Replication.Raft;
 using Replication.Raft.Inputs;
 using Replication.Raft.Members;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 
 namespace Replication.Benchmarks;

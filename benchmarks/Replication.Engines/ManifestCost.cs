@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Diagnostics;
+using Replication.Hosting;
 using Replication.Storage.Caching;
 using Replication.Storage.Compaction;
 using Replication.Storage.Engine;

@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Logging;
+using Replication;
 using Replication.Cli;
 using Replication.Errors;
 using Replication.Faster;

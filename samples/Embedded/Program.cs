@@ -1,4 +1,5 @@
 using System.Text;
+using Replication;
 using Replication.Faster;
 using Replication.Grpc;
 using Replication.Hosting;

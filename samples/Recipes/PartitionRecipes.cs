@@ -1,7 +1,6 @@
 using Replication;
 using Replication.Grpc;
 using Replication.Kv;
-using Replication.Partitioning;
 
 namespace Recipes;
 

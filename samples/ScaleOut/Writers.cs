@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Text;
 using Replication;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace ScaleOut;

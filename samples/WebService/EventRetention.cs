@@ -1,5 +1,4 @@
 using Replication;
-using Replication.Coordination;
 
 // Runs once in the cluster. Change the limits later with 'replication log retention events'.
 internal sealed class EventRetention(IReplicatedLog events) : ISingletonJob

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.Caching.Distributed;
 using Replication.Caching;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Stores;
 
 namespace Replication;
@@ -11,7 +10,7 @@ namespace Replication;
 /// <remarks>It has a quota and a maximum lifetime; see <see cref="KeyValueCacheOptions"/>. Reading an entry with a
 /// sliding expiration also costs a write. The synchronous methods block a thread. On a standby, reads use its copy and
 /// renew nothing.</remarks>
-public sealed class KeyValueCache : IDistributedCache
+internal sealed class KeyValueCache : IDistributedCache
 {
     internal const string DefaultPrefix = LibraryKeys.Cache + "/";
 

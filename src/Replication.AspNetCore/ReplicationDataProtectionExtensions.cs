@@ -6,7 +6,6 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Partitioning;
 using Replication.Stores;
 
 namespace Replication;

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using Replication.Primitives;
 
-namespace Replication.Grpc;
+namespace Replication;
 
 /// <summary>The files from which a node or a client loads its TLS certificates, and reloads them after a renewal.
 /// </summary>

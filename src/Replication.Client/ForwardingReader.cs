@@ -4,7 +4,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
 using Replication.Kv;
 
-namespace Replication.Grpc;
+namespace Replication;
 
 /// <summary>Reads a remote store with the rights of a gateway's caller. Thread-safe.</summary>
 /// <remarks>Changes, watches and holds throw <see cref="NotSupportedException"/>.</remarks>

@@ -1,4 +1,4 @@
-namespace Replication.Grpc;
+namespace Replication;
 
 /// <summary>Which gaps a gateway may leave in a result.</summary>
 public enum GatewayPartialResults

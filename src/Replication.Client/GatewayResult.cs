@@ -1,6 +1,6 @@
 using Replication.Kv;
 
-namespace Replication.Grpc;
+namespace Replication;
 
 /// <summary>What a gateway read, and from where.</summary>
 /// <param name="Result">The value or page.</param>

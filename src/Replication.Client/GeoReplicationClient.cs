@@ -1,12 +1,12 @@
 using Microsoft.Extensions.Logging;
 using Replication.Errors;
 using Replication.Geo;
+using Replication.Grpc;
 using Replication.Grpc.Following;
 using Replication.Invoking;
-using Replication.Partitioning;
 using Replication.Primitives;
 
-namespace Replication.Grpc;
+namespace Replication;
 
 /// <summary>A client for two linked clusters that sends each group's calls to its primary. Thread-safe.</summary>
 /// <remarks>A call waits up to the first cluster's <see cref="ReplicationClientOptions.CallTimeout"/> for a primary,

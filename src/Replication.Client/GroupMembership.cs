@@ -1,7 +1,9 @@
+using Replication.Grpc;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Grpc;
+namespace Replication;
 
 /// <summary>Who belongs to a group, as its leader says, or another node if none is known.</summary>
 public sealed record GroupMembership

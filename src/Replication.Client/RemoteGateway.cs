@@ -5,7 +5,7 @@ using Replication.Grpc.Gateways;
 using Replication.Grpc.Remote;
 using Replication.Kv;
 
-namespace Replication.Grpc;
+namespace Replication;
 
 /// <summary>Reads from a gateway with coverage and optional partial results. Thread-safe.</summary>
 /// <remarks>Failures are those of <see cref="RemoteKeyValueStore"/>. Each attempt may take the whole

@@ -1,7 +1,8 @@
 using Replication.Groups;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 
-namespace Replication.Grpc;
+namespace Replication;
 
 /// <summary>One node's view of a group.</summary>
 public sealed record RemoteGroupStatus

@@ -6,10 +6,10 @@ using Replication.Grpc.Remote;
 using Replication.Kv;
 using Replication.Kv.Shell;
 using Replication.Sessions;
-using CopyRule = Replication.Raft.Quorums.CopyRule;
-using RequestId = Replication.Sessions.RequestId;
+using CopyRule = Replication.CopyRule;
+using RequestId = Replication.RequestId;
 
-namespace Replication.Grpc;
+namespace Replication;
 
 /// <summary>
 /// A key-value store of a cluster, reached over the network. Same calls and outcomes as <see cref="KeyValueStore"/>.
@@ -376,7 +376,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore, IDurableHandle
     /// <param name="session">The session.</param>
     /// <param name="cancellationToken">Ends the wait; the session may be closed nevertheless.</param>
     /// <returns>Whether this call closed it; false if it was gone already or nobody can say.</returns>
-    /// <exception cref="Errors.QuorumUnavailableException">No node could say in time. Safe to retry.</exception>
+    /// <exception cref="QuorumUnavailableException">No node could say in time. Safe to retry.</exception>
     public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default) =>
         _caller.CloseSessionAsync(KeyValueMethods.CloseSession, Name, session, cancellationToken);
 

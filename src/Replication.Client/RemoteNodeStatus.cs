@@ -1,6 +1,6 @@
 using Replication.Raft.Primitives;
 
-namespace Replication.Grpc;
+namespace Replication;
 
 /// <summary>What one node reports about itself.</summary>
 public sealed record RemoteNodeStatus

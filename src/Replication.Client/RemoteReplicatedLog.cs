@@ -8,9 +8,9 @@ using Replication.Log;
 using Replication.Log.Machine;
 using Replication.Log.Producing.Shell;
 using Replication.Sessions;
-using RequestId = Replication.Sessions.RequestId;
+using RequestId = Replication.RequestId;
 
-namespace Replication.Grpc;
+namespace Replication;
 
 /// <summary>A replicated log, reached over gRPC. Thread-safe.</summary>
 /// <remarks>Calls fail over and are retried like those of <see cref="RemoteKeyValueStore"/>.</remarks>
@@ -19,7 +19,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
     private readonly RemoteCaller _caller;
     private readonly LogCalls _calls;
     private readonly DurabilityLevel? _durability;
-    private readonly CopyRule? _acknowledgement;
+    private readonly Grpc.Api.V1.CopyRule? _acknowledgement;
     private readonly string _link;
     private readonly ProducerSet _producers;
 
@@ -38,7 +38,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
     ProducerSet IOwnedLog.Producers => _producers;
 
     /// <summary>Gets a view whose writes are acknowledged only when their copies also satisfy a rule.</summary>
-    public RemoteReplicatedLog WithAcknowledgement(Raft.Quorums.CopyRule rule)
+    public RemoteReplicatedLog WithAcknowledgement(CopyRule rule)
     {
         ArgumentNullException.ThrowIfNull(rule);
         return WithDurability(new WriteDurability(rule));
@@ -81,7 +81,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
     /// <inheritdoc/>
     /// <remarks>The subscription resumes on another node without gaps or duplicates. Once a node has responded, it
     /// waits out an outage of any length.</remarks>
-    /// <exception cref="Errors.QuorumUnavailableException">No node responded at the start, or the client was disposed.
+    /// <exception cref="QuorumUnavailableException">No node responded at the start, or the client was disposed.
     /// </exception>
     public IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken cancellationToken = default) =>
         new RemoteLogReader(Name, _caller, ReaderPosition.At(from)).SubscribeAsync(cancellationToken);
@@ -145,7 +145,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
         ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
         LogInfoRequest request = new() { Group = Name, Level = ReadConversions.BasicLevelOf(consistency) };
-        if (consistency.Level == Kv.ReadLevel.BoundedStaleness)
+        if (consistency.Level == Replication.ReadLevel.BoundedStaleness)
         {
             request.MaxStalenessMs = consistency.MaxStaleness.TotalMilliseconds;
         }
@@ -160,7 +160,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
     {
         LogSeekRequest request =
             new() { Group = Name, Start = start.ToApi(), Level = ReadConversions.BasicLevelOf(consistency) };
-        if (consistency.Level == Kv.ReadLevel.BoundedStaleness)
+        if (consistency.Level == Replication.ReadLevel.BoundedStaleness)
         {
             request.MaxStalenessMs = consistency.MaxStaleness.TotalMilliseconds;
         }

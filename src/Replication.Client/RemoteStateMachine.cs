@@ -4,25 +4,25 @@ using Replication.Grpc.Remote;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Sessions;
-using RequestId = Replication.Sessions.RequestId;
+using RequestId = Replication.RequestId;
 
-namespace Replication.Grpc;
+namespace Replication;
 
 /// <summary>A state machine that implements <see cref="IRemotelyAccessible"/>, reached over gRPC.</summary>
 /// <remarks>Thread-safe. Calls fail over and are retried like those of <see cref="RemoteKeyValueStore"/>.</remarks>
 public sealed class RemoteStateMachine
 {
     private readonly RemoteCaller _caller;
-    private readonly CopyRule? _acknowledgement;
+    private readonly Grpc.Api.V1.CopyRule? _acknowledgement;
 
-    internal RemoteStateMachine(string name, RemoteCaller caller, CopyRule? acknowledgement = null) =>
+    internal RemoteStateMachine(string name, RemoteCaller caller, Grpc.Api.V1.CopyRule? acknowledgement = null) =>
         (Name, _caller, _acknowledgement) = (name, caller, acknowledgement);
 
     /// <summary>Gets the name of the group.</summary>
     public string Name { get; }
 
     /// <summary>Gets a view whose writes are acknowledged only when their copies also satisfy a rule.</summary>
-    public RemoteStateMachine WithAcknowledgement(Raft.Quorums.CopyRule rule)
+    public RemoteStateMachine WithAcknowledgement(CopyRule rule)
     {
         ArgumentNullException.ThrowIfNull(rule);
         return new(Name, _caller, rule.ToApi());
@@ -35,7 +35,7 @@ public sealed class RemoteStateMachine
     /// <returns>The machine's result. The outcome is Indeterminate if it does not fit into a message of 33 MiB.
     /// </returns>
     /// <exception cref="ArgumentException">The command was refused.</exception>
-    /// <exception cref="Errors.GroupNotFoundException">No such machine is accessible.</exception>
+    /// <exception cref="GroupNotFoundException">No such machine is accessible.</exception>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<StateMachineResult> ProposeAsync(
         ReadOnlyMemory<byte> command, RequestId request = default, CancellationToken cancellationToken = default) =>
@@ -71,7 +71,7 @@ public sealed class RemoteStateMachine
 
         return new()
         {
-            Outcome = Primitives.WriteOutcome.Committed,
+            Outcome = Replication.WriteOutcome.Committed,
             Leader = RemoteOutcomes.LeaderOf(response.Header),
             Id = response.Header.Applied.ToLogId(),
             DataCopies = response.DataCopies,
@@ -85,8 +85,8 @@ public sealed class RemoteStateMachine
     /// <param name="consistency">How fresh the state must be; linearizable by default.</param>
     /// <param name="cancellationToken">Cancels the query.</param>
     /// <exception cref="ArgumentException">The query was refused.</exception>
-    /// <exception cref="Errors.GroupNotFoundException">No such machine is accessible.</exception>
-    /// <exception cref="Errors.QuorumUnavailableException">The level cannot be met now. Safe to retry.</exception>
+    /// <exception cref="GroupNotFoundException">No such machine is accessible.</exception>
+    /// <exception cref="QuorumUnavailableException">The level cannot be met now. Safe to retry.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> QueryAsync(
         ReadOnlyMemory<byte> query, ReadConsistency consistency = default,
         CancellationToken cancellationToken = default)

@@ -11,7 +11,6 @@ using Replication.Grpc.Surveys;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
 using Replication.Log.Producing.Shell;
-using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
@@ -19,7 +18,7 @@ namespace Replication.Grpc;
 
 /// <summary>Reaches the stores of a cluster from a program that hosts no replica. Callable from any thread.</summary>
 /// <remarks>From its first call until it is disposed, a client checks the nodes that it uses once a second.
-/// Any call that an access policy denies throws <see cref="Access.AccessDeniedException"/> and was not executed. A
+/// Any call that an access policy denies throws <see cref="AccessDeniedException"/> and was not executed. A
 /// policy's admin right replaces the operator's certificate.</remarks>
 public sealed class ReplicationClient : IDisposable
 {

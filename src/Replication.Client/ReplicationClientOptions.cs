@@ -2,8 +2,9 @@ using System.ComponentModel;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Configuration;
+using Replication.Grpc;
 
-namespace Replication.Grpc;
+namespace Replication;
 
 /// <summary>
 /// Settings of a client that hosts no replica. Checked when the client is made; an error names the setting and the

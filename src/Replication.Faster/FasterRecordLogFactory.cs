@@ -1,4 +1,5 @@
 using Replication.Faster.Records;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 

@@ -25,7 +25,7 @@ public sealed class RedisSourceOptions
     public bool Replica { get; set; }
 
     /// <summary>Gets or sets the connection string of the primary. With it, the source measures a replica's
-    /// staleness and serves <see cref="Kv.ReadLevel.BoundedStaleness"/>. By default, it does neither.</summary>
+    /// staleness and serves <see cref="ReadLevel.BoundedStaleness"/>. By default, it does neither.</summary>
     public string? PrimaryConnectionString { get; set; }
 
     /// <summary>Gets or sets whether a hash of up to 10,000 fields is read as a JSON object of strings.</summary>

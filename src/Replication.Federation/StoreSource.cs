@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
 using Replication.Access;
 using Replication.Kv;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 
 namespace Replication.Federation;
 

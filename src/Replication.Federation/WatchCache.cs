@@ -4,7 +4,6 @@ using Replication.Federation.Caching;
 using Replication.Federation.Planning;
 using Replication.Federation.Routing;
 using Replication.Kv;
-using Replication.Partitioning;
 
 namespace Replication.Federation;
 

@@ -16,7 +16,7 @@ namespace Replication.Grpc;
 
 /// <summary>Serves an <see cref="IGatewayReader"/> as a read-only store, with a node's API, TLS and authentication.
 /// </summary>
-public sealed class GatewayServer : IAsyncDisposable
+internal sealed class GatewayServer : IAsyncDisposable
 {
     private readonly GrpcTransportOptions _options;
     private readonly string _store;

@@ -7,7 +7,7 @@ namespace Replication.Grpc;
 /// <remarks>The server authenticates callers; the reader must hide and mask keys for
 /// <see cref="GatewayRead.Principal"/>. Callers see the message of an <see cref="ArgumentException"/>,
 /// <see cref="NotSupportedException"/> or <see cref="Errors.ReplicationException"/>.</remarks>
-public interface IGatewayReader
+internal interface IGatewayReader
 {
     /// <summary>Reads a key.</summary>
     ValueTask<GatewayResult<KeyValueReadResult>> GetAsync(
@@ -25,7 +25,7 @@ public interface IGatewayReader
 /// <param name="Principal">The caller; null if the gateway has no policy.</param>
 /// <param name="Consistency">The level; unspecified if the caller asks for the default.</param>
 /// <param name="Partial">The gaps that the caller accepts.</param>
-public sealed record GatewayRead(Principal? Principal, ReadConsistency Consistency, GatewayPartialResults Partial)
+internal sealed record GatewayRead(Principal? Principal, ReadConsistency Consistency, GatewayPartialResults Partial)
 {
     /// <summary>Gets how long the caller waits; null for no limit.</summary>
     public TimeSpan? Timeout { get; init; }

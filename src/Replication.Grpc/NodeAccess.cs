@@ -4,6 +4,7 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Security;
 using Replication.Grpc.Surveys;
+using Replication.Hosting;
 using Replication.Storage.Identity;
 
 namespace Replication.Grpc;

@@ -13,6 +13,7 @@ using Replication.Grpc.Linking;
 using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Surveys;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

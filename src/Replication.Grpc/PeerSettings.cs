@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Replication.Groups.Resources;
 using Replication.Grpc.Peers;
 using Replication.Grpc.Security;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;

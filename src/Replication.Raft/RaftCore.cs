@@ -1,7 +1,6 @@
 using Replication.Raft.Inputs;
 using Replication.Raft.Invariants;
 using Replication.Raft.Members;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Raft.Progress;
 using Replication.Raft.Quorums;

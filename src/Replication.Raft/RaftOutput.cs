@@ -1,5 +1,4 @@
 using Replication.Raft.Members;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 
 namespace Replication.Raft;
@@ -10,7 +9,7 @@ namespace Replication.Raft;
 /// <see cref="HardState"/>, the new beginning <see cref="SnapshotId"/>, the truncation <see cref="TruncateFrom"/>, the
 /// entries <see cref="AppendFirst"/> to <see cref="AppendLast"/>; (3) when that and everything before it is durable,
 /// send
-/// <see cref="MessagesAfterPersist"/> and give <see cref="Inputs.Persisted"/> to the core. If nothing is to be
+/// <see cref="MessagesAfterPersist"/> and give <see cref="Persisted"/> to the core. If nothing is to be
 /// persisted (<see cref="PersistSequence"/> is that of an earlier output) the messages of (3) still wait for that
 /// sequence. Committed entries may be applied when they are durable here.
 /// </remarks>
@@ -51,7 +50,7 @@ public sealed class RaftOutput
 
     /// <summary>Gets the last index to append and persist; zero if there is none.</summary>
     /// <remarks>
-    /// For a <see cref="Inputs.Propose"/> the range is the proposed entries in order. For a received AppendEntries it
+    /// For a <see cref="Propose"/> the range is the proposed entries in order. For a received AppendEntries it
     /// is a suffix of that message's entries. Otherwise it is one entry of the core's own: <see cref="Membership"/>, or
     /// the no-op of a leader that is new, or whose disk hangs.
     /// </remarks>
@@ -67,7 +66,7 @@ public sealed class RaftOutput
     public LogId SnapshotId { get; internal set; }
 
     /// <summary>Gets the followers that need a snapshot: what they lack is compacted here.</summary>
-    /// <remarks>The driver sends one, and gives <see cref="Inputs.SnapshotEnded"/> when that is over.
+    /// <remarks>The driver sends one, and gives <see cref="SnapshotEnded"/> when that is over.
     /// Whether it arrived is told by the follower's own core.</remarks>
     public List<NodeId> SnapshotsWanted { get; } = [];
 
@@ -115,7 +114,7 @@ public enum ProposalResult
     CommitRuleUnmet,
 }
 
-/// <summary>The answer to a <see cref="Inputs.ReadRequested"/>.</summary>
+/// <summary>The answer to a <see cref="ReadRequested"/>.</summary>
 /// <param name="ReadId">The driver's number.</param>
 /// <param name="Confirmed">Whether leadership was confirmed after the read was requested.</param>
 /// <param name="Index">The index to apply first; meaningful if confirmed.</param>

@@ -2,7 +2,6 @@ using Replication.Raft.Determinism;
 using Replication.Raft.Invariants;
 using Replication.Raft.Log;
 using Replication.Raft.Members;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Raft.Progress;
 using Replication.Raft.Quorums;

@@ -30,7 +30,7 @@ internal static class TestData
         return host;
 
         async Task<bool> HasRevisionsAsync(string store) =>
-            (await host.KeyValueStore(store).GetAsync(new byte[1], Kv.ReadConsistency.Eventual)).Revision > 0;
+            (await host.KeyValueStore(store).GetAsync(new byte[1], Replication.ReadConsistency.Eventual)).Revision > 0;
     }
 
     /// <summary>Writes rules for every caller and store, one per line from line 3.</summary>

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Replication.Coordination;
 using Replication.Grpc;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Storage.Files;
 using Replication.Storage.Inspection;

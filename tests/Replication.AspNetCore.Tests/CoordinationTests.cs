@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using Replication.Coordination;
 using Replication.Kv;
 using static Replication.AspNetCore.Tests.Waiting;
 

@@ -145,7 +145,7 @@ public sealed class DashboardTests : Applications
         Assert.Equal(HttpStatusCode.Forbidden, await StatusAsync(app, Token("stranger")));
         using ReplicationClient root =
             new(new() { Endpoints = { Address(1) }, Token = Token("root"), CallTimeout = Patience });
-        await root.CreateStoreAsync("payroll-log", Primitives.GroupKind.ReplicatedLog);
+        await root.CreateStoreAsync("payroll-log", Replication.GroupKind.ReplicatedLog);
         await Node(app).Host.ReplicatedLog("payroll-log").ClaimConsumerAsync("c", "i", TimeSpan.FromHours(1));
 
         await UntilAsync(app, async state =>

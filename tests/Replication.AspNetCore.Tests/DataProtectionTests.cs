@@ -73,7 +73,7 @@ public sealed class DataProtectionTests : Applications
         string environment, string setup, bool isAccepted)
     {
         string keyFile = Path.Combine(Root.Path, "master.key");
-        Encryption.KeyFile.Create(keyFile);
+        Hosting.KeyFile.Create(keyFile);
         string[] has = setup.Split(' ');
         IHost app = Build(
             has is ["client"] ? $"Endpoints={Address(1)}"

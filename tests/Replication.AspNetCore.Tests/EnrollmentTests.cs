@@ -9,6 +9,7 @@ using Replication.Grpc.Founding;
 using Replication.Grpc.Security;
 using Replication.Grpc.Tests.Security;
 using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;

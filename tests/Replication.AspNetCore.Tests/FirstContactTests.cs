@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Replication.Grpc;
+using Replication.Hosting;
 using Replication.Storage.Records;
 
 namespace Replication.AspNetCore.Tests;

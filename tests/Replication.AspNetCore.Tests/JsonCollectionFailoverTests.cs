@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Hosting;
 using Replication.Backup;
 using Replication.Grpc;
+using Replication.Hosting;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Storage.Files;
 
 namespace Replication.AspNetCore.Tests;

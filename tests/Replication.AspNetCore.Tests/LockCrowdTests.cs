@@ -1,5 +1,5 @@
-using Replication.Coordination;
 using Replication.Kv;
+using Replication.Patterns.Coordination;
 using static Replication.AspNetCore.Tests.Waiting;
 
 namespace Replication.AspNetCore.Tests;

@@ -1,4 +1,3 @@
-using Replication.Coordination;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Primitives;

@@ -2,7 +2,6 @@ using Microsoft.Extensions.Hosting;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests;

@@ -4,7 +4,6 @@ using Replication.Encryption;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;

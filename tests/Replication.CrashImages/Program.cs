@@ -4,6 +4,7 @@ using System.Globalization;
 using Replication.CrashImages.Exploring;
 using Replication.CrashImages.Subjects;
 using Replication.Testing.Disks;
+using Replication.Testing.Simulation;
 using Replication.Tooling;
 
 namespace Replication.CrashImages;

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Globalization;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;

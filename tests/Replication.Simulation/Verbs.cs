@@ -232,8 +232,8 @@ internal static class Verbs
     private static void WriteHistory(string path, SimulationResult result)
     {
         using FileStream stream = File.Create(path);
-        using Testing.Histories.HistoryWriter writer = new(stream);
-        foreach (Testing.Histories.HistoryEvent line in result.Config.Subject != SubjectKind.Store
+        using Testing.Checkers.HistoryWriter writer = new(stream);
+        foreach (Testing.Checkers.HistoryEvent line in result.Config.Subject != SubjectKind.Store
             ? StateMachineHistory.EventsOf(result.Operations) : HistoryForms.Events(result.Operations, _ => true))
         {
             writer.Write(line);

@@ -5,7 +5,6 @@ using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Load.Measuring;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Load.Parts;

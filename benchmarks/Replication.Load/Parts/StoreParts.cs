@@ -1,4 +1,5 @@
 using Replication.Encryption;
+using Replication.Hosting;
 using Replication.Load.Measuring;
 using Replication.Load.Scenarios;
 using Replication.Load.Systems;

@@ -6,8 +6,10 @@ using static Google.Protobuf.UnsafeByteOperations;
 
 namespace Replication.Load.Systems;
 
+using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
+
 /// <summary>The calls of a workload in plain gRPC, and its watches.</summary>
-internal sealed class ReplicationCalls(Workload load, string[] stores, Uri target, Kv.ReadConsistency consistency)
+internal sealed class ReplicationCalls(Workload load, string[] stores, Uri target, ReadConsistency consistency)
 {
     private readonly ReadLevel _level = (ReadLevel)consistency.Level;
 
@@ -42,7 +44,7 @@ internal sealed class ReplicationCalls(Workload load, string[] stores, Uri targe
             receiver.OnStarted();
             while (await batches.MoveNextAsync())
             {
-                foreach (Kv.KeyValueChange change in batches.Current.Changes)
+                foreach (Replication.KeyValueChange change in batches.Current.Changes)
                 {
                     receiver.OnDelivered(change.Item.Value.Span);
                 }
@@ -74,7 +76,7 @@ internal sealed class ReplicationCalls(Workload load, string[] stores, Uri targe
         GrpcClients.Require(result.Succeeded);
     }
 
-    private static async Task ScanAsync(GrpcUnary grpc, string store, Kv.KeyRange range)
+    private static async Task ScanAsync(GrpcUnary grpc, string store, Replication.KeyRange range)
     {
         KeySelector keys = new() { Start = UnsafeWrap(range.From), End = UnsafeWrap(range.To) };
         ScanResponse page = await grpc.CallAsync(

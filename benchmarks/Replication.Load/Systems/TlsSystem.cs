@@ -45,7 +45,7 @@ internal sealed class TlsSystem(LoadOptions options, string tool) : ILoadedSyste
     public async Task<IClients> ConnectAsync(Workload load)
     {
         Uri leader = await LeaderAsync();
-        ReplicationCalls calls = new(load, [ClusterClient.Group], leader, Kv.ReadConsistency.Linearizable);
+        ReplicationCalls calls = new(load, [ClusterClient.Group], leader, Replication.ReadConsistency.Linearizable);
         return new GrpcClients([leader], options.Connections, calls.WriteAsync, calls.ReadAsync, _tls);
     }
 

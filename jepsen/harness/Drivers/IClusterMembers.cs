@@ -11,6 +11,6 @@ internal interface IClusterMembers
     /// <param name="added">The node that shall vote; null for none.</param>
     /// <param name="removed">The number that shall leave; null for none.</param>
     /// <returns>Whether each group says that its members are those.</returns>
-    /// <exception cref="Replication.Errors.QuorumUnavailableException">It was not done in time.</exception>
+    /// <exception cref="Replication.QuorumUnavailableException">It was not done in time.</exception>
     Task<bool> ChangeAsync(int? added, int? removed);
 }

@@ -1,6 +1,7 @@
 using Harness.Snapshots;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Inspection;
 

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Replication;
 using Replication.Federation;
 using Replication.Kv;
 using Replication.Testing.Checkers;

@@ -5,6 +5,7 @@ using Harness.Proxies;
 using Harness.Regions;
 using Harness.Runs;
 using Harness.Workloads;
+using Replication;
 using Replication.Federation;
 using Replication.Geo;
 using Replication.Kv;

@@ -2,12 +2,13 @@ using Harness.Federation.PostgreSql;
 using Harness.Regions;
 using Harness.Workloads;
 using Harness.Workloads.Stores;
+using Replication;
 using Replication.Federation;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
-using static Replication.Testing.Histories.HistoryValue;
+using static Replication.Testing.Checkers.HistoryValue;
 
 namespace Harness.Federation;
 

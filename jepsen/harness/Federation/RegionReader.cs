@@ -1,5 +1,6 @@
 using Harness.Proxies;
 using Harness.Regions;
+using Replication;
 using Replication.Access;
 using Replication.Federation;
 using Replication.Grpc;

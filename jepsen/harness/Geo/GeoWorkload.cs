@@ -1,5 +1,6 @@
 using Harness.Regions;
 using Harness.Workloads;
+using Replication;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Kv;

@@ -4,6 +4,7 @@ using Harness.Workloads;
 using KvProcesses.Workloads;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
+using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 
 namespace Harness.Moves;

@@ -1,9 +1,9 @@
 using Harness.Regions;
 using Harness.Workloads;
+using Replication;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Testing.Checkers;
 using Replication.Testing.Histories;

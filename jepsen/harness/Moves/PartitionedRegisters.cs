@@ -1,8 +1,9 @@
 using System.Collections.Concurrent;
 using Harness.Workloads;
+using Replication;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
+using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 using static Harness.Workloads.Keys;
 

@@ -1,8 +1,9 @@
 using System.Collections.Concurrent;
 using Harness.Histories;
 using Harness.Workloads;
+using Replication;
 using Replication.Kv;
-using Replication.Partitioning;
+using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 
 namespace Harness.Moves;

@@ -1,6 +1,7 @@
 using System.Globalization;
 using Harness.Drivers;
 using KvProcesses.Workloads;
+using Replication;
 using Replication.Errors;
 
 namespace Harness.Nemeses;

@@ -1,6 +1,7 @@
 using Harness.Histories;
 using KvProcesses.Processes;
 using KvProcesses.Workloads;
+using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 
 namespace Harness.Nemeses;

@@ -1,5 +1,6 @@
 using Replication.Grpc;
 using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Members;
 
 namespace Harness.Operations;

@@ -1,3 +1,4 @@
+using Replication;
 using Replication.Grpc;
 
 namespace Harness.Operations;

@@ -1,6 +1,8 @@
 using System.Text.Json;
+using Replication;
 using Replication.Grpc;
 using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.TestSupport;
 

@@ -1,6 +1,7 @@
 using Harness.Drivers;
 using Harness.Nemeses;
 using Harness.Workloads;
+using Replication;
 using Replication.Kv;
 using Replication.Testing.Checkers;
 

@@ -1,6 +1,7 @@
 using Harness.Drivers;
 using Harness.Snapshots;
 using Harness.Workloads;
+using Replication;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.Primitives;

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using Harness.Drivers;
 using Harness.Workloads;
+using Replication;
 using Replication.Grpc;
 using Replication.Primitives;
 

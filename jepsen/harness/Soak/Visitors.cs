@@ -7,7 +7,6 @@ using Replication;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Harness.Soak;

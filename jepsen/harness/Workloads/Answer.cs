@@ -1,4 +1,6 @@
+using Replication;
 using Replication.Kv;
+using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 
 namespace Harness.Workloads;

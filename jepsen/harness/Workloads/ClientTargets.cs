@@ -1,4 +1,5 @@
 using Harness.Drivers;
+using Replication;
 using Replication.Grpc;
 
 namespace Harness.Workloads;

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Replication;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Sessions;

@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Harness.Drivers;
+using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 
 namespace Harness.Workloads;

@@ -1,4 +1,5 @@
 using Harness.Proxies;
+using Replication;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.TestSupport;

@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.Text.Json;
+using Replication;
 using Replication.Primitives;
+using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 
 namespace Harness.Workloads;

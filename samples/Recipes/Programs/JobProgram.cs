@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Replication;
-using Replication.Coordination;
 
 namespace Recipes.Programs;
 

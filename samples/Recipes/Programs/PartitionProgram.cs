@@ -2,7 +2,6 @@ using Replication;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Recipes.Programs;

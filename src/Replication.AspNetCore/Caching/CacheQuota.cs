@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Text;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Caching;

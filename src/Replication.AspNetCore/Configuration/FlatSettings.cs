@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Configuration;
 using Replication.Grpc;
+using Replication.Hosting;
 using Replication.Parsing;
 using Replication.Storage.Identity;
 using static Replication.Parsing.SectionRewriter;

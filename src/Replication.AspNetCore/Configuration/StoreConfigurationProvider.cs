@@ -4,7 +4,7 @@ using Microsoft.Extensions.Configuration;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Lifetime;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 
 namespace Replication.Configuration;
 

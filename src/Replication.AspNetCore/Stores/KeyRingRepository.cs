@@ -4,7 +4,6 @@ using Microsoft.AspNetCore.DataProtection.Repositories;
 using Replication.Access;
 using Replication.Errors;
 using Replication.Kv;
-using Replication.Partitioning;
 
 namespace Replication.Stores;
 

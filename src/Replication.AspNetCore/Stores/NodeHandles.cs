@@ -2,7 +2,6 @@ using Replication.Grpc.Following;
 using Replication.Hosting;
 using Replication.Invoking;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Standby;
 

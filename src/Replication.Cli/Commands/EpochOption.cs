@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Replication.Geo;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 using Replication.Primitives;
 using Replication.Storage.Identity;
 

@@ -3,7 +3,6 @@ using Replication.Errors;
 using Replication.Federation.Adapters;
 using Replication.Grpc;
 using Replication.Kv;
-using Replication.Partitioning;
 
 namespace Replication.Cli.Gateway;
 

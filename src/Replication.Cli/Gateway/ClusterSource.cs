@@ -1,7 +1,6 @@
 using Replication.Access;
 using Replication.Federation;
 using Replication.Kv;
-using Replication.Partitioning;
 
 namespace Replication.Cli.Gateway;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
 using Replication.Geo;
-using Replication.Transfer;
+using Replication.Patterns.Transfer;
 
 namespace Replication.Cli.Output;
 

@@ -1,8 +1,8 @@
 using System.Text;
 using Replication.Log;
 using Replication.Parsing;
+using Replication.Patterns.Transfer;
 using Replication.Primitives;
-using Replication.Transfer;
 
 namespace Replication.Cli.Settings;
 

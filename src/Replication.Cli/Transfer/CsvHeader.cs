@@ -1,7 +1,6 @@
 using System.Text;
 using CsvHelper;
 using Replication.Parsing;
-using Replication.Transfer;
 
 namespace Replication.Cli.Transfer;
 

@@ -4,8 +4,8 @@ using System.Text.Json;
 using System.Text.Unicode;
 using CsvHelper;
 using Replication.Kv.Machine;
+using Replication.Patterns.Transfer;
 using Replication.Primitives;
-using Replication.Transfer;
 
 namespace Replication.Cli.Transfer;
 

@@ -3,8 +3,8 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
+using Replication.Patterns.Transfer;
 using Replication.Storage.Files;
-using Replication.Transfer;
 
 namespace Replication.Cli.Transfer;
 

@@ -4,10 +4,10 @@ using Replication.Cli.Commands;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Parsing;
 using Replication.Storage.Files;
 using Replication.Storage.Files.Shell;
-using Replication.Transfer;
 
 namespace Replication.Cli.Transfer;
 

@@ -5,8 +5,7 @@ using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Kv;
 using Replication.Parsing;
-using Replication.Partitioning;
-using Replication.Transfer;
+using Replication.Patterns.Transfer;
 
 namespace Replication.Cli.Transfer;
 

@@ -1,9 +1,9 @@
 using Replication.Cli.Commands;
 using Replication.Cli.Output;
 using Replication.Errors;
+using Replication.Patterns.Transfer;
 using Replication.Primitives;
-using Replication.Transfer;
-using FirstLine = Replication.Transfer.ReportLine;
+using FirstLine = Replication.Patterns.Transfer.ReportLine;
 
 namespace Replication.Cli.Transfer;
 

@@ -1,6 +1,6 @@
 using Replication.Cli.Commands;
 using Replication.Cli.Output;
-using Replication.Transfer;
+using Replication.Patterns.Transfer;
 
 namespace Replication.Cli.Transfer;
 

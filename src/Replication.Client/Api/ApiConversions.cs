@@ -3,11 +3,14 @@ using Google.Protobuf.Collections;
 using Replication.Grpc.Api.V1;
 using Replication.Kv;
 using Replication.Raft.Primitives;
-using CopyRuleOfStore = Replication.Raft.Quorums.CopyRule;
-using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
-using RequestIdOfStore = Replication.Sessions.RequestId;
+using CopyRuleOfStore = Replication.CopyRule;
+using RequestIdOfStore = Replication.RequestId;
 
 namespace Replication.Grpc.Api;
+
+using CopyRule = Replication.Grpc.Api.V1.CopyRule;
+using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
+using RequestId = Replication.Grpc.Api.V1.RequestId;
 
 /// <summary>
 /// Between the types of the API and those of the store. Wrapped bytes are shared and must stay unchanged.
@@ -154,7 +157,7 @@ internal static class ApiConversions
         }
     }
 
-    public static GroupStatus ToApi(this Replication.Groups.GroupStatus status, NodeHint? leader) => new()
+    public static GroupStatus ToApi(this Replication.Hosting.GroupStatus status, NodeHint? leader) => new()
     {
         Group = status.Name,
         Role = status.Raft.Role switch

@@ -6,6 +6,9 @@ using Excerpt = Replication.Primitives.Excerpt;
 
 namespace Replication.Grpc.Api;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Puts a <see cref="ReplicationError"/> into the status of a call, and gets it out again.</summary>
 internal static class ErrorDetails
 {

@@ -57,7 +57,7 @@ internal static class IndexConversions
 
     public static IndexListing ToStore(this ListIndexesResponse response) => new(response.Indexes.Map(ToStore))
     {
-        Level = (Kv.ReadLevel)response.Header.Level,
+        Level = (Replication.ReadLevel)response.Header.Level,
         Position = response.Header.Position,
     };
 

@@ -1,9 +1,10 @@
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using Membership = Replication.Raft.Members.Membership;
+using Membership = Replication.Raft.Membership;
 using RaftStatus = Replication.Raft.RaftStatus;
 
 namespace Replication.Grpc.Api;

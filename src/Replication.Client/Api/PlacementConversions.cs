@@ -1,5 +1,6 @@
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;

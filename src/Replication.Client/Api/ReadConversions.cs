@@ -1,9 +1,10 @@
 using Google.Protobuf.Collections;
 using Replication.Grpc.Api.V1;
 using Replication.Kv;
-using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
 
 namespace Replication.Grpc.Api;
+
+using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
 
 /// <summary>Converts read levels, ranges and items. Invalid input causes an <see cref="ArgumentException"/>.</summary>
 internal static class ReadConversions
@@ -27,10 +28,11 @@ internal static class ReadConversions
     /// <summary>Gets the level at which a log or a state machine meets a request. They have no revisions.</summary>
     public static ReadLevel BasicLevelOf(ReadConsistency consistency) => consistency switch
     {
-        { Level: Kv.ReadLevel.Snapshot } or { Fallback: not null } => throw new ArgumentException(
+        { Level: Replication.ReadLevel.Snapshot } or { Fallback: not null } => throw new ArgumentException(
             "Logs and state machines support neither snapshot reads nor fallbacks.", nameof(consistency)),
-        { Level: Kv.ReadLevel.ConsistentPrefix or Kv.ReadLevel.Eventual } => ReadLevel.ConsistentPrefix,
-        { Level: Kv.ReadLevel.LeaseLinearizable } => ReadLevel.LeaseLinearizable,
+        { Level: Replication.ReadLevel.ConsistentPrefix or Replication.ReadLevel.Eventual } =>
+            ReadLevel.ConsistentPrefix,
+        { Level: Replication.ReadLevel.LeaseLinearizable } => ReadLevel.LeaseLinearizable,
         _ => ReadLevel.Linearizable,
     };
 
@@ -152,7 +154,7 @@ internal static class ReadConversions
         Found = response.Found,
         Value = response.Value.Memory,
         Version = new(response.Version),
-        Level = (Kv.ReadLevel)response.Header.Level,
+        Level = (Replication.ReadLevel)response.Header.Level,
         AppliedId = response.Header.Applied.ToLogId(),
         Node = new(response.Header.NodeId),
         CreateRevision = response.CreateRevision,
@@ -173,7 +175,7 @@ internal static class ReadConversions
         IsFiltered = response.Filtered,
         IsFromGateway = response.Coverage.Count > 0,
         Omission = OmissionOf(response.Coverage),
-        Level = (Kv.ReadLevel)response.Header.Level,
+        Level = (Replication.ReadLevel)response.Header.Level,
         Node = new(response.Header.NodeId),
         Position = response.Header.Position,
         Staleness = response.Header.Staleness,
@@ -183,7 +185,8 @@ internal static class ReadConversions
         : coverage.FirstOrDefault(part => part.Status == RangeCoverage.Types.Status.Filtered)?.Reason;
 
     private static ReadOptions? ArgumentsOf(ReadConsistency level) =>
-        level.Level is not (Kv.ReadLevel.Session or Kv.ReadLevel.BoundedStaleness or Kv.ReadLevel.Snapshot)
+        level.Level is not (Replication.ReadLevel.Session or Replication.ReadLevel.BoundedStaleness
+            or Replication.ReadLevel.Snapshot)
             ? null
             : new()
             {

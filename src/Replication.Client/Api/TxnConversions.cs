@@ -5,6 +5,8 @@ using Operand = Replication.Grpc.Api.V1.TxnCompare.OperandOneofCase;
 
 namespace Replication.Grpc.Api;
 
+using CopyRule = Replication.Grpc.Api.V1.CopyRule;
+
 /// <summary>Converts transactions. Invalid input causes an <see cref="ArgumentException"/>.</summary>
 internal static class TxnConversions
 {

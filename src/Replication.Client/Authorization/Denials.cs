@@ -5,6 +5,9 @@ using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Authorization;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Converts denials to statuses and back. A denied call has not been executed.</summary>
 internal static class Denials
 {

@@ -3,6 +3,8 @@ using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Gateways;
 
+using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
+
 /// <summary>Converts coverage. On the wire a status is one higher, so that an unset one does not mean success.
 /// </summary>
 internal static class CoverageConversions
@@ -23,7 +25,7 @@ internal static class CoverageConversions
         var status = (GatewayCoverageStatus)(part.Status - 1);
         return new(part.Keys.ToStore(), part.Source, Enum.IsDefined(status) ? status : GatewayCoverageStatus.Missing)
         {
-            Level = (Kv.ReadLevel?)part.Served?.Level,
+            Level = (Replication.ReadLevel?)part.Served?.Level,
             Revision = part.Served?.Revision ?? 0,
             Staleness = part.Served?.Staleness,
             Reason = part.Reason,

@@ -1,5 +1,4 @@
 using Replication.Errors;
-using Replication.Partitioning;
 
 namespace Replication.Stores;
 

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using Replication.Partitioning;
 
 namespace Replication.Stores;
 

@@ -1,5 +1,3 @@
-using Replication.Coordination;
-
 namespace Replication;
 
 /// <summary>Work that one instance of a service does at a time.</summary>

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Replication.Log.Machine;
-using Replication.Partitioning;
 using Replication.Patterns.Collections;
 using Replication.Stores;
 

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Replication.Partitioning;
 using Replication.Patterns.Collections;
 
 namespace Replication;

@@ -5,7 +5,6 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Errors;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Patterns.Collections;
 using Replication.Stores;
 

@@ -5,7 +5,6 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Replication.Log;
 using Replication.Log.Machine;
-using Replication.Partitioning;
 using Replication.Stores;
 
 namespace Replication;
@@ -92,7 +91,7 @@ public static class LogConsumerServiceCollectionExtensions
                 DeadLetterLog = deadLetterLog is null
                     ? null
                     : HelperSources.Log(services, provider, deadLetterLog, user).Registered!.PartitionFor(name),
-                Logger = provider.GetService<ILogger<LogConsumer>>(),
+                Logger = provider.GetService<ILoggerFactory>()?.CreateLogger("Replication.Log.LogConsumer"),
             };
             configure?.Invoke(options);
             options = options.ValidatedCopy();

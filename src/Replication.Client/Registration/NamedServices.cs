@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Replication.Cluster.Record.Shell;
 using Replication.Hosting;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Stores;

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Replication.Coordination;
 
 namespace Replication;
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Replication.Grpc;
-using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Stores;
 

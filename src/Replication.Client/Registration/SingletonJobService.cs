@@ -1,9 +1,7 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
-using Replication.Coordination;
 using Replication.Errors;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Stores;
 
 namespace Replication;

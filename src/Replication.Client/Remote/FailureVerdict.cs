@@ -4,6 +4,9 @@ using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Remote;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Classifies a failed gRPC attempt for <see cref="RetryState"/>.</summary>
 /// <param name="Failure">How it failed.</param>
 /// <param name="IsUnreachable">Whether the node should be left alone for a moment.</param>

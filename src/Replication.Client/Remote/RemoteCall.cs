@@ -4,15 +4,17 @@ using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Remote;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>Chooses the kind of a call from its arguments.</summary>
 internal static class CallKinds
 {
-    public static CallKind Of(Kv.ReadConsistency consistency) =>
-        consistency.Level is Kv.ReadLevel.Linearizable or Kv.ReadLevel.LeaseLinearizable
+    public static CallKind Of(Replication.ReadConsistency consistency) =>
+        consistency.Level is Replication.ReadLevel.Linearizable or Replication.ReadLevel.LeaseLinearizable
             ? CallKind.Read
             : CallKind.LocalRead;
 
-    public static CallKind Of(Sessions.RequestId request) => request.IsNone ? CallKind.Write : CallKind.RepeatableWrite;
+    public static CallKind Of(RequestId request) => request.IsNone ? CallKind.Write : CallKind.RepeatableWrite;
 }
 
 /// <summary>How a call with its retries ended: a response, or why not.</summary>

@@ -11,6 +11,8 @@ using WriteWindow = Replication.Primitives.WriteWindow;
 
 namespace Replication.Grpc.Remote;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>
 /// Makes a call at the node that should lead, and again elsewhere while that is safe and there is time.
 /// </summary>

@@ -7,6 +7,8 @@ using Replication.Grpc.Remote;
 
 namespace Replication.Grpc.Surveys;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>Collects the reports of all members in parallel. It needs no quorum. Thread-safe.</summary>
 /// <param name="seeds">The nodes to ask first. An id of 0 accepts any node.</param>
 /// <param name="connect">Finds the channel to a node; null if the caller may not dial its address.</param>

@@ -44,7 +44,7 @@ internal sealed record Survey(IReadOnlyList<SurveyedNode> Nodes)
     /// <summary>Makes the error for a survey in which no node reported.</summary>
     public ReplicationException ToException() => Nodes.FirstOrDefault(node => node.IsStarting) is { } starting
         ? new QuorumUnavailableException(
-            $"{starting.Address} does not serve yet. {starting.Error}", Primitives.RejectReason.NoQuorum, default)
+            $"{starting.Address} does not serve yet. {starting.Error}", Replication.RejectReason.NoQuorum, default)
         { IsNodeStarting = true }
         : new ReplicationException(
             $"Cannot reach {string.Join(", ", Nodes.Select(node => node.Address))}. {Nodes[0].Error}");
@@ -65,7 +65,8 @@ internal sealed record Survey(IReadOnlyList<SurveyedNode> Nodes)
     private IEnumerable<GroupReport> NewestViews() =>
         Nodes.SelectMany(node => node.Report?.Groups ?? []).GroupBy(group => group.Status.Group)
             .Select(views => views.MaxBy(view => (
-                view.Members.Members.Count > 0, view.Status.Term, view.Status.Role == GroupStatus.Types.Role.Leader,
+                view.Members.Members.Count > 0, view.Status.Term,
+                view.Status.Role == Api.V1.GroupStatus.Types.Role.Leader,
                 view.Status.CommitIndex))!);
 
     // A replica that is left over from an earlier placement says nothing about the group.

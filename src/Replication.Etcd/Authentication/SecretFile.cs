@@ -1,5 +1,6 @@
 using Microsoft.Win32.SafeHandles;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
 
 namespace Replication.Etcd.Authentication;

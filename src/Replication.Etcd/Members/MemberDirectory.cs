@@ -3,6 +3,7 @@ using Replication.Etcd.Calls;
 using Replication.Etcd.Protocol;
 using Replication.Grpc;
 using Replication.Grpc.Surveys;
+using Replication.Raft;
 using Replication.Raft.Members;
 
 namespace Replication.Etcd.Members;

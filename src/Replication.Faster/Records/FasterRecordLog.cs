@@ -1,5 +1,6 @@
 using FASTER.core;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 

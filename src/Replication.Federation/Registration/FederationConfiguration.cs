@@ -2,7 +2,6 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Replication.Kv;
 using Replication.Parsing;
-using Replication.Partitioning;
 
 namespace Replication.Federation.Registration;
 

@@ -7,6 +7,9 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Grpc.Api;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Says in statuses why a node can't serve a call.</summary>
 internal sealed class ApiErrors(NodeId self, NodeAddresses addresses)
 {
@@ -21,10 +24,10 @@ internal sealed class ApiErrors(NodeId self, NodeAddresses addresses)
         RpcException => null,
         AccessDeniedException e => Denials.ToStatus(e),
         QuorumUnavailableException e => Refusal(group, (RejectReason)e.Reason, outcome, e.Leader, e),
-        SessionRefusedException { Reason: Primitives.RejectReason.None } e =>
+        SessionRefusedException { Reason: Replication.RejectReason.None } e =>
             Of(group, RejectReason.None, WriteOutcome.Indeterminate, e.Message, e.Leader, e),
         SessionRefusedException e => Refusal(group, (RejectReason)e.Reason, outcome, e.Leader, e),
-        Kv.KeyValueStoreException e => ErrorDetails.ToException(
+        Replication.KeyValueStoreException e => ErrorDetails.ToException(
             new ReplicationError
             {
                 Group = group,

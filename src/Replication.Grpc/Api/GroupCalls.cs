@@ -6,10 +6,14 @@ using Replication.Kv;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Excerpt = Replication.Primitives.Excerpt;
-using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
-using RequestId = Replication.Grpc.Api.V1.RequestId;
 
 namespace Replication.Grpc.Api;
+
+using CopyRule = Replication.Grpc.Api.V1.CopyRule;
+using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using RequestId = Replication.Grpc.Api.V1.RequestId;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 
 /// <summary>The steps that calls to stores, logs and state machines have in common.</summary>
 internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors errors, Func<IServedHost?> host)
@@ -136,7 +140,7 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
         throw errors.Of(group, RejectReason.InvalidArgument, WriteOutcome.Rejected, problem);
 
     /// <summary>Validates a write, and returns its acknowledgement rule if it has one.</summary>
-    public Raft.Quorums.CopyRule? ValidateWrite(string group, RequestId? request, CopyRule? rule, Action check) =>
+    public Replication.CopyRule? ValidateWrite(string group, RequestId? request, CopyRule? rule, Action check) =>
         errors.Validate(group, WriteOutcome.Rejected, () =>
         {
             check();
@@ -159,10 +163,10 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
 
     /// <summary>Returns the header of an executed write. Ends the call if it was rejected or indeterminate.</summary>
     public ResponseHeader ConfirmWrite(
-        string group, Primitives.WriteOutcome outcome, Primitives.RejectReason reason, LogId id, NodeId leader,
+        string group, Replication.WriteOutcome outcome, Replication.RejectReason reason, LogId id, NodeId leader,
         RequestId? stamp = null, string? detail = null)
     {
-        if (outcome is Primitives.WriteOutcome.Committed or Primitives.WriteOutcome.ConditionFailed)
+        if (outcome is Replication.WriteOutcome.Committed or Replication.WriteOutcome.ConditionFailed)
         {
             ResponseHeader header = HeaderOf(group, id, ReadLevel.Linearizable, leader);
 
@@ -184,7 +188,7 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
         };
         string hint = error.Leader is null ? "" : $"; node {error.Leader.NodeId} at {error.Leader.Address} leads";
         string cause = detail is null ? "" : $" {detail}.";
-        throw ErrorDetails.ToException(error, outcome == Primitives.WriteOutcome.Rejected
+        throw ErrorDetails.ToException(error, outcome == Replication.WriteOutcome.Rejected
             ? $"The write was rejected by node {self}: {error.Reason}{hint}. "
                 + RejectionAdvice.AppendTo("This call had no effect.", error.Reason)
                 + cause

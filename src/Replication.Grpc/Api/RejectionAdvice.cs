@@ -3,6 +3,8 @@ using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Api;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>The limit and the remedy for each rejection that an exhausted resource causes.</summary>
 internal static class RejectionAdvice
 {

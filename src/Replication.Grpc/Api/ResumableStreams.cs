@@ -5,6 +5,8 @@ using Replication.Grpc.Serving;
 
 namespace Replication.Grpc.Api;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>Ends watches and log streams when their node stops.</summary>
 internal static class ResumableStreams
 {

@@ -12,6 +12,7 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.Shell;
 using Replication.Log;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;

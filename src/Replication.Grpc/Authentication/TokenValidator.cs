@@ -6,6 +6,9 @@ using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Authentication;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Verifies JWT bearer tokens. Thread-safe.</summary>
 internal sealed class TokenValidator(SigningKeys keys, string audience, TimeProvider time)
 {

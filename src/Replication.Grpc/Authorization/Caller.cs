@@ -6,6 +6,8 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Authorization;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>An authenticated principal on one connection. Every check uses the current policy. Thread-safe.</summary>
 internal sealed class Caller(AccessController access, Principal principal, Func<bool> isCurrent)
 {

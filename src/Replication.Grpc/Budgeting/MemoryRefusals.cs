@@ -6,6 +6,9 @@ using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Budgeting;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>The statuses of calls for which the node has no memory.</summary>
 internal static class MemoryRefusals
 {

@@ -44,7 +44,7 @@ internal static class WriteResults
         try
         {
             return Math.Max(MinCost, store.Replica.Read(request, (snapshot, write) =>
-                Measure(new(store.Replica, snapshot, new(Kv.ReadLevel.Eventual, null)), write)));
+                Measure(new(store.Replica, snapshot, new(Replication.ReadLevel.Eventual, null)), write)));
         }
         catch (Exception e) when (e is ReplicationException or ObjectDisposedException or ArgumentException)
         {

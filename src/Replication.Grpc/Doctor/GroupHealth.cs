@@ -1,9 +1,10 @@
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Surveys;
+using Replication.Raft;
 using Replication.Raft.Members;
-using CopyRule = Replication.Raft.Quorums.CopyRule;
-using Membership = Replication.Raft.Members.Membership;
+using CopyRule = Replication.CopyRule;
+using Membership = Replication.Raft.Membership;
 
 namespace Replication.Grpc.Doctor;
 
@@ -78,7 +79,7 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
         + ConnectionRules.Reason(after, node, view.Status.Leader.NodeId);
 
     /// <summary>Tells whether a node runs a release that this one refuses as a peer.</summary>
-    public bool IsTooOld(int node) => after.Find(node)?.Report?.Protocol < Transport.PeerMessageCodec.Version;
+    public bool IsTooOld(int node) => after.Find(node)?.Report?.Protocol < Hosting.PeerMessageCodec.Version;
 
     /// <inheritdoc cref="Liveness.IsGivenUp"/>
     public bool IsGivenUp(int node) => after.IsGivenUp(node);

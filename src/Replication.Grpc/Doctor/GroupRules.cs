@@ -1,5 +1,5 @@
 using Replication.Grpc.Api.V1;
-using CopyRule = Replication.Raft.Quorums.CopyRule;
+using CopyRule = Replication.CopyRule;
 
 namespace Replication.Grpc.Doctor;
 
@@ -72,7 +72,7 @@ internal static class GroupRules
                     : "Start the group's members. If it is newly declared, event 5602 in the logs says what it needs.");
         if (group.Members.Any() && group.Members.All(member => group.DamageOf(member.NodeId) is not null))
         {
-            remedy = Errors.StorageCorruptedException.WithoutPeer;
+            remedy = Replication.StorageCorruptedException.WithoutPeer;
         }
 
         return new(FindingKind.NoLeader, Severity.Critical, evidence, remedy);

@@ -266,7 +266,7 @@ internal static class NodeRules
                 nodes => $"{nodes.Key.Version} (protocol {nodes.Key.Protocol}) on {Amounts.Nodes(nodes)}");
 
             // Such nodes must stop even if the others need them for a majority.
-            bool isRefused = versions[0].Key.Protocol < Transport.PeerMessageCodec.Version;
+            bool isRefused = versions[0].Key.Protocol < Hosting.PeerMessageCodec.Version;
             yield return new(
                 FindingKind.MixedVersions, Severity.Warning, $"The nodes run {string.Join("; ", parts)}.",
                 isRefused

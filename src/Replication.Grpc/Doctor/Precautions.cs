@@ -1,6 +1,6 @@
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Surveys;
-using MemberRole = Replication.Raft.Members.MemberRole;
+using MemberRole = Replication.Raft.MemberRole;
 
 namespace Replication.Grpc.Doctor;
 

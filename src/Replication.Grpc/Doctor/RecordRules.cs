@@ -2,7 +2,7 @@ using Replication.Cluster.Levels;
 using Replication.Cluster.Placement.Planning;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Surveys;
-using MemberRole = Replication.Raft.Members.MemberRole;
+using MemberRole = Replication.Raft.MemberRole;
 
 namespace Replication.Grpc.Doctor;
 

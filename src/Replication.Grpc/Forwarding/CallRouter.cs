@@ -12,6 +12,9 @@ using PartitionName = Replication.Primitives.PartitionName;
 
 namespace Replication.Grpc.Forwarding;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>A request to a group. Its group changes when a partition is chosen.</summary>
 internal readonly record struct GroupRequest(RemoteMethod Method, object Message)
 {

@@ -12,6 +12,9 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Grpc.Forwarding;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>The placed groups as this node knows them, and its client for their replicas. That client dials peer
 /// addresses with the node's certificate. Thread-safe.</summary>
 internal sealed class PeerGroups(

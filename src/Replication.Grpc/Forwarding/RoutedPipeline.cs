@@ -9,6 +9,8 @@ using Replication.Grpc.Remote;
 
 namespace Replication.Grpc.Forwarding;
 
+using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
+
 /// <summary>Routes the calls of one pipelined stream. Those for other nodes leave as unary calls.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
 internal sealed class RoutedPipeline(

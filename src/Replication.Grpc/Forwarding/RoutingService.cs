@@ -7,6 +7,9 @@ using PartitionName = Replication.Primitives.PartitionName;
 
 namespace Replication.Grpc.Forwarding;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Serves <c>replication.v1.Routing</c>.</summary>
 internal sealed class RoutingService(PeerGroups peers, GroupCalls calls, ApiErrors errors) : Routing.RoutingBase
 {
@@ -32,7 +35,7 @@ internal sealed class RoutingService(PeerGroups peers, GroupCalls calls, ApiErro
             };
             if (peers.Router.KindOf(request.Group) is { } kind)
             {
-                response.IsLog = kind == Primitives.GroupKind.ReplicatedLog;
+                response.IsLog = kind == Replication.GroupKind.ReplicatedLog;
             }
 
             return response;

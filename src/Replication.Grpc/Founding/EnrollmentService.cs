@@ -3,6 +3,7 @@ using Grpc.Core;
 using Replication.Cluster.Nodes.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

@@ -1,4 +1,5 @@
 using Replication.Grpc.Peers;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;

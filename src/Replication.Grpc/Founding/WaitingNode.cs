@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Cluster.Nodes.Shell;
 using Replication.Errors;
 using Replication.Grpc.Security;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

@@ -7,9 +7,12 @@ using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Wire;
 using Replication.Kv;
-using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
 
 namespace Replication.Grpc.Gateways;
+
+using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 
 /// <summary>Answers the reads of one caller from an <see cref="IGatewayReader"/>.</summary>
 internal sealed class GatewayApi(string store, IGatewayReader reader, Caller? caller = null) : IPipelineApi
@@ -123,7 +126,7 @@ internal sealed class GatewayApi(string store, IGatewayReader reader, Caller? ca
                 ? CoverageConversions.ToApi(part)
                 : throw new ReplicationException($"The result from '{part.Source}' is incomplete: {part.Reason}"));
 
-    private ResponseHeader HeaderOf(Kv.ReadLevel level) => new() { Group = store, Level = (ReadLevel)level };
+    private ResponseHeader HeaderOf(Replication.ReadLevel level) => new() { Group = store, Level = (ReadLevel)level };
 
     private GatewayRead ReadOf(GetRequest get, CallLimits limits) =>
         ReadOf(get.Level, get.Options, get.UseDefaultLevel, get.PartialResults, limits);

@@ -16,6 +16,8 @@ using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Linking;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>One address of another cluster. Failures are <see cref="LinkException"/>s. Thread-safe.</summary>
 /// <remarks>Streams have their own connection, so that calls never queue behind their data.</remarks>
 internal sealed class LinkEndpoint : IDisposable

@@ -11,6 +11,8 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Grpc.Linking;
 
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Serves <c>replication.v1.GeoLinks</c>. It identifies the caller; the group authorizes it.</summary>
 internal sealed class LinkService(GroupCalls calls, Func<ServerCallContext, (string? Refusal, NodeId Node)> authorize)
     : GeoLinks.GeoLinksBase

@@ -6,6 +6,8 @@ using Replication.Grpc.Remote;
 
 namespace Replication.Grpc.Linking;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>Lists another cluster's nodes with status calls.</summary>
 internal static class NodeLookup
 {

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Net.Sockets;
 using Replication.Grpc.Security;
 using Replication.Grpc.Wire;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;

@@ -1,6 +1,7 @@
 using System.Security.Authentication;
 using Microsoft.Extensions.Logging;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Identity;
 using Replication.Transport;
 

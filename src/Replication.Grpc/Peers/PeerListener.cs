@@ -12,6 +12,7 @@ using Replication.Grpc.Serving;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
+using Replication.Runtime;
 using Replication.Transport;
 
 namespace Replication.Grpc.Peers;

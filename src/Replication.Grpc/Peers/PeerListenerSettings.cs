@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

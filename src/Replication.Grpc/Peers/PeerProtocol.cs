@@ -3,6 +3,7 @@ using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Grpc.Wire;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;

@@ -13,6 +13,9 @@ using Excerpt = Replication.Primitives.Excerpt;
 
 namespace Replication.Grpc.Serving;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Applies routing, authorization, connection and memory limits, compression and error mapping.</summary>
 internal sealed class CallInterceptor(
     AccessGate? gate, ICallForwarder? forwarder, ILogger logger, CancellationToken stopping) : Interceptor

@@ -14,6 +14,8 @@ using Replication.Transport;
 
 namespace Replication.Grpc.Surveys;
 
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Serves <c>replication.v1.NodeDiagnostics</c>.</summary>
 internal sealed class DiagnosticsService(NodeReporter reporter, ApiErrors errors, bool needsOperator, TimeProvider time)
     : NodeDiagnostics.NodeDiagnosticsBase

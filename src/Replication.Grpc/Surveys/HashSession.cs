@@ -5,6 +5,7 @@ using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Groups.Resources;
 using Replication.Grpc.Api.V1;
+using Replication.Hosting;
 using Replication.Kv.Indexes;
 using Replication.Primitives;
 using Replication.Storage.Engine;

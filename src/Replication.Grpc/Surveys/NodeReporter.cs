@@ -12,7 +12,7 @@ using Replication.Runtime;
 using Replication.Storage.Engine;
 using Replication.Storage.Identity;
 using Replication.Transport;
-using GroupStatus = Replication.Groups.GroupStatus;
+using GroupStatus = Replication.Hosting.GroupStatus;
 
 namespace Replication.Grpc.Surveys;
 
@@ -141,9 +141,9 @@ internal sealed class NodeReporter(
         NeedsSnapshot = peer.Mode == ProgressMode.Snapshot,
     };
 
-    private static IndexCounts Count(Kv.IndexInfo[] indexes)
+    private static IndexCounts Count(Replication.IndexInfo[] indexes)
     {
-        Kv.IndexInfo[] invalid = Array.FindAll(indexes, index => index.State == Kv.IndexState.Invalid);
+        IndexInfo[] invalid = Array.FindAll(indexes, index => index.State == IndexState.Invalid);
         return new()
         {
             Invalid = invalid.Length,
@@ -156,7 +156,7 @@ internal sealed class NodeReporter(
             OutdatedItems = invalid.Sum(index => index.OutdatedItems),
         };
 
-        bool IsReplacement(Kv.IndexInfo index) =>
+        bool IsReplacement(Replication.IndexInfo index) =>
             index is { IsEnforced: false, Definition: { Version: 2, Rules.Upgrades: [] } }
             && Array.Exists(indexes, old =>
                 old is { IsEnforced: true, Definition.Version: 1 } && old.Definition.IsNamedLike(index.Definition));

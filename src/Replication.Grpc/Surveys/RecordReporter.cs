@@ -4,10 +4,11 @@ using Replication.Cluster.Placement.Planning;
 using Replication.Groups;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using CatalogState = Replication.Cluster.Record.CatalogState;
-using CopyRule = Replication.Raft.Quorums.CopyRule;
+using CopyRule = Replication.CopyRule;
 
 namespace Replication.Grpc.Surveys;
 
@@ -61,7 +62,7 @@ internal static class RecordReporter
         return Fatal(nodes).Except(Fatal(spread));
 
         static IEnumerable<string> Fatal(IReadOnlyList<RaftMember> members) =>
-            Groups.RegionLoss.Evaluate(new(members), CopyRule.Majority)
+            Hosting.RegionLoss.Evaluate(new(members), CopyRule.Majority)
                 .Where(loss => loss.Outcome == RegionLossOutcome.NoMajority).Select(loss => loss.Region);
     }
 

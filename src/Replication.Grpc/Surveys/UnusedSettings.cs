@@ -1,7 +1,7 @@
 using Replication.Geo;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
-using GroupKind = Replication.Primitives.GroupKind;
+using GroupKind = Replication.GroupKind;
 
 namespace Replication.Grpc.Surveys;
 

@@ -6,7 +6,7 @@ namespace Replication.Raft.Inputs;
 /// a log.</summary>
 /// <param name="founders">The group's first members, this node among them. Every later start must have them in its
 /// settings.</param>
-public sealed class FoundersKnown(Membership founders) : RaftInput
+internal sealed class FoundersKnown(Membership founders) : RaftInput
 {
     /// <summary>Gets the first members.</summary>
     public Membership Founders { get; } = founders;

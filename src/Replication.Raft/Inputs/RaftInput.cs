@@ -1,8 +1,7 @@
 using Replication.Raft.Members;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 
-namespace Replication.Raft.Inputs;
+namespace Replication.Raft;
 
 /// <summary>Something that happened, for the core to react to.</summary>
 public abstract class RaftInput
@@ -53,7 +52,7 @@ public sealed class Persisted(long sequence) : RaftInput
 /// </remarks>
 /// <param name="to">The receiver.</param>
 /// <param name="lastIndex">The last index that was really sent.</param>
-public sealed class EntriesSent(NodeId to, LogIndex lastIndex) : RaftInput
+internal sealed class EntriesSent(NodeId to, LogIndex lastIndex) : RaftInput
 {
     /// <summary>Gets the receiver.</summary>
     public NodeId To { get; } = to;
@@ -64,7 +63,7 @@ public sealed class EntriesSent(NodeId to, LogIndex lastIndex) : RaftInput
 
 /// <summary>The connection to a peer broke: what is in flight to it may be lost.</summary>
 /// <param name="peer">The peer.</param>
-public sealed class PeerDisconnected(NodeId peer) : RaftInput
+internal sealed class PeerDisconnected(NodeId peer) : RaftInput
 {
     /// <summary>Gets the peer.</summary>
     public NodeId Peer { get; } = peer;
@@ -95,7 +94,7 @@ public sealed class TransferLeadership(NodeId target) : RaftInput
 /// <remarks>A leader appends a no-op. It hands over if that is not durable here
 /// <see cref="RaftConfig.ElectionTimeoutMax"/> after it was on a voter. May be given again while the disk
 /// hangs.</remarks>
-public sealed class DiskHung : RaftInput
+internal sealed class DiskHung : RaftInput
 {
     /// <summary>Gets the only instance.</summary>
     public static DiskHung Instance { get; } = new();
@@ -106,7 +105,7 @@ public sealed class DiskHung : RaftInput
 /// <see cref="RaftConfig.ElectionTimeoutMax"/> at most. That fades to nothing over a hundred of them. The step changes
 /// no deadline.</remarks>
 /// <param name="duration">For how long; zero or less changes nothing.</param>
-public sealed class Stalled(TimeSpan duration) : RaftInput
+internal sealed class Stalled(TimeSpan duration) : RaftInput
 {
     /// <summary>Gets for how long.</summary>
     public TimeSpan Duration { get; } = duration;

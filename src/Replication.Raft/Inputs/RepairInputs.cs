@@ -1,4 +1,3 @@
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 
 namespace Replication.Raft.Inputs;
@@ -9,7 +8,7 @@ namespace Replication.Raft.Inputs;
 /// leadership.</remarks>
 /// <param name="member">The member.</param>
 /// <param name="until">When it may lead again; the past ends the suspension.</param>
-public sealed class LeadershipSuspended(NodeId member, Instant until) : RaftInput
+internal sealed class LeadershipSuspended(NodeId member, Instant until) : RaftInput
 {
     /// <summary>Gets the member.</summary>
     public NodeId Member { get; } = member;
@@ -22,7 +21,7 @@ public sealed class LeadershipSuspended(NodeId member, Instant until) : RaftInpu
 /// this node knows a leader.</summary>
 /// <remarks>A member that cannot lead may be the only reachable one that has them.</remarks>
 /// <param name="message">The term and the entries, if any. Its commit index is not used.</param>
-public sealed class CommittedEntriesReceived(AppendEntries message) : RaftInput
+internal sealed class CommittedEntriesReceived(AppendEntries message) : RaftInput
 {
     /// <summary>Gets the term and the entries.</summary>
     public AppendEntries Message { get; } = message;

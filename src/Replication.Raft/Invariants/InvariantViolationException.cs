@@ -4,7 +4,7 @@ namespace Replication.Raft.Invariants;
 /// A rule of the protocol is broken on this node. The core must not be stepped again; the node stops.
 /// </summary>
 /// <remarks>A stopped node is safe, a wrong one is not. Never retried.</remarks>
-public sealed class InvariantViolationException : Exception
+internal sealed class InvariantViolationException : Exception
 {
     /// <summary>Creates the exception without naming a rule.</summary>
     public InvariantViolationException()

@@ -1,7 +1,7 @@
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
-namespace Replication.Raft.Members;
+namespace Replication.Raft;
 
 /// <summary>Who belongs to a group: one configuration, or two while a change is under way (thesis §4.3 joint
 /// consensus).</summary>

@@ -1,6 +1,6 @@
 using Replication.Raft.Primitives;
 
-namespace Replication.Raft.Members;
+namespace Replication.Raft;
 
 /// <summary>A member of a group.</summary>
 /// <param name="Id">Its node.</param>
@@ -8,7 +8,7 @@ namespace Replication.Raft.Members;
 /// else does. The default is 1.</param>
 /// <param name="Role">What it takes part in.</param>
 /// <param name="Address">Where other nodes reach it; the algorithm doesn't read it.</param>
-/// <param name="Region">The region that it is in, for <see cref="Quorums.CopyRule"/>; empty if none is named.</param>
+/// <param name="Region">The region that it is in, for <see cref="CopyRule"/>; empty if none is named.</param>
 public readonly record struct RaftMember(
     NodeId Id, int Priority = 1, MemberRole Role = MemberRole.Voter, string Address = "", string Region = "")
 {

@@ -1,7 +1,7 @@
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Raft.Messages;
+namespace Replication.Raft;
 
 /// <summary>A leader replicates entries (paper fig. 2). Payloads travel beside it, carried by the driver.</summary>
 /// <remarks>

@@ -1,6 +1,6 @@
 using Replication.Raft.Primitives;
 
-namespace Replication.Raft.Messages;
+namespace Replication.Raft;
 
 /// <summary>
 /// A leader asserts its term and confirms reads. Carries no log position, so it may overtake AppendEntries on the

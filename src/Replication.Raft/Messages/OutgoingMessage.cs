@@ -1,7 +1,7 @@
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Raft.Messages;
+namespace Replication.Raft;
 
 /// <summary>A message in the output of a step. It is a value, so that a step of the steady state allocates nothing;
 /// the driver makes the <see cref="RaftMessage"/> of it, once, with the entries that it names.</summary>

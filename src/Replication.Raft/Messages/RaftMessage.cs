@@ -1,6 +1,6 @@
 using Replication.Raft.Primitives;
 
-namespace Replication.Raft.Messages;
+namespace Replication.Raft;
 
 /// <summary>A message between the cores of one group on two nodes.</summary>
 public abstract record RaftMessage

@@ -1,6 +1,6 @@
 using Replication.Raft.Primitives;
 
-namespace Replication.Raft.Messages;
+namespace Replication.Raft;
 
 /// <summary>A follower asks its leader for a read index (thesis §6.4).</summary>
 public sealed record ReadIndexRequest : RaftMessage

@@ -1,6 +1,6 @@
 using Replication.Raft.Primitives;
 
-namespace Replication.Raft.Messages;
+namespace Replication.Raft;
 
 /// <summary>
 /// A candidate asks for a vote (paper fig. 2), or a pre-candidate whether it would get one (thesis §9.6).

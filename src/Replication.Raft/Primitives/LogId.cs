@@ -1,4 +1,4 @@
-namespace Replication.Raft.Primitives;
+namespace Replication;
 
 /// <summary>Identity of a log entry: two entries with equal identities hold the same command.</summary>
 /// <param name="Term">The term in which a leader made the entry.</param>

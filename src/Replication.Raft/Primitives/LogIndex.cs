@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Replication.Raft.Primitives;
+namespace Replication;
 
 /// <summary>
 /// Position of an entry in a group's log; the first entry is at 1 (paper §5.3). 0 is the empty position before it.

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Replication.Raft.Primitives;
+namespace Replication;
 
 /// <summary>
 /// A leadership period; terms rise and act as Raft's logical clock (paper §5.1). 0 is before the first election.

@@ -1,9 +1,10 @@
 using System.ComponentModel;
 using System.Globalization;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Raft.Quorums;
+namespace Replication;
 
 /// <summary>Where an entry must be durable besides on a majority of the voters: to be committed, or to be
 /// acknowledged.</summary>

@@ -1,4 +1,3 @@
-using Replication.Testing.Checkers.Counters;
 using Replication.Testing.Checkers.Geo;
 using Replication.Testing.Checkers.Linearizability;
 using Replication.Testing.Checkers.Linearizability.Models;

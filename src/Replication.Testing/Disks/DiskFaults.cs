@@ -1,6 +1,6 @@
 using Replication.Raft.Determinism;
 
-namespace Replication.Testing.Disks;
+namespace Replication.Testing.Simulation;
 
 /// <summary>What can be wrong with a disk. Each says what counts as a hit: that the fault had an effect.</summary>
 public enum DiskFault

@@ -1,6 +1,6 @@
 using Replication.Raft.Determinism;
 
-namespace Replication.Testing.Disks;
+namespace Replication.Testing.Simulation;
 
 /// <summary>How long the calls of a disk take: half of the given time for certain, the rest with a long tail.</summary>
 /// <remarks>The tail is exponential, so the given time is the mean.</remarks>

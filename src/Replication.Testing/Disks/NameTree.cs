@@ -1,3 +1,5 @@
+using Replication.Testing.Simulation;
+
 namespace Replication.Testing.Disks;
 
 /// <summary>What a name stands for: a file or a directory.</summary>

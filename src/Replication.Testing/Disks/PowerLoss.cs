@@ -1,4 +1,4 @@
-namespace Replication.Testing.Disks;
+namespace Replication.Testing.Simulation;
 
 /// <summary>What a power loss leaves of a file's bytes that were not synced.</summary>
 public enum SectorLoss

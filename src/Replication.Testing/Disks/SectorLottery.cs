@@ -1,4 +1,5 @@
 using Replication.Raft.Determinism;
+using Replication.Testing.Simulation;
 
 namespace Replication.Testing.Disks;
 

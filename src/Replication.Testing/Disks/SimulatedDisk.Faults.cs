@@ -1,7 +1,8 @@
 using Replication.Errors;
 using Replication.Storage.Files;
+using Replication.Testing.Disks;
 
-namespace Replication.Testing.Disks;
+namespace Replication.Testing.Simulation;
 
 /// <content>What is wrong with the disk, and how long it takes.</content>
 public sealed partial class SimulatedDisk

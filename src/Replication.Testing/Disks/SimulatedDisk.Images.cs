@@ -1,7 +1,8 @@
 using Replication.Raft.Determinism;
 using Replication.Storage.Files;
+using Replication.Testing.Disks;
 
-namespace Replication.Testing.Disks;
+namespace Replication.Testing.Simulation;
 
 /// <content>What becomes of the disk as a whole: power losses, clones, comparisons.</content>
 public sealed partial class SimulatedDisk

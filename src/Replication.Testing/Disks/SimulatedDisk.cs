@@ -1,8 +1,10 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Raft.Determinism;
 using Replication.Storage.Files;
+using Replication.Testing.Disks;
 
-namespace Replication.Testing.Disks;
+namespace Replication.Testing.Simulation;
 
 /// <summary>
 /// A disk in memory that does to its owner what disks do: it loses power, tears and reorders writes, fails, lies, rots

@@ -1,7 +1,9 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
+using Replication.Testing.Disks;
 
-namespace Replication.Testing.Disks;
+namespace Replication.Testing.Simulation;
 
 /// <content>Open files.</content>
 public sealed partial class SimulatedDisk

@@ -1,7 +1,8 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
 
-namespace Replication.Testing.Files;
+namespace Replication.Testing.Simulation;
 
 /// <summary>A file system that fails where a test tells it to, and keeps a list of the calls that reached it.</summary>
 /// <remarks>Callable from any thread. The error names operation and path, as a real disk's does.</remarks>

@@ -1,4 +1,4 @@
-namespace Replication.Testing.Files;
+namespace Replication.Testing.Simulation;
 
 /// <summary>What is asked of a file system that can fail.</summary>
 public enum FileOperation

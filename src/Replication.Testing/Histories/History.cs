@@ -1,4 +1,4 @@
-namespace Replication.Testing.Histories;
+namespace Replication.Testing.Checkers;
 
 /// <summary>What happened: the operations of the clients, and what others such as a nemesis noted.</summary>
 public sealed class History

@@ -1,4 +1,4 @@
-namespace Replication.Testing.Histories;
+namespace Replication.Testing.Checkers;
 
 /// <summary>One line of a history: the beginning or the end of an operation, as its client saw it.</summary>
 public sealed record HistoryEvent

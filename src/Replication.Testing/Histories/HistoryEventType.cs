@@ -1,4 +1,4 @@
-namespace Replication.Testing.Histories;
+namespace Replication.Testing.Checkers;
 
 /// <summary>What an event says about an operation. Jepsen's four words.</summary>
 public enum HistoryEventType

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Replication.Testing.Histories;
+namespace Replication.Testing.Checkers;
 
 /// <summary>A history can't be read: a line is malformed, or an event can't follow those before it.</summary>
 public sealed class HistoryFormatException : FormatException

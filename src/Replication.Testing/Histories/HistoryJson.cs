@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Replication.Testing.Checkers;
 
 namespace Replication.Testing.Histories;
 

@@ -1,6 +1,7 @@
 using System.Text.Json;
+using Replication.Testing.Histories;
 
-namespace Replication.Testing.Histories;
+namespace Replication.Testing.Checkers;
 
 /// <summary>Reads histories from JSON lines: one event a line.</summary>
 /// <remarks>

@@ -1,7 +1,8 @@
 using System.Globalization;
 using System.Text;
+using Replication.Testing.Histories;
 
-namespace Replication.Testing.Histories;
+namespace Replication.Testing.Checkers;
 
 /// <summary>A value in a history: null, a boolean, a whole number, a text or a list of values.</summary>
 /// <remarks>

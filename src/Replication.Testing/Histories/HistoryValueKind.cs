@@ -1,4 +1,4 @@
-namespace Replication.Testing.Histories;
+namespace Replication.Testing.Checkers;
 
 /// <summary>What a <see cref="HistoryValue"/> holds.</summary>
 public enum HistoryValueKind

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 
-namespace Replication.Testing.Histories;
+namespace Replication.Testing.Checkers;
 
 /// <summary>Writes histories as JSON lines that <see cref="HistoryReader"/> reads back equal.</summary>
 /// <remarks>Not safe for several threads at once. Fields that hold nothing are left out, but for the value.</remarks>

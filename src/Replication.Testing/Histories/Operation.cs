@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Replication.Testing.Histories;
+namespace Replication.Testing.Checkers;
 
 /// <summary>What a client asked for and what it learned: an invocation with its completion.</summary>
 public sealed class Operation

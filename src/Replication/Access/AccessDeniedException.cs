@@ -1,6 +1,6 @@
 using Replication.Errors;
 
-namespace Replication.Access;
+namespace Replication;
 
 /// <summary>The access policy refused a request. The request changed nothing.</summary>
 /// <param name="message">Who was refused what, and why.</param>

@@ -7,7 +7,7 @@ namespace Replication;
 /// <summary>A replicated log, embedded or remote. Positions start at 1 and have no gaps. Thread-safe.</summary>
 /// <remarks>A <c>Try…Async</c> method returns a rejected or indeterminate write as a result, which the caller must
 /// check. Its counterpart in <see cref="ReplicatedLogExtensions"/>, such as <c>AppendAsync</c>, throws instead.
-/// Cancelling a write does not undo it. The standby of a link throws <see cref="Errors.NotPrimaryException"/> for
+/// Cancelling a write does not undo it. The standby of a link throws <see cref="NotPrimaryException"/> for
 /// writes and linearizable reads.</remarks>
 public interface IReplicatedLog
 {
@@ -25,18 +25,18 @@ public interface IReplicatedLog
         ReadOnlyMemory<byte> record, RequestId request = default, CancellationToken cancellationToken = default);
 
     /// <summary>Reads from a position to the end that the log has when the enumeration starts.</summary>
-    /// <exception cref="Errors.LogTrimmedException">The next record was trimmed.</exception>
-    /// <exception cref="Errors.QuorumUnavailableException">The level cannot be met now. Safe to retry.</exception>
+    /// <exception cref="LogTrimmedException">The next record was trimmed.</exception>
+    /// <exception cref="QuorumUnavailableException">The level cannot be met now. Safe to retry.</exception>
     IAsyncEnumerable<LogRecord> ReadAsync(
         long from, ReadConsistency consistency = default, CancellationToken cancellationToken = default);
 
     /// <summary>Reads from a position, which may lie beyond the end, and follows new records until cancelled.</summary>
-    /// <exception cref="Errors.LogTrimmedException">The next record was trimmed.</exception>
+    /// <exception cref="LogTrimmedException">The next record was trimmed.</exception>
     /// <exception cref="KeyValueStoreException">SessionLost: a record that it has passed was lost.</exception>
     IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken cancellationToken = default);
 
     /// <summary>Reads from after a saved <see cref="LogRecord.Cursor"/> to the current end of the log.</summary>
-    /// <exception cref="Errors.LogTrimmedException">The next record was trimmed.</exception>
+    /// <exception cref="LogTrimmedException">The next record was trimmed.</exception>
     /// <exception cref="KeyValueStoreException">SessionLost: the cursor is not in this log's history.</exception>
     IAsyncEnumerable<LogRecord> ReadAfterAsync(
         LogCursor cursor, ReadConsistency consistency = default, CancellationToken cancellationToken = default);
@@ -61,13 +61,13 @@ public interface IReplicatedLog
         CancellationToken cancellationToken = default);
 
     /// <summary>Gets the log's bounds, size, retention and consumers.</summary>
-    /// <exception cref="Errors.QuorumUnavailableException">The level cannot be met now. Safe to retry.</exception>
+    /// <exception cref="QuorumUnavailableException">The level cannot be met now. Safe to retry.</exception>
     ValueTask<LogInfo> GetInfoAsync(
         ReadConsistency consistency = default, CancellationToken cancellationToken = default);
 
     /// <summary>Finds the cursor before a start, for <see cref="ReadAfterAsync"/> and
     /// <see cref="SubscribeAfterAsync"/>.</summary>
-    /// <exception cref="Errors.LogTrimmedException">The position was trimmed.</exception>
+    /// <exception cref="LogTrimmedException">The position was trimmed.</exception>
     /// <exception cref="ArgumentException">The position lies beyond the next free one.</exception>
     ValueTask<LogCursor> SeekAsync(
         LogStart start, ReadConsistency consistency = default, CancellationToken cancellationToken = default);

@@ -8,7 +8,7 @@ namespace Replication;
 
 /// <summary>Signs session tokens with HMAC-SHA256, for clients that are not trusted. Thread-safe.</summary>
 /// <remarks>A signed token is not encrypted, does not expire and does not identify a user.</remarks>
-public sealed class SessionTokenSigner
+internal sealed class SessionTokenSigner
 {
     private const int MinKeyBytes = 32;
     private const int SignatureLength = 43;

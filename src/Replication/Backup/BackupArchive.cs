@@ -3,6 +3,7 @@ using Replication.Backup.Pruning;
 using Replication.Backup.Restoring;
 using Replication.Encryption;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;

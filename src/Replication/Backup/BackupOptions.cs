@@ -1,5 +1,6 @@
 using Replication.Backup.Creating;
 using Replication.Encryption;
+using Replication.Hosting;
 
 namespace Replication.Backup;
 

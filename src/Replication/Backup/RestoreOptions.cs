@@ -1,4 +1,5 @@
 using Replication.Encryption;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Identity;

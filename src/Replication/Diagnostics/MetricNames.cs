@@ -1,4 +1,4 @@
-namespace Replication.Diagnostics;
+namespace Replication;
 
 /// <summary>Names of the meter, the activity source, the instruments and their tags.</summary>
 public static class MetricNames

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 
 namespace Replication.Diagnostics;

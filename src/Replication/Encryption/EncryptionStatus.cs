@@ -1,4 +1,4 @@
-namespace Replication.Encryption;
+namespace Replication.Hosting;
 
 /// <summary>The state of a node's encryption at rest.</summary>
 /// <param name="KeyId">The only master key that the node needs to start. Backups may need others.</param>

@@ -1,4 +1,4 @@
-namespace Replication.Encryption;
+namespace Replication.Hosting;
 
 /// <summary>Encrypts data keys with a master key. Use <see cref="KeyFile"/>, or implement this for a key service.
 /// </summary>

@@ -1,9 +1,10 @@
 using System.Text;
+using Replication.Encryption;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Storage.Files;
 
-namespace Replication.Encryption;
+namespace Replication.Hosting;
 
 /// <summary>Master keys in a text file, one per line. The last one is current. Thread-safe.</summary>
 /// <remarks>Every call reads the file again, except from a pipe, and throws <see cref="EncryptionKeyException"/> if it

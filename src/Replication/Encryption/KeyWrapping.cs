@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using Replication.Errors;
+using Replication.Hosting;
 
 namespace Replication.Encryption;
 

@@ -1,4 +1,6 @@
-namespace Replication.Errors;
+using Replication.Errors;
+
+namespace Replication;
 
 /// <summary>The cluster refused to create, list or delete stores and logs.</summary>
 /// <param name="error">Why.</param>

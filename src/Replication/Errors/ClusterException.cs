@@ -1,4 +1,6 @@
-namespace Replication.Errors;
+using Replication.Errors;
+
+namespace Replication;
 
 /// <summary>The cluster could not add, drain or remove a node, or move its replicas.</summary>
 /// <param name="error">Why.</param>

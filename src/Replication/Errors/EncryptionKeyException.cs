@@ -1,4 +1,6 @@
-namespace Replication.Errors;
+using Replication.Errors;
+
+namespace Replication;
 
 /// <summary>A master key is missing, wrong or unreadable, or its key service failed. No data was changed.</summary>
 public sealed class EncryptionKeyException : ReplicationException

@@ -1,4 +1,6 @@
-namespace Replication.Errors;
+using Replication.Errors;
+
+namespace Replication;
 
 /// <summary>The store, log or state machine that a call needs does not exist, or is of another kind. The deployment is
 /// at fault, not the request: create the group, or correct its name.</summary>

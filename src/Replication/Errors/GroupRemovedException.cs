@@ -1,4 +1,6 @@
-namespace Replication.Errors;
+using Replication.Errors;
+
+namespace Replication;
 
 /// <summary>A group was removed from this node: nothing can be written to it or read from it here any more.</summary>
 public sealed class GroupRemovedException : ReplicationException

@@ -1,4 +1,6 @@
-namespace Replication.Errors;
+using Replication.Errors;
+
+namespace Replication;
 
 /// <summary>A replicated log was asked for a record that was given up by a trim. Reading on is possible from the first
 /// position kept.</summary>

@@ -1,4 +1,6 @@
-namespace Replication.Errors;
+using Replication.Errors;
+
+namespace Replication;
 
 /// <summary>Bytes from a peer are not a message of the agreed protocol version. Nothing was done with them; the
 /// connection they came over should be closed.</summary>

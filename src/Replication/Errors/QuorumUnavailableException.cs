@@ -1,7 +1,8 @@
+using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Errors;
+namespace Replication;
 
 /// <summary>A read can't be served at its level now: no leader confirmed itself with a majority in time. Safe to
 /// retry, here or elsewhere.</summary>

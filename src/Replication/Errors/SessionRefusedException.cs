@@ -1,7 +1,8 @@
+using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Errors;
+namespace Replication;
 
 /// <summary>A client session could not be opened. Safe to retry: a session that was opened nevertheless expires by
 /// itself.</summary>

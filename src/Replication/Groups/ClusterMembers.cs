@@ -1,4 +1,6 @@
+using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Storage.Identity;
 using Replication.Transport;

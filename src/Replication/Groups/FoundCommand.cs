@@ -1,8 +1,8 @@
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Inputs;
 using Replication.Raft.Members;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 
 namespace Replication.Groups;

@@ -1,8 +1,9 @@
 using Replication.Groups.Persistence;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
+using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Inputs;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

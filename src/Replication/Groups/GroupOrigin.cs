@@ -3,6 +3,7 @@ using Replication.Groups.Applying;
 using Replication.Groups.Prefetching;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Snapshots;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;

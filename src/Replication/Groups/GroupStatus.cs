@@ -3,7 +3,7 @@ using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
-namespace Replication.Groups;
+namespace Replication.Hosting;
 
 /// <summary>What a group is on this node at one moment. A copy: reading it disturbs nobody.</summary>
 public sealed record GroupStatus

@@ -1,7 +1,8 @@
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Quorums;
 
-namespace Replication.Groups;
+namespace Replication.Hosting;
 
 /// <summary>What happens to a group if it loses one region while all its other members work.</summary>
 /// <param name="Region">The region; empty for the members without one.</param>

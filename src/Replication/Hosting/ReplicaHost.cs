@@ -17,8 +17,8 @@ using Replication.Groups.Resources;
 using Replication.Invoking.Routing;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
@@ -83,7 +83,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// disposed: then all of it is handled together, with one message to each peer and one flush where each alone would
     /// make its own.</summary>
     /// <returns>To be disposed on the same thread, before any of the calls is awaited.</returns>
-    public static HeldCalls HoldCalls() => new(isHolding: true);
+    internal static HeldCalls HoldCalls() => new(isHolding: true);
 
     /// <summary>Starts a host: recovers every group from the data directory, then joins the cluster.</summary>
     /// <param name="definition">Settings, groups and the parts below.</param>
@@ -362,7 +362,7 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     internal OutboxMonitor Outboxes => _runtime.Outboxes;
 
-    internal Transport.ITransport Network => _definition.Transport;
+    internal Hosting.ITransport Network => _definition.Transport;
 
     internal HostedGroup? FindGroup(string group) => _groups.Find(group);
 

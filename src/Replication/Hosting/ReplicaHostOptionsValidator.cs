@@ -5,7 +5,7 @@ using Replication.Sessions;
 namespace Replication.Hosting;
 
 /// <summary>Checks the settings of a host; a message names the setting, its value and its bounds.</summary>
-public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOptions>
+internal sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOptions>
 {
     private const long Mebi = 1L << 20;
 

@@ -104,7 +104,7 @@ public sealed class ReplicationBuilder
     /// <param name="network">The network that the nodes of the process share.</param>
     /// <param name="files">The node's disk, initialized as a data directory.</param>
     /// <returns>This builder.</returns>
-    public ReplicationBuilder UseInMemory(Transport.InMemory.InMemoryNetwork network, InMemoryFileSystem files)
+    public ReplicationBuilder UseInMemory(Hosting.InMemoryNetwork network, InMemoryFileSystem files)
     {
         ArgumentNullException.ThrowIfNull(network);
         ArgumentNullException.ThrowIfNull(files);

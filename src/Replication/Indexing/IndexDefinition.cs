@@ -6,7 +6,7 @@ using MessagePack;
 using Replication.Codecs;
 using Replication.Indexing;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>An index over the JSON objects under a prefix of a store. Immutable.</summary>
 /// <remarks>Definitions that differ in anything are different indexes, even if they have the same name.</remarks>

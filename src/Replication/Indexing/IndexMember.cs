@@ -1,6 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>A JSON member that an index orders by.</summary>
 /// <param name="Path">Its name, or names joined by dots for a nested member.</param>

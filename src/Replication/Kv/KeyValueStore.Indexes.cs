@@ -1,10 +1,11 @@
 using Replication.Cluster.Levels;
+using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Indexes;
 using Replication.Kv.Machine;
 using Replication.Storage.Engine;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <content>The operations on indexes. They validate their arguments and delegate.</content>
 public sealed partial class KeyValueStore
@@ -69,7 +70,7 @@ public sealed partial class KeyValueStore
             throw new ArgumentException("The problems of an index are known only for the current state.");
         }
 
-        Func<Shell.StoreView, KeyValuePage> read = view => view.Page(query, positions, cancellationToken);
+        Func<Kv.Shell.StoreView, KeyValuePage> read = view => view.Page(query, positions, cancellationToken);
         return Routed is { } routed ? routed.ReadIndexAsync(query, consistency, cancellationToken) : Requests.Run(
             "lookup", LevelTagOf(consistency), (store: this, read, consistency, cancellationToken),
             static call => call.store.ReadAsync(call.read, call.consistency, call.cancellationToken));

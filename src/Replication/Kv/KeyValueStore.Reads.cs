@@ -1,10 +1,11 @@
 using System.Runtime.CompilerServices;
 using Replication.Errors;
 using Replication.Groups.Shell;
+using Replication.Kv;
 using Replication.Kv.Shell;
 using Replication.Raft.Primitives;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <content>Reads: from one published state of this node's engine, once it is new enough.</content>
 public sealed partial class KeyValueStore

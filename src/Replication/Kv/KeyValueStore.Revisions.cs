@@ -1,6 +1,7 @@
 using Replication.Codecs;
 using Replication.Geo.Shell;
 using Replication.Groups.Shell;
+using Replication.Kv;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
@@ -9,7 +10,7 @@ using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine.Snapshots;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <content>The operations that need revisions. They validate their arguments and delegate.</content>
 public sealed partial class KeyValueStore

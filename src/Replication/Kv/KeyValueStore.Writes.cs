@@ -1,6 +1,6 @@
 using Replication.Sessions;
 
-namespace Replication.Kv;
+namespace Replication;
 
 // The throwing writes are members here, so that a program that only hosts a store need not import their namespace.
 public sealed partial class KeyValueStore

@@ -1,6 +1,8 @@
 using System.Buffers;
 using Replication.Codecs;
 using Replication.Groups.Shell;
+using Replication.Hosting;
+using Replication.Kv;
 using Replication.Kv.Duties;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Kv.Machine;
@@ -12,7 +14,7 @@ using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>A replicated, ordered key-value store: one group, from any of its nodes.</summary>
 /// <remarks>
@@ -196,7 +198,7 @@ public sealed partial class KeyValueStore : IKeyValueStore, IDurableHandle
     /// <param name="cancellationToken">Stops the wait; the session may be opened nevertheless and expires by
     /// itself.</param>
     /// <returns>The session.</returns>
-    /// <exception cref="Errors.SessionRefusedException">The group has 10,000 sessions, or can't be reached. Safe to
+    /// <exception cref="SessionRefusedException">The group has 10,000 sessions, or can't be reached. Safe to
     /// retry.</exception>
     public ValueTask<ClientSession> OpenSessionAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>

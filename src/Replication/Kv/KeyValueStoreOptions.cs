@@ -1,7 +1,7 @@
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>The settings of a key-value store. Use the same values on all nodes; the leader's limits apply.</summary>
 public sealed class KeyValueStoreOptions

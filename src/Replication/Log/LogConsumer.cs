@@ -6,7 +6,7 @@ using Replication.Kv;
 using Replication.Log.Consuming.Shell;
 using Replication.Log.Machine;
 
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>Delivers a log's records to a handler in order and at least once, and keeps the position in the cluster
 /// under a name. Thread-safe.</summary>

@@ -6,7 +6,7 @@ using Replication.Log.Producing;
 using Replication.Log.Producing.Shell;
 using Replication.Primitives;
 
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>Appends records in call order and in batches, and retries them without duplicates. Thread-safe.</summary>
 /// <remarks>Records are copied before a call returns, and get the current W3C trace context as headers. A record that
@@ -100,7 +100,7 @@ public sealed class LogProducer : IAsyncDisposable
     /// <remarks>A failure does not stop later records. Cancellation ends only the wait, as Indeterminate. While the
     /// records of cancelled calls fill the buffer, new ones are rejected as Overloaded.</remarks>
     /// <exception cref="ArgumentException">The record is empty or too large, or so are its headers.</exception>
-    /// <exception cref="Errors.NotPrimaryException">The log is a standby.</exception>
+    /// <exception cref="NotPrimaryException">The log is a standby.</exception>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<LogAppendResult> AppendAsync(LogMessage message, CancellationToken cancellationToken = default) =>
         Append(message, throws: true, cancellationToken);

@@ -1,4 +1,4 @@
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>The settings of a <see cref="LogProducer"/>, which reads them once.</summary>
 public sealed class LogProducerOptions

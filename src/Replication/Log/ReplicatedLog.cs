@@ -11,7 +11,7 @@ using Replication.Raft.Quorums;
 using Replication.Sessions;
 using Replication.StateMachines;
 
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>A replicated log: one group whose records have dense positions from 1 on. Callable from any
 /// thread.</summary>

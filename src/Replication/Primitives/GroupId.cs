@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using Replication.Raft.Primitives;
 
-namespace Replication.Primitives;
+namespace Replication;
 
 /// <summary>Short identity of a group on disk and wire: the first 8 bytes, little-endian, of the SHA-256 of its UTF-8
 /// name; if the group begins with members of its own, of the name, a zero byte and their numbers.</summary>

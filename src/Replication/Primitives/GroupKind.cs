@@ -1,4 +1,4 @@
-namespace Replication.Primitives;
+namespace Replication;
 
 /// <summary>What a group is.</summary>
 public enum GroupKind

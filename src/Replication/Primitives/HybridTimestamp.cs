@@ -1,4 +1,4 @@
-namespace Replication.Primitives;
+namespace Replication;
 
 /// <summary>Log time: the leader's clock on each entry, strictly rising along a group's log.</summary>
 /// <param name="Value">Milliseconds since 1970-01-01 UTC times 65,536, plus a counter; 0 means "none".</param>

@@ -1,6 +1,7 @@
 using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 

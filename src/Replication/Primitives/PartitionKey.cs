@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Security.Cryptography;
 using Replication.Codecs;
 
-namespace Replication.Primitives;
+namespace Replication;
 
 /// <summary>Maps the keys of a store, and the partition keys of a log, to partitions.</summary>
 /// <remarks>If there is text between a key's first <c>{</c> and the next <c>}</c>, only that tag is hashed. The

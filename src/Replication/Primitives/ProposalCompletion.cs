@@ -1,6 +1,6 @@
 using Replication.Raft.Primitives;
 
-namespace Replication.Primitives;
+namespace Replication;
 
 /// <summary>How a write ended (Jepsen: ok, fail, fail, info).</summary>
 public enum WriteOutcome
@@ -90,7 +90,7 @@ public enum RejectReason
 }
 
 /// <summary>How a proposal ended.</summary>
-public readonly record struct ProposalCompletion
+internal readonly record struct ProposalCompletion
 {
     /// <summary>Gets the outcome; <see cref="WriteOutcome.ConditionFailed"/> is decided above this layer.</summary>
     public WriteOutcome Outcome { get; init; }

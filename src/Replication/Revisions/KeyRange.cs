@@ -1,6 +1,6 @@
 using Replication.Kv.Machine;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>A range of keys, in order of unsigned bytes. The default value covers all keys.</summary>
 public readonly struct KeyRange

@@ -1,7 +1,7 @@
 using Replication.Kv.Machine;
 using Replication.Primitives;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>Sizes that a key-value store accepts; equal on all nodes of a group.</summary>
 public sealed class KeyValueLimits

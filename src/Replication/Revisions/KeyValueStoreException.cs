@@ -1,6 +1,6 @@
 using Replication.Errors;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>A store refused a request. The request changed nothing.</summary>
 /// <param name="error">Why.</param>

@@ -1,6 +1,6 @@
 using Replication.Codecs;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>A key or value. Converts implicitly from bytes, which are not copied, and from a string, as UTF-8.
 /// </summary>

@@ -1,7 +1,7 @@
 using Replication.Kv.History;
 using Replication.Primitives;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>A point in the history of a store. All zero if the store has no revisions.</summary>
 /// <param name="StoreId">A hash of the store's name.</param>

@@ -1,9 +1,10 @@
 using Replication.Groups.Shell;
+using Replication.Hosting;
 
-namespace Replication.Hosting;
+namespace Replication.Runtime;
 
 /// <summary>Calls that start together: see <see cref="ReplicaHost.HoldCalls"/>.</summary>
-public readonly ref struct HeldCalls
+internal readonly ref struct HeldCalls
 {
     private readonly bool _isHolding;
 

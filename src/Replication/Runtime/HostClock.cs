@@ -4,6 +4,7 @@ using Replication.Errors;
 using Replication.Groups.Clocks;
 using Replication.Groups.Shell;
 using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Numerics;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Hashing;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine;

@@ -1,7 +1,9 @@
 using Replication.Backup.Restoring;
 using Replication.Cluster.Record;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;

@@ -1,6 +1,7 @@
 using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo.State;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Log.Links;

@@ -1,4 +1,4 @@
-namespace Replication.Sessions;
+namespace Replication;
 
 /// <summary>A client session of a group: hands out request ids and remembers which are answered. Callable from any
 /// thread.</summary>

@@ -1,4 +1,6 @@
-namespace Replication.Sessions;
+using Replication.Sessions;
+
+namespace Replication;
 
 /// <summary>Names a write for exactly-once retries: session and sequence (thesis §6.3). The default value means
 /// "none".</summary>

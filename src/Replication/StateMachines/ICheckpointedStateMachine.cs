@@ -50,9 +50,9 @@ public interface ICheckpointedStateMachine : IDisposable
     /// <param name="path">The file, relative to the root of the file system that the machine was opened on; its
     /// directory is there. A file of that name is replaced.</param>
     /// <param name="reserveBytes">What must stay free on the disk, as in
-    /// <see cref="Storage.Snapshots.SnapshotFile.TryWrite"/>.</param>
+    /// <see cref="Hosting.SnapshotFile.TryWrite"/>.</param>
     /// <returns>The disk work, to be run elsewhere while applies go on. The file, in the form of
-    /// <see cref="Storage.Snapshots.SnapshotFile"/>, is whole and its content durable when it has run; its name is the
+    /// <see cref="Hosting.SnapshotFile"/>, is whole and its content durable when it has run; its name is the
     /// caller's to make durable. If there was no room there is no file.</returns>
     IBackgroundWork CaptureExport(LogId id, ReadOnlyMemory<byte> attachment, string path, long reserveBytes);
 

@@ -1,3 +1,5 @@
+using Replication.Hosting;
+
 namespace Replication.Transport;
 
 /// <summary>Carries a packet of the replicated catalog. It is addressed to the node, not to a group.</summary>

@@ -1,3 +1,5 @@
+using Replication.Hosting;
+
 namespace Replication.Transport;
 
 /// <summary>A node's wall clock, exchanged while a clock jump is unconfirmed. It belongs to no group.</summary>

@@ -1,3 +1,5 @@
+using Replication.Hosting;
+
 namespace Replication.Transport;
 
 /// <summary>What a node with self-healing tells its peers about itself. It belongs to no group.</summary>

@@ -1,3 +1,5 @@
+using Replication.Hosting;
+
 namespace Replication.Transport;
 
 /// <summary>A handler that tells its transport when to stop reading bulk messages.</summary>

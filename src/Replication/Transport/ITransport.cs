@@ -1,7 +1,8 @@
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
+using Replication.Transport;
 
-namespace Replication.Transport;
+namespace Replication.Hosting;
 
 /// <summary>Carries messages between the nodes of a cluster; may lose, delay, duplicate and reorder them, never alter
 /// them.</summary>

@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
@@ -12,7 +13,7 @@ namespace Replication.Transport;
 /// joined later. If they were restored with a plan, its id follows.</param>
 /// <param name="Incarnation">See <see cref="DataDirectory.Incarnation"/>.</param>
 /// <param name="Boots">Its starts from its data directory.</param>
-public readonly record struct PeerHello(
+internal readonly record struct PeerHello(
     int VersionMin, int VersionMax, NodeIdentity Identity, Uri Address, string Founders, int Incarnation,
     BootHistory Boots);
 
@@ -23,7 +24,7 @@ public readonly record struct PeerHello(
 /// A node of the cluster that this one has never heard of is accepted: members learn of changes at different times, and
 /// one that lags may be needed for a majority with a newer one.
 /// </remarks>
-public sealed class PeerHandshake
+internal sealed class PeerHandshake
 {
     private const string PlanMark = " plan ";
     private readonly DataDirectory _directory;
@@ -59,7 +60,7 @@ public sealed class PeerHandshake
     /// <param name="authenticated">The node that the peer's certificate names; none without TLS.</param>
     /// <param name="version">The agreed version if accepted.</param>
     /// <returns>Null if accepted; otherwise why not, with the values and what to do.</returns>
-    /// <exception cref="Errors.StorageFailedException">The peer's directory, start or incarnation could not be made
+    /// <exception cref="StorageFailedException">The peer's directory, start or incarnation could not be made
     /// durable.</exception>
     public string? Judge(in PeerHello hello, NodeId expected, NodeId authenticated, out int version) =>
         Admit(hello, expected, authenticated, recordsStart: true, out version);
@@ -100,7 +101,7 @@ public sealed class PeerHandshake
 
     /// <summary>Takes what a dialed peer has sent after its refusal. Its notice counts only if it passes every check,
     /// other than that this node's own recovery names it as lost.</summary>
-    /// <exception cref="Errors.StorageFailedException">The peer's directory could not be made durable.</exception>
+    /// <exception cref="StorageFailedException">The peer's directory could not be made durable.</exception>
     internal void TakeRefusal(in PeerHello hello, NodeId expected, NodeId authenticated, byte[] notice)
     {
         Observe(hello, expected, authenticated);

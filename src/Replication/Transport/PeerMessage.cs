@@ -1,9 +1,9 @@
 using Replication.Primitives;
-using Replication.Raft.Messages;
+using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
-namespace Replication.Transport;
+namespace Replication.Hosting;
 
 /// <summary>A message between two nodes, for one group.</summary>
 public abstract class PeerMessage
@@ -25,7 +25,7 @@ public abstract class PeerMessage
 }
 
 /// <summary>A message of the Raft core, with the payloads of its entries if it is an AppendEntries.</summary>
-public sealed class RaftPeerMessage : PeerMessage
+internal sealed class RaftPeerMessage : PeerMessage
 {
     private readonly LogEntry[] _entries;
 
@@ -70,7 +70,7 @@ public sealed class RaftPeerMessage : PeerMessage
 }
 
 /// <summary>A proposal made at a follower, on its way to the leader.</summary>
-public sealed class ForwardedProposal : PeerMessage
+internal sealed class ForwardedProposal : PeerMessage
 {
     /// <summary>Gets the W3C <c>traceparent</c> of a sampled caller.</summary>
     internal string? TraceParent { get; init; }
@@ -113,7 +113,7 @@ public sealed class ForwardedProposal : PeerMessage
 }
 
 /// <summary>The answer to a forwarded proposal.</summary>
-public sealed class ForwardedProposalReply : PeerMessage
+internal sealed class ForwardedProposalReply : PeerMessage
 {
     /// <summary>Creates a message.</summary>
     /// <param name="group">The group.</param>

@@ -3,8 +3,9 @@ using MessagePack;
 using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Errors;
+using Replication.Transport;
 
-namespace Replication.Transport;
+namespace Replication.Hosting;
 
 /// <summary>The MessagePack form of peer messages.</summary>
 /// <remarks>

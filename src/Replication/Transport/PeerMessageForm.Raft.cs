@@ -1,7 +1,8 @@
 using Replication.Codecs;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
-using Replication.Raft.Messages;
+using Replication.Raft;
 using Replication.Raft.Primitives;
 
 namespace Replication.Transport;

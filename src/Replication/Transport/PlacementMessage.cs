@@ -1,3 +1,5 @@
+using Replication.Hosting;
+
 namespace Replication.Transport;
 
 /// <summary>Carries a packet between placement agents. It is addressed to the node, not to a group.</summary>

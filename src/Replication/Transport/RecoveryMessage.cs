@@ -1,3 +1,5 @@
+using Replication.Hosting;
+
 namespace Replication.Transport;
 
 /// <summary>Carries a packet of a recovery from lost nodes. It is addressed to the node, not to a group.</summary>

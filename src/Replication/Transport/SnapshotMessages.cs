@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
@@ -8,11 +9,11 @@ namespace Replication.Transport;
 /// <param name="LengthBytes">The file's length in bytes.</param>
 /// <param name="Digest">The first 8 bytes, little-endian, of the SHA-256 of its bytes. For table files, the XXH3 hash
 /// of their manifest.</param>
-public readonly record struct SnapshotFileId(LogId Id, long LengthBytes, long Digest);
+internal readonly record struct SnapshotFileId(LogId Id, long LengthBytes, long Digest);
 
 /// <summary>A leader has a snapshot file for a member that needs entries which are compacted. The member pulls
 /// it.</summary>
-public sealed class SnapshotOffer : PeerMessage
+internal sealed class SnapshotOffer : PeerMessage
 {
     /// <summary>Creates a message.</summary>
     /// <param name="group">The group.</param>
@@ -43,7 +44,7 @@ public sealed class SnapshotOffer : PeerMessage
 }
 
 /// <summary>Asks for a range of an offered snapshot file, or for none: the member is still at it.</summary>
-public sealed class SnapshotRequest : PeerMessage
+internal sealed class SnapshotRequest : PeerMessage
 {
     /// <summary>Creates a message.</summary>
     /// <param name="group">The group.</param>
@@ -75,7 +76,7 @@ public sealed class SnapshotRequest : PeerMessage
 }
 
 /// <summary>A range of a snapshot file.</summary>
-public sealed class SnapshotChunk : PeerMessage
+internal sealed class SnapshotChunk : PeerMessage
 {
     /// <summary>Creates a message.</summary>
     /// <param name="group">The group.</param>
@@ -115,7 +116,7 @@ public sealed class SnapshotChunk : PeerMessage
 
 /// <summary>Ends a transfer: whoever was asked for the file has it no longer, or whoever was offered it has a state as
 /// new.</summary>
-public sealed class SnapshotRefusal : PeerMessage
+internal sealed class SnapshotRefusal : PeerMessage
 {
     /// <summary>Creates a message.</summary>
     /// <param name="group">The group.</param>

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using KvProcesses.Processes;
+using Replication;
 using Replication.Geo;
 using Replication.Grpc;
 using Replication.Hosting;

@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
+using Replication;
 using Replication.Grpc.Api.V1;
 using Replication.Kv;
 using Replication.Raft.Primitives;

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
+using Replication;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.Primitives;

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Text;
 using KvProcesses.Clients;
 using KvProcesses.Verification;
+using Replication;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Primitives;

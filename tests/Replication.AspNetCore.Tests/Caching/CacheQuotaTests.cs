@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Caching;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Stores;
 using static Replication.AspNetCore.Tests.Waiting;
 

@@ -1,7 +1,5 @@
-using Replication.Coordination;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
 
 namespace Replication.AspNetCore.Tests.Collections;
 

@@ -1,7 +1,6 @@
 using System.Text.Json;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Patterns.Collections;
 using Replication.Primitives;
 

@@ -3,7 +3,6 @@ using Microsoft.Extensions.Hosting;
 using Replication.AspNetCore.Tests.Standby;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests.Collections;

@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Replication.Kv;
-using Replication.Partitioning;
 
 namespace Replication.AspNetCore.Tests.Collections;
 

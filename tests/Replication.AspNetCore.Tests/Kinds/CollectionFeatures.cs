@@ -1,9 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
-using Replication.Coordination;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
 using static Replication.AspNetCore.Tests.Kinds.Feature;
 using static Replication.AspNetCore.Tests.Kinds.HelperFeatures;
 

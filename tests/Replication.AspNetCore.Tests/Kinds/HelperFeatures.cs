@@ -3,11 +3,9 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
-using Replication.Coordination;
 using Replication.Federation;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
 using static Replication.AspNetCore.Tests.Kinds.Feature;
 
 namespace Replication.AspNetCore.Tests.Kinds;

@@ -1,7 +1,5 @@
 using Microsoft.AspNetCore.Builder;
 using Replication.AspNetCore.Tests.Standby;
-using Replication.Coordination;
-using Replication.Partitioning;
 
 namespace Replication.AspNetCore.Tests.Kinds;
 

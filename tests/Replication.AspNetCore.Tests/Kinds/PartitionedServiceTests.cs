@@ -5,7 +5,6 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Replication.Coordination;
 using Replication.Federation;
 using Replication.Geo;
 using Replication.Grpc;
@@ -13,7 +12,6 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Middleware;
-using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Stores;
 

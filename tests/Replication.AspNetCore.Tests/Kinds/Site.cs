@@ -161,12 +161,12 @@ internal sealed class Site(StoreKind kind) : IAsyncDisposable
 
     private sealed class GatewayReader(FederatedReader reader) : IGatewayReader
     {
-        public async ValueTask<GatewayResult<Kv.KeyValueReadResult>> GetAsync(
+        public async ValueTask<GatewayResult<Replication.KeyValueReadResult>> GetAsync(
             ReadOnlyMemory<byte> key, GatewayRead read, CancellationToken cancellationToken) =>
             new(await reader.AsReader().GetAsync(key, read.Consistency, cancellationToken), []);
 
-        public async ValueTask<GatewayResult<Kv.KeyValuePage>> ReadRangeAsync(
-            Kv.RangeQuery query, GatewayRead read, CancellationToken cancellationToken) => new(
+        public async ValueTask<GatewayResult<Replication.KeyValuePage>> ReadRangeAsync(
+            Replication.RangeQuery query, GatewayRead read, CancellationToken cancellationToken) => new(
             await reader.AsReader().ScanPageAsync(
                 query.Range.From, query.Range.To, query.Limit, read.Consistency, cancellationToken),
             []);

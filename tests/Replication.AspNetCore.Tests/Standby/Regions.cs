@@ -5,7 +5,6 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Replication.Coordination;
 using Replication.Geo;
 using Replication.Grpc;
 using Replication.Kv;

@@ -8,10 +8,9 @@ using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Patterns.Collections;
+using Replication.Patterns.Transfer;
 using Replication.Primitives;
-using Replication.Transfer;
 
 namespace Replication.AspNetCore.Tests.Standby;
 

@@ -77,7 +77,7 @@ public sealed class FirstStartTests : Regions
 
         await app.StartAsync();
         await UseEverythingAsync(app, "test");
-        (await Get<Partitioning.PartitionedStore>(app, "parts").PutAsync("a", "1")).EnsureCommitted();
+        (await Get<Replication.PartitionedStore>(app, "parts").PutAsync("a", "1")).EnsureCommitted();
 
         Assert.Equal(OperatingSystem.IsLinux() ? ports : 0, ListeningSockets().Except(before).Count());
         Assert.Empty(Get<LoggedEvents>(app).Errors);

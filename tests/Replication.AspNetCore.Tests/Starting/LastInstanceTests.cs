@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Replication.Coordination;
 using Replication.Grpc;
 using Replication.Log;
 

@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Replication.Errors;
 using Replication.Log;
 using Replication.Primitives;
-using Replication.Transfer;
 
 namespace Replication.AspNetCore.Tests.Transfer;
 

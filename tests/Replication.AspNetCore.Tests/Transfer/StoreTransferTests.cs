@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using Replication.Errors;
 using Replication.Kv;
-using Replication.Transfer;
 
 namespace Replication.AspNetCore.Tests.Transfer;
 

@@ -1,5 +1,6 @@
 using Replication.Raft.Determinism;
 using Replication.Testing.Disks;
+using Replication.Testing.Simulation;
 
 namespace Replication.CrashImages.Exploring;
 

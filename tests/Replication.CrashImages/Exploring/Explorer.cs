@@ -1,6 +1,7 @@
 using Replication.CrashImages.Subjects;
 using Replication.Errors;
 using Replication.Testing.Disks;
+using Replication.Testing.Simulation;
 
 namespace Replication.CrashImages.Exploring;
 

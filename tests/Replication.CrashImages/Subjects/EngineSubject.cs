@@ -1,5 +1,6 @@
 using System.Text;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
@@ -10,6 +11,7 @@ using Replication.Storage.Manifests;
 using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Testing.Disks;
+using Replication.Testing.Simulation;
 
 namespace Replication.CrashImages.Subjects;
 

@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
@@ -9,6 +10,7 @@ using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Storage.Wal;
 using Replication.Testing.Disks;
+using Replication.Testing.Simulation;
 
 namespace Replication.CrashImages.Subjects;
 

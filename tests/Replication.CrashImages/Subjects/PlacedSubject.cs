@@ -1,4 +1,5 @@
 using Replication.Groups.Moving;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
@@ -7,6 +8,7 @@ using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
 using Replication.Testing.Disks;
+using Replication.Testing.Simulation;
 
 namespace Replication.CrashImages.Subjects;
 

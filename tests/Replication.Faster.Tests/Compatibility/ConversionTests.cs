@@ -1,5 +1,6 @@
 using Replication.CrashImages.Exploring;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Files;
@@ -10,7 +11,7 @@ using Replication.Storage.Migration;
 using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Testing.Disks;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 
 namespace Replication.Faster.Tests.Compatibility;
 

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Replication.Hosting;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;

@@ -2,7 +2,6 @@ using System.Formats.Tar;
 using System.Globalization;
 using System.IO.Compression;
 using System.Text.Json;
-using Replication.Coordination;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;

@@ -6,6 +6,9 @@ using Replication.Grpc.Remote;
 
 namespace Replication.Grpc.Tests.Api;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 public sealed class ApiErrorTests
 {
     private static readonly PutRequest Put = new() { Group = MemoryHost.Group, Key = ByteString.CopyFrom(1) };
@@ -30,15 +33,15 @@ public sealed class ApiErrorTests
         }
 
         using ReplicationClient client = new(new() { Endpoints = { node.Channel.Address } });
-        Kv.KeyValueWriteResult result = await client.KeyValueStore(Put.Group).TryPutAsync(Put.Key.Memory, default);
-        Assert.Equal((Primitives.WriteOutcome.Indeterminate, 2), (result.Outcome, node.Host.Executed));
+        KeyValueWriteResult result = await client.KeyValueStore(Put.Group).TryPutAsync(Put.Key.Memory, default);
+        Assert.Equal((Replication.WriteOutcome.Indeterminate, 2), (result.Outcome, node.Host.Executed));
     }
 
     [Fact]
     public async Task A_session_whose_opening_has_an_unknown_outcome_is_not_reported_as_rejected()
     {
         await using ServedNode node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync();
-        node.Host.OnWrite = () => throw new Errors.SessionRefusedException("Unknown outcome.", default, default);
+        node.Host.OnWrite = () => throw new Replication.SessionRefusedException("Unknown outcome.", default, default);
 
         CallException error = await Assert.ThrowsAsync<CallException>(
             () => node.Channel.UnaryAsync(KeyValueMethods.OpenSession, new() { Group = Put.Group }, default));
@@ -54,7 +57,7 @@ public sealed class ApiErrorTests
     internal async Task An_exhausted_resource_is_reported_with_limit_and_remedy(RejectReason reason, string pattern)
     {
         await using ServedNode node = await new ServedNode(1, TestCluster.OnLoopback(1)).StartAsync();
-        node.Host.OnWrite = () => MemoryHost.Rejected((Primitives.RejectReason)reason, leader: 1);
+        node.Host.OnWrite = () => MemoryHost.Rejected((Replication.RejectReason)reason, leader: 1);
 
         CallException error =
             await Assert.ThrowsAsync<CallException>(() => node.Channel.UnaryAsync(KeyValueMethods.Put, Put, default));

@@ -5,15 +5,17 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
-using StoreReason = Replication.Primitives.RejectReason;
+using StoreReason = Replication.RejectReason;
 using WireOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 using WireReason = Replication.Grpc.Api.V1.RejectReason;
 
 namespace Replication.Grpc.Tests.Api;
+
+using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
 
 public class KeyValueApiTests
 {
@@ -189,7 +191,7 @@ public class KeyValueApiTests
         await using ServedNode node = await new ServedNode(1, _members).StartAsync();
         node.Host.OnWrite = () => new KeyValueWriteResult
         {
-            Outcome = Primitives.WriteOutcome.Indeterminate, Id = new LogId(new Term(4), new LogIndex(9)),
+            Outcome = Replication.WriteOutcome.Indeterminate, Id = new LogId(new Term(4), new LogIndex(9)),
         };
         (StatusCode code, ReplicationError error, _) = await FailAsync(
             node, KeyValueMethods.Put, new PutRequest { Group = "orders", Key = Bytes("k") });
@@ -259,10 +261,10 @@ public class KeyValueApiTests
     [Fact]
     public void The_numbers_of_store_and_wire_are_equal()
     {
-        Same<Primitives.WriteOutcome, WireOutcome>();
+        Same<Replication.WriteOutcome, WireOutcome>();
         Same<StoreReason, WireReason>();
         Same<KeyValueFailure, WriteFailure>();
-        Same<Kv.ReadLevel, ReadLevel>();
+        Same<Replication.ReadLevel, ReadLevel>();
         Same<KeyValueOperationKind, Operation.Types.Kind>();
 
         static void Same<TStore, TWire>()

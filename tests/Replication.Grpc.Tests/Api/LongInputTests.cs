@@ -21,7 +21,7 @@ public sealed class LongInputTests
     private static readonly Dictionary<string, Action<string>> Files = new()
     {
         ["policy"] = path => AccessPolicy.Load(path),
-        ["master keys"] = path => _ = new Encryption.KeyFile(path).CurrentKeyId,
+        ["master keys"] = path => _ = new Hosting.KeyFile(path).CurrentKeyId,
         ["token keys"] = path => KeyFile.Read(path),
         ["token"] = path => _ = new ClientTokens(new() { TokenFile = path }, TimeProvider.System),
         ["certificate"] = path => CertificateFormats.Certificates(new CertificateFiles().Read(path), null),

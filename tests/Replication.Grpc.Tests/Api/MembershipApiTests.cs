@@ -6,11 +6,12 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
 using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using Membership = Replication.Raft.Members.Membership;
-using RejectReason = Replication.Primitives.RejectReason;
+using Membership = Replication.Raft.Membership;
+using RejectReason = Replication.RejectReason;
 
 namespace Replication.Grpc.Tests.Api;
 

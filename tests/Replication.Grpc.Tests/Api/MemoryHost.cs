@@ -61,7 +61,7 @@ internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedSto
 
     public static KeyValueWriteResult Rejected(RejectReason reason, int leader) => new()
     {
-        Outcome = Primitives.WriteOutcome.Rejected,
+        Outcome = Replication.WriteOutcome.Rejected,
         Reason = reason,
         Leader = new NodeId(leader),
         Operations = [],
@@ -93,7 +93,7 @@ internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedSto
 
     public IServedStore? FindStore(string group) => group == Group ? this : null;
 
-    public Log.ReplicatedLog? FindLog(string group) => null;
+    public Replication.ReplicatedLog? FindLog(string group) => null;
 
     public ReplicatedStateMachine<IRemotelyAccessible>? FindMachine(string group) => null;
 
@@ -241,7 +241,7 @@ internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedSto
 
             KeyValueWriteResult result = new()
             {
-                Outcome = failedAt < 0 ? Primitives.WriteOutcome.Committed : Primitives.WriteOutcome.ConditionFailed,
+                Outcome = failedAt < 0 ? Replication.WriteOutcome.Committed : Replication.WriteOutcome.ConditionFailed,
                 Leader = Leader,
                 Id = Position(_index),
                 Operations = results,

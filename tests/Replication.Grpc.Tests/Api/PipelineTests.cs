@@ -3,9 +3,13 @@ using Grpc.Core;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Tests.Peers;
+using Replication.Hosting;
 using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Api;
+
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 
 /// <summary>Many calls over one stream, as a client in any language makes them.</summary>
 [Trait("Size", "Large")]

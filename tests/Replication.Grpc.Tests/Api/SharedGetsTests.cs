@@ -6,6 +6,9 @@ using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Tests.Api;
 
+using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>Gets of a stream that arrive together.</summary>
 public sealed class SharedGetsTests
 {
@@ -76,7 +79,7 @@ public sealed class SharedGetsTests
     {
         _host.BeforeMultiGet = (_, token) => cause switch
         {
-            "no quorum" => throw new QuorumUnavailableException(cause, Primitives.RejectReason.NoQuorum, default),
+            "no quorum" => throw new QuorumUnavailableException(cause, Replication.RejectReason.NoQuorum, default),
             "no time" => Task.Delay(Timeout.Infinite, token),
             _ => throw new InvalidOperationException(cause),
         };

@@ -72,7 +72,7 @@ public sealed class BindingContinuityTests : IAsyncLifetime
         await west.FollowAsync(east);
         long id = await GrantAsync(east.Nodes[1]);
         await west.ReachAsync((await east.Store.PutAsync("last", "")).Revision);
-        await Assert.ThrowsAsync<Errors.NotPrimaryException>(
+        await Assert.ThrowsAsync<Replication.NotPrimaryException>(
             () => As("ana", west.Nodes[1]).KeepAliveAsync(id).AsTask());
 
         await Site.RetryAsync(() => isForced ? west.Links.FailoverAsync("dr") : west.Links.SwitchoverAsync("dr"));

@@ -1,4 +1,3 @@
-using Replication.Coordination;
 using Replication.Kv;
 using Replication.Kv.Transactions;
 using Replication.Primitives;

@@ -4,7 +4,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Hosting;
 using Replication.Kv;
 using CatalogClient = Replication.Grpc.Api.V1.Catalog.CatalogClient;
-using GroupKind = Replication.Primitives.GroupKind;
+using GroupKind = Replication.GroupKind;
 
 namespace Replication.Grpc.Tests.Authorization;
 

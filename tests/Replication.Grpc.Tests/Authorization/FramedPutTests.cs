@@ -8,6 +8,9 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Authorization;
 
+using RequestId = Replication.Grpc.Api.V1.RequestId;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Puts that arrive in one stream message.</summary>
 [Trait("Size", "Large")]
 public sealed class FramedPutTests : GuardedNodeTest

@@ -5,6 +5,7 @@ using Replication.Access;
 using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Stores;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Storage.Identity;
 

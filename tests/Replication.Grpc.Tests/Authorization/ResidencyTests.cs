@@ -77,7 +77,7 @@ public sealed class ResidencyTests : GuardedNodeTest
     [Fact]
     public async Task The_audit_of_a_recovery_names_its_groups()
     {
-        await Assert.ThrowsAsync<Errors.ClusterException>(
+        await Assert.ThrowsAsync<Replication.ClusterException>(
             () => As("root").Recovery.RecoverAsync(new() { Fill = { "a", "b" }, Empty = { "c" } }, default));
 
         await AuditedAsync(audited => audited.Operation == "ClusterRecovery/Recover fill=a fill=b empty=c plan");

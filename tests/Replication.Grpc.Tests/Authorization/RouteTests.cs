@@ -10,9 +10,12 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Tests.Peers;
+using Replication.Hosting;
 using Replication.Storage.Files;
 
 namespace Replication.Grpc.Tests.Authorization;
+
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
 
 /// <summary>Calls every route that the servers have mapped, so a new route is tested without being listed.</summary>
 [Trait("Size", "Large")]
@@ -104,7 +107,7 @@ public sealed class RouteTests : GuardedNodeTest
                 ("key" or "from", FieldType.Bytes) => Secret,
                 ("keys" or "query" or "batch", FieldType.Message) => RequestOf(field.MessageType, method),
                 ("index", FieldType.Message) =>
-                    new Kv.IndexDefinition("secret", "pin", [new("pin", Kv.IndexMemberType.String)]).ToApi(),
+                    new IndexDefinition("secret", "pin", [new("pin", IndexMemberType.String)]).ToApi(),
                 ("message", _) => ByteString.CopyFrom(
                     new LinkMessage(method == "Pull" ? LinkCall.StreamSnapshot : LinkCall.Delete, "dr").Encode()),
                 _ => null,

@@ -5,6 +5,10 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Authorization;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using RequestId = Replication.Grpc.Api.V1.RequestId;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 public sealed class StampAccessTests : GuardedNodeTest
 {
     [Fact]

@@ -37,7 +37,7 @@ public sealed class StoreAccessTests : GuardedNodeTest
         await As("support").KeyValueStore("kv").ExportAsync(file, new() { AllowFiltered = true });
 
         file.Position = 0;
-        await Assert.ThrowsAsync<Transfer.ImportFormatException>(async () => await Local.ImportAsync(file));
+        await Assert.ThrowsAsync<Replication.ImportFormatException>(async () => await Local.ImportAsync(file));
         Assert.Equal(Card, await Local.GetStringAsync("app/1"));
 
         file.Position = 0;

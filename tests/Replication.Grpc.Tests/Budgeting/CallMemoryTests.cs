@@ -12,6 +12,9 @@ using LogClient = Replication.Grpc.Api.V1.Log.LogClient;
 
 namespace Replication.Grpc.Tests.Budgeting;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 [Trait("Size", "Large")]
 public sealed class CallMemoryTests : IAsyncLifetime
 {

@@ -11,9 +11,12 @@ using Replication.Grpc.Remote;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Tests.Api;
 using Replication.Grpc.Tests.Peers;
+using Replication.Hosting;
 using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Calls;
+
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 
 public class ConnectionLimitTests
 {

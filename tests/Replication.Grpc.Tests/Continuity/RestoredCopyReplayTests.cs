@@ -1,8 +1,10 @@
 using Replication.Cluster.Levels;
 using Replication.Codecs;
+using Replication.Hosting;
 using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Salvage;

@@ -5,6 +5,7 @@ using Replication.Encryption;
 using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Grpc.Tests.Placement;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;

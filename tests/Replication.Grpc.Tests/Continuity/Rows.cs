@@ -1,5 +1,4 @@
 using Replication.Backup;
-using Replication.Coordination;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting;
@@ -192,7 +191,7 @@ internal sealed class Rows(Scene scene, bool isRecent)
             BackupInfo backup = await scene.Primary.Client.BackupAsync(
                 scene.Backups, new() { Incremental = true, Groups = [StoreName] });
             var restored = await BackupArchive.RestoreAsync(
-                scene.Backups, new Storage.Files.InMemoryFileSystem(), Guid.NewGuid(),
+                scene.Backups, new Hosting.InMemoryFileSystem(), Guid.NewGuid(),
                 new(new(1), new("http://127.0.0.1:1")), new() { Backup = backup.Number });
             Assert.Equal((true, revision), (backup.Groups[0].IsIncremental, restored[0].Position.Revision));
             return Continues;

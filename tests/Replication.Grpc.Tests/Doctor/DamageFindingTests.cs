@@ -1,11 +1,12 @@
 using System.Security.Cryptography;
 using Replication.Errors;
 using Replication.Grpc.Doctor;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 using Replication.Transport;
 using static Replication.Grpc.Doctor.FindingKind;
 

@@ -5,7 +5,7 @@ using Replication.Grpc.Tests.Stores;
 using Replication.Kv;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 using static Replication.Grpc.Doctor.FindingKind;
 using static Replication.Grpc.Doctor.Severity;
 

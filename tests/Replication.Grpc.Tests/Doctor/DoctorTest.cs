@@ -5,7 +5,7 @@ using Replication.Kv;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 using Replication.Transport;
 
 namespace Replication.Grpc.Tests.Doctor;

@@ -8,7 +8,7 @@ using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Stores;
 using Replication.Kv;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 using static Replication.Grpc.Doctor.FindingKind;
 using static Replication.Grpc.Doctor.Severity;
 
@@ -163,7 +163,7 @@ public sealed class NodeFindingTests : DoctorTest
         {
             KeyValueBatch batch = Enumerable.Range(0, 1000)
                 .Aggregate(new KeyValueBatch(), (all, _) => all.Put(Guid.NewGuid().ToByteArray(), default));
-            return (await Store.TryWriteAsync(batch)).Reason == Primitives.RejectReason.MemoryFull;
+            return (await Store.TryWriteAsync(batch)).Reason == Replication.RejectReason.MemoryFull;
         });
 
         await Client.ExpectAsync([MemoryQuota], d => d.Findings.Count(finding => finding.Severity == Critical) == 3);

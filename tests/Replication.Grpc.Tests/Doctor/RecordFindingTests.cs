@@ -34,7 +34,7 @@ public sealed class RecordFindingTests : DoctorTest
         Assert.Equal(["new"], diagnosis.Only(DormantGroup).Groups);
 
         // The peers tell node 3 that the group has a leader, and that it votes there.
-        Primitives.GroupId id = Cluster[1].FindGroup("new")!.Id;
+        Replication.GroupId id = Cluster[1].FindGroup("new")!.Id;
         await UntilAsync(async () =>
         {
             using CancellationTokenSource limit = new(TimeSpan.FromSeconds(5));

@@ -3,6 +3,7 @@ using Replication.Cluster.Placement;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Surveys;
+using Replication.Raft;
 using Replication.Raft.Members;
 
 namespace Replication.Grpc.Tests.Doctor;
@@ -37,7 +38,7 @@ public sealed class RecordRulesTests
         });
         PlacementState state = PlacementState.Empty with { Roster = Roster.Of(new(nodes)) };
 
-        Assert.Equal(expected, string.Concat(RecordReporter.FindCrowded(state, Raft.Quorums.CopyRule.Majority)));
+        Assert.Equal(expected, string.Concat(RecordReporter.FindCrowded(state, Replication.CopyRule.Majority)));
     }
 
     [Theory]

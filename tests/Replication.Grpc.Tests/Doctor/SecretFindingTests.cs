@@ -9,6 +9,7 @@ using Replication.Grpc.Tests.Authorization;
 using Replication.Grpc.Tests.Etcd;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Telemetry;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using static Grpc.Health.V1.Health;
 

@@ -182,7 +182,7 @@ public sealed class EtcdPortTests
         await Assert.ThrowsAsync<IOException>(
             () => EtcdServer.StartAsync(host, new() { Listen = new(IPAddress.Loopback, server.Address.Port) }));
         await RefusedAsync("loopback", new() { Listen = new(IPAddress.Any, 0) });
-        await Assert.ThrowsAsync<Errors.GroupNotFoundException>(
+        await Assert.ThrowsAsync<Replication.GroupNotFoundException>(
             () => EtcdServer.StartAsync(host, new() { Listen = endpoint, Store = "missing" }));
         await RefusedAsync("policy", new() { Listen = endpoint, PasswordFile = cluster.Passwords });
 

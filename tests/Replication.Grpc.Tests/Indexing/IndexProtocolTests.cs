@@ -8,6 +8,8 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Indexing;
 
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>What a client in another language sees, under a policy.</summary>
 [Trait("Size", "Large")]
 public sealed class IndexProtocolTests : GuardedNodeTest

@@ -3,7 +3,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Geo;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Stores;

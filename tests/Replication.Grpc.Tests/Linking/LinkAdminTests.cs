@@ -68,7 +68,7 @@ public sealed class LinkAdminTests : TwoSiteTest
         {
             conflict = await FirstConflictAsync(east) ?? await FirstConflictAsync(west);
             return conflict is not null
-                && await West.Store.GetStringAsync("r", Kv.ReadConsistency.Eventual) == conflict.Winner.ClusterId;
+                && await West.Store.GetStringAsync("r", ReadConsistency.Eventual) == conflict.Winner.ClusterId;
         });
         Assert.NotEqual(conflict!.Winner.ClusterId, conflict.Loser.ClusterId);
         Assert.Equal(conflict.Loser.ClusterId, conflict.Loser.Value.ToStringUtf8());

@@ -7,9 +7,13 @@ using Replication.Grpc.Remote;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Tests.Remote;
 using Replication.Grpc.Tests.Stores;
+using Replication.Hosting;
 using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Linking;
+
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 
 [Trait("Size", "Large")]
 public sealed class LinkWireTests : SingleNodeTest

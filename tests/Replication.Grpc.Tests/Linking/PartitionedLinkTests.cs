@@ -3,7 +3,6 @@ using Replication.Backup;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Linking;

@@ -20,7 +20,7 @@ public sealed class PrefixProbeTests : TwoSiteTest
         await Wait.UntilAsync(async () =>
         {
             error = await Record.ExceptionAsync(() => client.KeyValueStore("kv").GetAsync(Key, bounded).AsTask());
-            return error is not Errors.QuorumUnavailableException;
+            return error is not Replication.QuorumUnavailableException;
         });
 
         Assert.Equal(StoreError.TooStale, Assert.IsType<KeyValueStoreException>(error).Error);

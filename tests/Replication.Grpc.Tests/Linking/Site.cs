@@ -5,6 +5,7 @@ using Replication.Geo;
 using Replication.Grpc.Tests.Remote;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Stores;
+using Replication.Hosting;
 using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Linking;

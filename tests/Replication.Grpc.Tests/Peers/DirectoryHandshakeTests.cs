@@ -1,5 +1,6 @@
 using System.Net;
-using Replication.Raft.Messages;
+using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;

@@ -1,6 +1,7 @@
 using System.Buffers;
 using Replication.Errors;
 using Replication.Grpc.Peers;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;
@@ -120,7 +121,7 @@ public class HandshakeTests
             await new TestNode(2, members, judge: new MemoryJudge(2, versionMin: 1, versionMax: 2)).StartAsync();
         await one.ConnectedTo(2);
         Assert.Equal(2, one.Transport.ProtocolVersionOf(two.Id));
-        Assert.Equal(Transport.PeerMessageCodec.Version, one.Transport.ProtocolVersionOf(new NodeId(9)));
+        Assert.Equal(Hosting.PeerMessageCodec.Version, one.Transport.ProtocolVersionOf(new NodeId(9)));
         Assert.Contains("version 2", await one.Log.LineAsync(2030), StringComparison.Ordinal);
     }
 

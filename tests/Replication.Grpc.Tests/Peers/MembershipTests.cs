@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using Replication.Grpc.Peers;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

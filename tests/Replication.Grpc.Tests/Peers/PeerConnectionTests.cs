@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Grpc.Peers;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Replication.Grpc.Peers;
 using Replication.Grpc.Wire;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;

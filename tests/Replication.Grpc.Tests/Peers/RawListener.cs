@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Net;
 using System.Net.Sockets;
 using Replication.Grpc.Peers;
+using Replication.Hosting;
 using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Peers;

@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using System.Threading.Channels;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Grpc.Peers;
+using Replication.Hosting;
 using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Peers;

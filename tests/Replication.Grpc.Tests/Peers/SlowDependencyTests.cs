@@ -5,10 +5,11 @@ using Microsoft.AspNetCore.Connections;
 using Replication.Grpc.Peers;
 using Replication.Grpc.Security;
 using Replication.Grpc.Wire;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 using Replication.Transport;
 
 namespace Replication.Grpc.Tests.Peers;

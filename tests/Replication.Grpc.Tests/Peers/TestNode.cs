@@ -1,7 +1,8 @@
 using System.Collections.Concurrent;
 using System.Net;
+using Replication.Hosting;
 using Replication.Primitives;
-using Replication.Raft.Messages;
+using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;

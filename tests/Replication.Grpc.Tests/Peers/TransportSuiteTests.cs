@@ -1,5 +1,7 @@
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
+using Replication.Testing.Conformance;
 using Replication.Testing.Conformance.Transport;
 
 namespace Replication.Grpc.Tests.Peers;

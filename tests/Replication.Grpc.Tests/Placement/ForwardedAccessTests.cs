@@ -32,7 +32,7 @@ public sealed class ForwardedAccessTests() : GuardedNodeTest("ch", "us")
         Assert.Equal(Masked, Text(seen.Item.Value));
         ForwardingReader gateway = Through(2, "urn:gateway").OnBehalfOf(new() { Subject = "support" });
         Assert.Equal(Masked, Text((await gateway.GetAsync("app/1"u8.ToArray())).Value));
-        Sessions.ClientSession session = await app.OpenSessionAsync();
+        Replication.ClientSession session = await app.OpenSessionAsync();
         Assert.False(await root.CloseSessionAsync(session));
         Assert.True(await Through(1, "urn:app").CloseSessionAsync(session));
 

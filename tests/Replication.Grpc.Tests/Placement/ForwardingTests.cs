@@ -9,11 +9,15 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Forwarding;
 using Replication.Grpc.Remote;
+using Replication.Hosting;
 using Replication.Invoking.Routing;
 using Replication.Kv;
 using Replication.Storage.Inspection;
 
 namespace Replication.Grpc.Tests.Placement;
+
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 
 /// <summary>Plain gRPC calls to nodes without a replica. The groups have one replica, so their leaders stay.</summary>
 [Trait("Size", "Large")]
@@ -196,7 +200,7 @@ public sealed class ForwardingTests
         foreach (string key in Enumerable.Range(0, 12).Select(i => $"{{{i}}}k"))
         {
             WriteResponse put = await entry.KeyValue.PutAsync(new() { Group = "a", Key = Bytes(key) });
-            Assert.Equal($"a#{Primitives.PartitionKey.PartitionOf(key, 4)}/4", put.Header.Group);
+            Assert.Equal($"a#{Replication.PartitionKey.PartitionOf(key, 4)}/4", put.Header.Group);
             RangeRead tag = new() { Keys = new() { Prefix = Bytes(key[..^1]) } };
             Assert.Single((await entry.KeyValue.RangeAsync(new() { Group = "a", Query = tag })).Items);
             spanning.Delete(Bytes(key).Memory);

@@ -64,8 +64,8 @@ public sealed class MovedFrameTests
                 Enumerable.Range(0, 32).Select(key => store.TryPutAsync(new[] { (byte)key }, new byte[1]).AsTask()));
 
             // A put that executed twice, or despite its rejection, would take a revision too many.
-            highest += results.Count(put => put.Outcome != Primitives.WriteOutcome.Rejected);
-            foreach (KeyValueWriteResult put in results.Where(put => put.Outcome == Primitives.WriteOutcome.Committed))
+            highest += results.Count(put => put.Outcome != Replication.WriteOutcome.Rejected);
+            foreach (KeyValueWriteResult put in results.Where(put => put.Outcome == Replication.WriteOutcome.Committed))
             {
                 Assert.InRange(put.Revision, 1, highest);
                 Assert.True(revisions.Add(put.Revision));

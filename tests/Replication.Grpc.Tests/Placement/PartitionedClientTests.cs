@@ -2,7 +2,6 @@ using Recipes;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Placement;

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using Replication.Errors;
 using Replication.Invoking.Routing;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Sessions;
 

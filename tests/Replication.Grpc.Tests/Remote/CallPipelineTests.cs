@@ -7,6 +7,9 @@ using Replication.Grpc.Serving;
 
 namespace Replication.Grpc.Tests.Remote;
 
+using RequestId = Replication.Grpc.Api.V1.RequestId;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 public sealed class CallPipelineTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
@@ -64,13 +67,13 @@ public sealed class CallPipelineTests
         });
         byte[] reused = [0];
 
-        Kv.KeyValueWriteResult[] results = await Task.WhenAll(Enumerable.Range(0, 100).Select(i =>
+        Replication.KeyValueWriteResult[] results = await Task.WhenAll(Enumerable.Range(0, 100).Select(i =>
         {
             reused[0] = (byte)i;
             return client.KeyValueStore("orders").TryPutAsync(reused, reused).AsTask();
         }));
 
-        Assert.All(results, result => Assert.Equal(Primitives.WriteOutcome.Committed, result.Outcome));
+        Assert.All(results, result => Assert.Equal(Replication.WriteOutcome.Committed, result.Outcome));
         Assert.Equal(Enumerable.Range(0, 100), received.Order());
     }
 

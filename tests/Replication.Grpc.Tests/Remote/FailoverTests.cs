@@ -8,8 +8,8 @@ using Replication.Grpc.Remote;
 using Replication.Grpc.Tests.Api;
 using Replication.Grpc.Wire;
 using Replication.Kv;
-using RejectReason = Replication.Primitives.RejectReason;
-using WriteOutcome = Replication.Primitives.WriteOutcome;
+using RejectReason = Replication.RejectReason;
+using WriteOutcome = Replication.WriteOutcome;
 
 namespace Replication.Grpc.Tests.Remote;
 
@@ -172,7 +172,7 @@ public sealed class FailoverTests : IAsyncLifetime
     [Fact]
     public async Task A_node_without_the_group_is_passed_over()
     {
-        _one.Host.OnRead = () => new Errors.GroupRemovedException(MemoryHost.Group, "Removed.");
+        _one.Host.OnRead = () => new Replication.GroupRemovedException(MemoryHost.Group, "Removed.");
 
         Assert.Equal(2, (await Connect(_one.Address, _two.Address).GetAsync(Key)).Node.Value);
     }

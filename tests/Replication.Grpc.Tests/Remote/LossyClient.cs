@@ -8,6 +8,8 @@ using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Tests.Remote;
 
+using RequestId = Replication.Grpc.Api.V1.RequestId;
+
 /// <summary>A client's retry loop whose attempts a test can lose, delay or fail.</summary>
 internal sealed class LossyClient : IDisposable
 {

@@ -11,6 +11,8 @@ using Replication.Grpc.Serving;
 
 namespace Replication.Grpc.Tests.Remote;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>A client that knows 64 nodes. Their names all lead to one server, which only passes health checks.
 /// </summary>
 public sealed class PlacedRouteTests

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using System.Text;
 using Replication.Errors;
 using Replication.Grpc.Tests.Api;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;

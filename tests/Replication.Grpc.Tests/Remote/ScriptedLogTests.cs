@@ -3,7 +3,7 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
-using WriteOutcome = Replication.Primitives.WriteOutcome;
+using WriteOutcome = Replication.WriteOutcome;
 
 namespace Replication.Grpc.Tests.Remote;
 
@@ -27,7 +27,7 @@ public sealed class ScriptedLogTests
     [InlineData(2, WriteOutcome.ConditionFailed)]
     public Task A_retry_is_settled_only_by_its_own_history(long history, WriteOutcome outcome) => RunAsync(async log =>
     {
-        Sessions.ClientSession session = new(1, TimeSpan.FromMinutes(1));
+        Replication.ClientSession session = new(1, TimeSpan.FromMinutes(1));
 
         var result = await log.TryAppendBatchAsync(
             [new(new byte[1])], new() { ExpectedHistoryId = history, ExpectedPosition = 1 }, session.Next());

@@ -5,6 +5,8 @@ using Replication.Grpc.Remote;
 
 namespace Replication.Grpc.Tests.Remote;
 
+using RequestId = Replication.Grpc.Api.V1.RequestId;
+
 /// <summary>One valid write for each method that takes a stamp. The stamps are from an unknown history.</summary>
 internal static class StampedRequests
 {

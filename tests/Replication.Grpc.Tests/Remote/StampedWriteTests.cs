@@ -9,6 +9,9 @@ using Replication.Invoking.Routing;
 
 namespace Replication.Grpc.Tests.Remote;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Writes without a request id whose requests or responses are lost. Appends show a second execution.
 /// </summary>
 [Trait("Size", "Large")]
@@ -71,7 +74,7 @@ public sealed class StampedWriteTests
         var unknown = await client.CallAsync(
             KeyValueMethods.Append, Append("kv"), _ => throw (++attempts == 1 ? LossyClient.Reset() : Refusal(Reason)));
         Assert.Equal(
-            (Primitives.WriteOutcome.Indeterminate, 2),
+            (Replication.WriteOutcome.Indeterminate, 2),
             (RemoteOutcomes.OfFailedWrite(unknown, "kv", default).Outcome, attempts));
 
         int unstamped = 0;
@@ -161,11 +164,11 @@ public sealed class StampedWriteTests
                 }
 
                 await cluster.DrainAsync(replica);
-                return OutcomeShape.Batch.Failed(Primitives.WriteOutcome.Indeterminate, default);
+                return OutcomeShape.Batch.Failed(Replication.WriteOutcome.Indeterminate, default);
             },
             default, OutcomeShape.Batch, default);
 
-        Assert.Equal((Primitives.WriteOutcome.Committed, 1), (result.Outcome, await LengthAsync(cluster, "a")));
+        Assert.Equal((Replication.WriteOutcome.Committed, 1), (result.Outcome, await LengthAsync(cluster, "a")));
     }
 
     [Fact]

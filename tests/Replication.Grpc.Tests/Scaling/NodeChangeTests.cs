@@ -1,6 +1,7 @@
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using static Replication.Grpc.Tests.Scaling.Growth;
 

@@ -5,7 +5,8 @@ using Replication.Grpc.Doctor;
 using Replication.Grpc.Surveys;
 using Replication.Grpc.Tests.Doctor;
 using Replication.Hosting;
-using MemberRole = Replication.Raft.Members.MemberRole;
+using GroupStatus = Replication.Grpc.Api.V1.GroupStatus;
+using MemberRole = Replication.Raft.MemberRole;
 
 namespace Replication.Grpc.Tests.Scaling;
 

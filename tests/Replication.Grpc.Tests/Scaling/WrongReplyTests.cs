@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Replication.Errors;
 using Replication.Grpc.Tests.Linking;
 using Replication.Grpc.Tests.Security;
+using Replication.Hosting;
 using Replication.Storage.Identity;
 using static Replication.Grpc.Tests.Scaling.Growth;
 

@@ -5,6 +5,7 @@ using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Grpc.Security;
 using Replication.Grpc.Tests.Peers;
+using Replication.Hosting;
 using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Security;

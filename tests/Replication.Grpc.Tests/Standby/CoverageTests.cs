@@ -4,7 +4,6 @@ using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Standby;

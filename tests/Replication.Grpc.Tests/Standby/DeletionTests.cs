@@ -2,7 +2,6 @@ using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Storage.Files;
 

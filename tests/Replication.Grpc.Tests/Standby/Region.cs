@@ -8,7 +8,7 @@ namespace Replication.Grpc.Tests.Standby;
 /// <summary>A cluster with the store "kv" and the log "events". Other clusters reach it through relays.</summary>
 internal sealed class Region : IAsyncDisposable
 {
-    private readonly Storage.Identity.ClusterMember[] _members;
+    private readonly Hosting.ClusterMember[] _members;
     private readonly TcpRelay[] _relays;
 
     public Region(int nodes = 1, Guid? id = null)
@@ -100,7 +100,7 @@ internal sealed class Region : IAsyncDisposable
 
     // A cluster that has just started has yet to reach its level and elect its leaders.
     private static bool IsTransient(Exception error) =>
-        error is Errors.QuorumUnavailableException or LinkException { Error: LinkError.Unavailable };
+        error is Replication.QuorumUnavailableException or LinkException { Error: LinkError.Unavailable };
 
     private TestCluster NewNodes(Guid id) => new(_members)
     {

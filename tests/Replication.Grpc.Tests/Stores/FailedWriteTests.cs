@@ -2,7 +2,6 @@ using Recipes;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Stores;

@@ -4,9 +4,11 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
 using Replication.Kv;
-using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
 
 namespace Replication.Grpc.Tests.Stores;
+
+using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 
 /// <summary>The store as a generated stub sees it. Its default level is ConsistentPrefix.</summary>
 [Trait("Size", "Large")]
@@ -22,7 +24,9 @@ public sealed class RawStoreTests : SingleNodeTest
         Assert.Equal(ReadLevel.Linearizable, (await Channel.KeyValue.GetAsync(Get(default, null))).Header.Level);
         foreach (ReadConsistency level in new[] { default, ReadConsistency.Linearizable })
         {
-            Kv.ReadLevel expected = level.IsSpecified ? Kv.ReadLevel.Linearizable : Kv.ReadLevel.ConsistentPrefix;
+            Replication.ReadLevel expected = level.IsSpecified
+                ? Replication.ReadLevel.Linearizable
+                : Replication.ReadLevel.ConsistentPrefix;
             Assert.Equal(expected, (await remote.GetAsync(Bytes("k").Memory, level)).Level);
             Assert.Equal(expected, (await remote.ScanPageAsync(default, default, 1, level)).Level);
             Assert.Equal(expected, (await remote.ReadRangeAsync(new(KeyRange.All), level)).Level);
@@ -133,7 +137,7 @@ public sealed class RawStoreTests : SingleNodeTest
     {
         // NotPrimary is sent as a reject reason.
         Assert.Equal(Members<StoreError>().Except(["NotPrimary=15"]), Members<StoreErrorCode>());
-        Assert.Equal(Members<Kv.ReadLevel>(), Members<ReadLevel>());
+        Assert.Equal(Members<Replication.ReadLevel>(), Members<ReadLevel>());
         Assert.Equal(Members<TxnComparison>(), Members<TxnCompare.Types.Operator>());
         Assert.Equal(Members<TentativeState>(), Members<GetOutcomeResponse.Types.State>());
 

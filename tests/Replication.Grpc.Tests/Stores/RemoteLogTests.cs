@@ -3,6 +3,7 @@ using Grpc.Core;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
+using Replication.Hosting;
 using Replication.Log;
 using Replication.Storage.Identity;
 

@@ -1,4 +1,5 @@
 using Replication.Grpc.Tests.Remote;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Storage.Identity;
 

@@ -7,7 +7,6 @@ using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
 using Replication.Log;
 using Replication.Log.Consuming;
-using Replication.Partitioning;
 using Replication.Primitives;
 using static Replication.Grpc.Tests.Streams.StreamCalls;
 

@@ -5,7 +5,6 @@ using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
 using Replication.Log;
 using Replication.Log.Producing.Shell;
-using Replication.Partitioning;
 using Replication.Primitives;
 using static Replication.Grpc.Tests.Streams.StreamCalls;
 

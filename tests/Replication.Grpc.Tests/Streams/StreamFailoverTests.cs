@@ -1,4 +1,5 @@
 using Replication.Grpc.Tests.Continuity;
+using Replication.Hosting;
 using Replication.Log;
 using Replication.Primitives;
 using Replication.Storage.Identity;

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using Replication.Diagnostics;
 using Replication.Federation;
 using Replication.Grpc.Tests.Stores;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Storage.Identity;
 

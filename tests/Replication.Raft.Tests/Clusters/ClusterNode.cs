@@ -1,5 +1,4 @@
 using Replication.Raft.Inputs;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 
 namespace Replication.Raft.Tests.Clusters;
@@ -133,7 +132,7 @@ internal sealed class ClusterNode(RaftConfig config)
         Envelope[] now = [.. output.Sent.Select(Fill)];
         Envelope[] later = [.. output.SentAfterPersist.Select(Fill)];
         long sequence = output.PersistSequence;
-        LastProposal = input is Inputs.Propose or ChangeMembership ? output.Proposal : LastProposal;
+        LastProposal = input is Raft.Propose or ChangeMembership ? output.Proposal : LastProposal;
         NextDeadline = output.NextDeadline;
         foreach (Envelope envelope in later)
         {

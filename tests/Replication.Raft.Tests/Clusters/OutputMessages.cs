@@ -1,5 +1,3 @@
-using Replication.Raft.Messages;
-
 namespace Replication.Raft.Tests.Clusters;
 
 /// <summary>The messages of an output as objects, as a driver makes them.</summary>

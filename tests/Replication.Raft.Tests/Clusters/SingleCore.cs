@@ -1,6 +1,5 @@
 using Replication.Raft.Inputs;
 using Replication.Raft.Members;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 
 namespace Replication.Raft.Tests.Clusters;

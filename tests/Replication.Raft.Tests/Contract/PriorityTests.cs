@@ -1,5 +1,4 @@
 using Replication.Raft.Inputs;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Raft.Tests.Clusters;
 using static Replication.Raft.Tests.Clusters.SingleCore;

@@ -1,5 +1,4 @@
 using Replication.Raft.Members;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 
 namespace Replication.Raft.Tests.Scenarios;

@@ -1,4 +1,5 @@
 using Replication.Simulation.Workloads;
+using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Workloads;
 

@@ -4,6 +4,7 @@ using Replication.Geo.State;
 using Replication.Primitives;
 using Replication.Simulation.Links;
 using Replication.Testing.Disks;
+using Replication.Testing.Simulation;
 using static Replication.Simulation.Tests.Scenarios.LinkScene;
 
 namespace Replication.Simulation.Tests.Scenarios;

@@ -1,5 +1,6 @@
 using Replication.Geo;
 using Replication.Kv;
+using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Geo;
 
 namespace Replication.Simulation.Links;

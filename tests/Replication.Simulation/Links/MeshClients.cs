@@ -5,6 +5,7 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Workloads;
 

@@ -1,6 +1,7 @@
 using Replication.Cluster.Levels;
 using Replication.Cluster.Record;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Storage.Identity;
 using Replication.Testing.Simulation;

@@ -6,6 +6,7 @@ using Replication.Cluster.Record;
 using Replication.Cluster.Recovery;
 using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;

@@ -5,6 +5,7 @@ using Replication.Cluster.Recovery;
 using Replication.Groups.Proposals;
 using Replication.Groups.Recovering;
 using Replication.Groups.Scheduling;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;

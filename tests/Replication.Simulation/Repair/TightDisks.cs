@@ -1,6 +1,7 @@
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation;

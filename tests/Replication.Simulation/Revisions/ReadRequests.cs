@@ -1,6 +1,7 @@
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Sessions;
+using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Clocks;

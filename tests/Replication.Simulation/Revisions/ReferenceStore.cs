@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;

@@ -3,6 +3,7 @@ using System.Text;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Sessions;
+using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;

@@ -2,6 +2,7 @@ using Replication.Kv;
 using Replication.Log;
 using Replication.Log.Consuming;
 using Replication.Simulation.Links;
+using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Streams;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Probes;
@@ -101,7 +102,7 @@ internal sealed class SimulatedConsumer(GeoWorld world, OperationRecorder histor
             return await log.ReadAfterAsync(after, ReadConsistency.ConsistentPrefix).Take(50).ToListAsync()
                 .ConfigureAwait(false);
         }
-        catch (Errors.LogTrimmedException)
+        catch (Replication.LogTrimmedException)
         {
             return null;
         }

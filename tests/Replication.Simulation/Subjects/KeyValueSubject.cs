@@ -1,4 +1,5 @@
 using System.Text;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.Duties;
 using Replication.Kv.Machine;

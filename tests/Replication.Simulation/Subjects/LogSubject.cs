@@ -2,6 +2,7 @@ using Replication.Cluster.Levels;
 using Replication.Errors;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Log.Links;

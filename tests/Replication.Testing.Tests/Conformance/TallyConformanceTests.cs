@@ -1,3 +1,4 @@
+using Replication.Testing.Conformance;
 using Replication.Testing.Conformance.StateMachines;
 using SimulatedStateMachine;
 

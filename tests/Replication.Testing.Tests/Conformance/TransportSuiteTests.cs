@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Testing.Conformance;
 using Replication.Testing.Conformance.Transport;
 using Replication.Transport;

@@ -1,3 +1,4 @@
+using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Linearizability;
 using Replication.Testing.Histories;
 

@@ -1,5 +1,4 @@
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Vacuity;
 using Replication.Testing.Tests.Histories;
 
 namespace Replication.Testing.Tests.Vacuity;

@@ -1,9 +1,10 @@
 using Replication.Backup;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Backup;
 

@@ -205,7 +205,7 @@ public sealed class BackupSourceTests : BackupTestBase
 
         public Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken token) => HasCatalogQuorum
             ? inner.GetCatalogAsync(token)
-            : throw new Replication.Errors.QuorumUnavailableException("No leader.", default, default);
+            : throw new Replication.QuorumUnavailableException("No leader.", default, default);
 
         public ValueTask ReleaseAsync(string store, long holdId, CancellationToken token) =>
             inner.ReleaseAsync(store, holdId, token);

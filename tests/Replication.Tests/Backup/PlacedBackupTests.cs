@@ -6,7 +6,6 @@ using Replication.Backup.Format;
 using Replication.Backup.Scheduling;
 using Replication.Errors;
 using Replication.Hosting;
-using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;

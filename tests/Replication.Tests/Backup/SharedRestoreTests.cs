@@ -3,7 +3,6 @@ using Replication.Backup.Restoring;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Storage.Files;

@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Log;
 using Replication.Storage.Files;
 using Replication.Tests.Kv.Revisions;

@@ -1,7 +1,6 @@
 using Replication.Backup.Format;
 using Replication.Hosting;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Patterns.Collections;
 using Replication.Patterns.Undo;
 using Replication.Primitives;

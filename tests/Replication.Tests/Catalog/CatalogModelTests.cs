@@ -1,6 +1,8 @@
 using System.Globalization;
 using Replication.Cluster.Record;
+using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;

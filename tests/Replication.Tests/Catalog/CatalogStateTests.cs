@@ -3,6 +3,7 @@ using Replication.Cluster.Placement;
 using Replication.Cluster.Record;
 using Replication.Errors;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Storage.Identity;
 

@@ -2,6 +2,7 @@ using MessagePack;
 using Replication.Cluster.Record;
 using Replication.Cluster.Recovery;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
 
 namespace Replication.Tests.Catalog;

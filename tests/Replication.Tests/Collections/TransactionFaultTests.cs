@@ -117,7 +117,7 @@ public sealed class TransactionFaultTests(ITestOutputHelper output)
     private async Task<HistoryEventType> RunAsync(int process, IKeyValueStore store, (int Key, int? Element)[] steps)
     {
         // The collections' own level must not weaken a transaction.
-        JsonCollectionOptions options = new() { Consistency = Replication.Kv.ReadConsistency.Eventual };
+        JsonCollectionOptions options = new() { Consistency = Replication.ReadConsistency.Eventual };
         JsonCollection<int[]>[] lists = [new(store, "even/", options), new(store, "odd/", options)];
         HistoryValue[] planned = Array.ConvertAll(steps, step =>
             step.Element is int added ? StepOf("append", step.Key, added) : StepOf("r", step.Key, default));

@@ -1,6 +1,7 @@
 using Replication.CrashImages.Exploring;
 using Replication.Errors;
 using Replication.Faster;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Encrypting;
@@ -9,7 +10,7 @@ using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
 using Replication.Testing.Disks;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Encrypting;
 

@@ -1,6 +1,7 @@
 using System.Text;
 using Replication.Encryption;
 using Replication.Errors;
+using Replication.Hosting;
 
 namespace Replication.Tests.Encrypting;
 

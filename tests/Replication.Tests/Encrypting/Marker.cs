@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
 
 namespace Replication.Tests.Encrypting;

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using Replication.Encryption;
+using Replication.Hosting;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 

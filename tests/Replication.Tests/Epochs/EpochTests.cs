@@ -1,6 +1,5 @@
 using Replication.Backup;
 using Replication.Cluster.Record;
-using Replication.Coordination;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;

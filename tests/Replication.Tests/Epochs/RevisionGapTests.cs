@@ -1,4 +1,5 @@
 using Replication.Geo;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Storage.Inspection;

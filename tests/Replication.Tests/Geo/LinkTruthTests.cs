@@ -3,8 +3,8 @@ using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Kv.History;
+using Replication.Patterns.Transfer;
 using Replication.Primitives;
-using Replication.Transfer;
 
 namespace Replication.Tests.Geo;
 

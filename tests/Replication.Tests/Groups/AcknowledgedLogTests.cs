@@ -1,7 +1,6 @@
 using Replication.Errors;
 using Replication.Groups.Persistence;
 using Replication.Raft;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 
 namespace Replication.Tests.Groups;

@@ -2,6 +2,7 @@ using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Persistence;
 using Replication.Groups.Scheduling;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;

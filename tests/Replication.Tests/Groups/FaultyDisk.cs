@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
 
 namespace Replication.Tests.Groups;

@@ -1,8 +1,9 @@
 using Replication.Errors;
 using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Primitives;
-using Replication.Raft.Messages;
+using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

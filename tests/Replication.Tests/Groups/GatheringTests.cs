@@ -1,4 +1,5 @@
 using Replication.Groups;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Tests.Groups.SharedLogs;
 

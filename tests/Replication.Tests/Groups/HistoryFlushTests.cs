@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;

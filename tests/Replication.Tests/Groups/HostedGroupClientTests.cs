@@ -2,6 +2,7 @@ using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Reads;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;

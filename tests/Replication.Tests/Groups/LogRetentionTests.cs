@@ -1,6 +1,7 @@
 using Replication.Groups;
 using Replication.Groups.Persistence;
 using Replication.Groups.Snapshots;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Tests.Storage.Engine;
 using Replication.Transport;

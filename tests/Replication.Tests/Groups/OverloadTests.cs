@@ -202,7 +202,7 @@ public sealed class OverloadTests
         cluster.Heal();
         cluster.RunFor(3);
 
-        Assert.Equal(RejectReason.Overloaded, (late.Error as Replication.Errors.QuorumUnavailableException)?.Reason);
+        Assert.Equal(RejectReason.Overloaded, (late.Error as Replication.QuorumUnavailableException)?.Reason);
         Assert.DoesNotContain(burst, read => read.Position is null);
     }
 

@@ -1,5 +1,6 @@
 using System.Text;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;

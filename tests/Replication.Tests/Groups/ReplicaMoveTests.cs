@@ -1,8 +1,9 @@
 using Replication.Errors;
 using Replication.Groups;
+using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

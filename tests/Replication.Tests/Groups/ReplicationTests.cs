@@ -1,5 +1,6 @@
+using Replication.Hosting;
 using Replication.Primitives;
-using Replication.Raft.Messages;
+using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

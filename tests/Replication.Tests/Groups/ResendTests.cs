@@ -1,5 +1,6 @@
 using System.Text;
 using Replication.Groups.Proposals;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;

@@ -1,5 +1,6 @@
 using Replication.Groups.Reads;
-using Replication.Raft.Messages;
+using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Diagnostics;
 using Replication.Groups.Scheduling;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Transport.InMemory;
 

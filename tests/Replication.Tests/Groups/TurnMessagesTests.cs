@@ -1,4 +1,5 @@
 using Replication.Groups.Scheduling;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;

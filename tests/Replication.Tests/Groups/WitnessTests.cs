@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Groups;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 

@@ -5,6 +5,7 @@ using Replication.Cluster.Placement.Planning;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;

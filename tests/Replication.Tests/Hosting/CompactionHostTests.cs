@@ -1,6 +1,7 @@
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;

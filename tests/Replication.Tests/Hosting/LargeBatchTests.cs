@@ -2,6 +2,7 @@ using Replication.Groups;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
+using Replication.Runtime;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;

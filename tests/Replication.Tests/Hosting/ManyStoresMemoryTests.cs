@@ -4,7 +4,7 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Primitives;
-using Replication.Raft.Messages;
+using Replication.Raft;
 using Replication.Sessions;
 using Replication.Tests.Placement;
 using Replication.Transport;

@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

@@ -115,7 +115,7 @@ public sealed class OptionsBindingTests
             ? rules.Select(rule => (prefix + rule.Key, typeof(CopyRule), (object?)rule.Value))
             : options is IDictionary<string, string> clusters
             ? clusters.Select(cluster => (prefix + cluster.Key, typeof(string), (object?)cluster.Value))
-            : options is IDictionary<string, Replication.Kv.KeyValueStoreOptions> stores
+            : options is IDictionary<string, Replication.KeyValueStoreOptions> stores
             ? stores.SelectMany(store => Flatten(store.Value, $"{prefix}{store.Key}:"))
             : options.GetType().GetProperties(BindingFlags.Public | BindingFlags.Instance)
                 .Where(property => property.PropertyType != typeof(IConfigurationSection))

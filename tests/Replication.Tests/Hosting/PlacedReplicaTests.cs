@@ -6,6 +6,7 @@ using Replication.Groups;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;

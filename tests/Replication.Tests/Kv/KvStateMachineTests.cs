@@ -5,7 +5,7 @@ using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Tests.StateMachines;
-using static Replication.Kv.KeyValueOperationKind;
+using static Replication.KeyValueOperationKind;
 using static Replication.Tests.StateMachines.TestReplica;
 
 namespace Replication.Tests.Kv;

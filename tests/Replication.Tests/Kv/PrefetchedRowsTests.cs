@@ -1,6 +1,7 @@
 using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Groups.Prefetching;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.Machine;

@@ -1,4 +1,5 @@
 using System.IO.Compression;
+using Replication.Hosting;
 using Replication.Log;
 using Replication.Storage.Files;
 using Replication.Tests.Encrypting;

@@ -2,6 +2,7 @@ using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo;
 using Replication.Geo.State;
+using Replication.Hosting;
 using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.StateMachines;

@@ -1,6 +1,5 @@
 using Replication.Errors;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Tests.Placement;
 using static Replication.Tests.Catalog.CatalogCluster;

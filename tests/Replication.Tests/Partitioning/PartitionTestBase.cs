@@ -1,4 +1,3 @@
-using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Tests.Catalog;
 using Replication.Tests.Placement;

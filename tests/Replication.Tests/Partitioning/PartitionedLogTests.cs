@@ -3,7 +3,6 @@ using System.Reflection;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Tests.Log;
 using static Replication.TestSupport.TestCluster;
 

@@ -2,7 +2,6 @@ using System.Buffers.Text;
 using System.IO.Hashing;
 using System.Text.Json;
 using Replication.Log;
-using Replication.Partitioning;
 
 namespace Replication.Tests.Partitioning;
 

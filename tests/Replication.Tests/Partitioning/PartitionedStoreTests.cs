@@ -1,8 +1,6 @@
-using Replication.Coordination;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Kv.Transactions;
-using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Tests.Catalog;
 using static Replication.TestSupport.TestCluster;

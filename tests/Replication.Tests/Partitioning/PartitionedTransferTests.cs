@@ -1,8 +1,6 @@
 using System.Text;
 using Replication.Errors;
 using Replication.Log;
-using Replication.Partitioning;
-using Replication.Transfer;
 
 namespace Replication.Tests.Partitioning;
 

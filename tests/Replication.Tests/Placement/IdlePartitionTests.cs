@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using Replication.Hosting;
 using Replication.Primitives;
-using Replication.Raft.Messages;
+using Replication.Raft;
 using Replication.Transport;
 using static Replication.Tests.Catalog.CatalogCluster;
 

@@ -1,5 +1,6 @@
 using Replication.Cluster.Recovery;
 using Replication.Cluster.Recovery.Shell;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Tests.Catalog;

@@ -3,6 +3,7 @@ using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Testing.Disks;
+using Replication.Testing.Simulation;
 using Replication.Tests.Groups.Snapshots;
 using Replication.Tests.StateMachines;
 

@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Groups.Repair;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;

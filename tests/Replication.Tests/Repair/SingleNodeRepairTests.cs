@@ -2,7 +2,7 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Repair;

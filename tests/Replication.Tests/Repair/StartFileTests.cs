@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using Replication.Diagnostics;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
@@ -188,7 +189,7 @@ public sealed class StartFileTests : RepairTest
             byte[] start = new byte[Garbage.Length];
             return file.Read(0, start) == start.Length && Garbage.SequenceEqual(start);
         }
-        catch (Errors.StorageFailedException)
+        catch (Replication.StorageFailedException)
         {
             return false;
         }

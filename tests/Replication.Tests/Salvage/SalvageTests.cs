@@ -1,5 +1,6 @@
 using Replication.Encryption;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Salvage;
@@ -9,7 +10,7 @@ using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 using Replication.Tests.Encrypting;
 using static Replication.TestSupport.TestCluster;
 using static Replication.Tests.Salvage.SalvageNode;

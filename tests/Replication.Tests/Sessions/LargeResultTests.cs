@@ -1,4 +1,5 @@
 using Replication.Groups.Resources;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Runtime;
 using Replication.Sessions;

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
@@ -7,7 +8,7 @@ using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Snapshots;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 using static Replication.Tests.StateMachines.TestReplica;
 
 namespace Replication.Tests.StateMachines;

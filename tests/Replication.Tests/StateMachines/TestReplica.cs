@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Security.Cryptography;
 using Replication.Codecs;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.Machine;
 using Replication.Log.Machine;

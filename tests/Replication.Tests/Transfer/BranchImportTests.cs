@@ -1,9 +1,8 @@
 using Replication.Geo;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Patterns.Collections;
+using Replication.Patterns.Transfer;
 using Replication.Tests.Partitioning;
-using Replication.Transfer;
 using static Replication.Tests.Transfer.ReportFiles;
 
 namespace Replication.Tests.Transfer;

@@ -2,8 +2,8 @@ using Replication.Geo;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Patterns.Collections;
+using Replication.Patterns.Transfer;
 using Replication.Tests.Geo;
-using Replication.Transfer;
 using static Replication.Tests.Transfer.ReportFiles;
 
 namespace Replication.Tests.Transfer;

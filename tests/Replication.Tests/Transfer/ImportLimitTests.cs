@@ -1,5 +1,5 @@
 using System.Text;
-using Replication.Transfer;
+using Replication.Patterns.Transfer;
 
 namespace Replication.Tests.Transfer;
 

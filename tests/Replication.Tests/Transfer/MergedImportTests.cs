@@ -2,8 +2,7 @@ using System.Text;
 using Replication.Kv;
 using Replication.Testing.Conformance.Stores;
 using Replication.Tests.Geo;
-using Replication.Transfer;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Tests.Geo.Merging.ActiveActiveTests;
 
 namespace Replication.Tests.Transfer;

@@ -1,7 +1,7 @@
 using System.Text;
 using Replication.Geo;
+using Replication.Patterns.Transfer;
 using Replication.Primitives;
-using Replication.Transfer;
 
 namespace Replication.Tests.Transfer;
 

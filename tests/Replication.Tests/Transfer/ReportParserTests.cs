@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using Replication.Geo;
-using Replication.Transfer;
+using Replication.Patterns.Transfer;
 using static Replication.Tests.Transfer.ReportFiles;
 
 namespace Replication.Tests.Transfer;

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 using Replication.Transport.InMemory;

@@ -1,7 +1,8 @@
 using System.Buffers;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
-using Replication.Raft.Messages;
+using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Tests.Serialization;
 using Replication.Transport;

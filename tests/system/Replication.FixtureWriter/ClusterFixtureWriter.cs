@@ -4,7 +4,6 @@ using Replication.Compatibility.Tests.Support;
 using Replication.Encryption;
 using Replication.Hosting;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Storage.Identity;
 using static Replication.Compatibility.Tests.Support.FixtureNodes;
 

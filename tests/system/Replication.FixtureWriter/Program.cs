@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Replication;
 using Replication.Faster.Tests.Compatibility;
 using Replication.FixtureWriter;
 using Replication.Hosting;

@@ -5,7 +5,6 @@ using Replication.Compatibility.Tests.Support;
 using Replication.Compatibility.Tests.Support.Services;
 using Replication.Encryption;
 using Replication.Hosting;
-using Replication.Partitioning;
 using static Replication.FixtureWriter.Checks;
 
 namespace Replication.FixtureWriter;

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using Replication.Coordination;
 using Replication.Faster.Tests.Compatibility;
 using Replication.Hosting;
 using Replication.Kv;

@@ -1,6 +1,7 @@
 using System.Globalization;
 using Replication.Errors;
 using Replication.Faster;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;

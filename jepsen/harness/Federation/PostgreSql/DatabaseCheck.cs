@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using Replication;
 using Replication.Federation;
 using Replication.Kv;
 using Replication.Testing.Checkers;

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Harness.Workloads;
 using KvProcesses.Processes;
+using Replication;
 using Replication.Grpc;
 using Replication.TestSupport;
 

@@ -1,6 +1,6 @@
 using Harness.Streams;
+using Replication;
 using Replication.Grpc;
-using Replication.Partitioning;
 
 namespace Harness.Operations.Clients;
 

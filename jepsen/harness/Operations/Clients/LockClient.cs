@@ -1,5 +1,4 @@
 using Replication;
-using Replication.Coordination;
 using Replication.Kv;
 
 namespace Harness.Operations.Clients;

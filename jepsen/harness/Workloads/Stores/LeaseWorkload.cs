@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using KvProcesses.Workloads;
+using Replication;
 using Replication.Kv;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Stores;

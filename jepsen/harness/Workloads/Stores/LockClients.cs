@@ -1,9 +1,9 @@
 using System.Collections.Concurrent;
 using Replication;
-using Replication.Coordination;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.Primitives;
+using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Histories;
 

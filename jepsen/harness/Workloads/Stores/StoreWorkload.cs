@@ -1,4 +1,5 @@
 using KvProcesses.Workloads;
+using Replication;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Primitives;

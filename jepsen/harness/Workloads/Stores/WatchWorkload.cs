@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using KvProcesses.Workloads;
+using Replication;
 using Replication.Kv;
 using Replication.Testing.Checkers;
 using Replication.Testing.Histories;

@@ -92,7 +92,7 @@ internal static class MembersCommand
     private static IEnumerable<string> NameNewVoters(Survey survey, MemberSettings members, string? group)
     {
         IEnumerable<int> learners = group is null
-            ? survey.Placement.Nodes.Where(node => node.Role == Raft.Members.MemberRole.Learner).Select(n => n.Id.Value)
+            ? survey.Placement.Nodes.Where(node => node.Role == Raft.MemberRole.Learner).Select(n => n.Id.Value)
             : survey.Groups.Where(view => view.Status.Group == group).SelectMany(Survey.MembersOf)
                 .Where(member => member.Role == Grpc.Api.V1.Member.Types.Role.Learner).Select(member => member.NodeId);
         foreach (ClusterMember node in members.Voters.IntersectBy(learners, node => node.NodeId.Value))

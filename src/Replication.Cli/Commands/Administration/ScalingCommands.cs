@@ -6,6 +6,7 @@ using Replication.Grpc;
 using Replication.Grpc.Doctor;
 using Replication.Hosting;
 using Replication.Parsing;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;

@@ -8,6 +8,7 @@ using Replication.Grpc;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Remote;
 using Replication.Grpc.Surveys;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using GroupReport = Replication.Grpc.Api.V1.GroupReport;
 using MemberRole = Replication.Grpc.Api.V1.Member.Types.Role;

@@ -10,6 +10,7 @@ using Replication.Errors;
 using Replication.Grpc;
 using Replication.Grpc.Api;
 using Replication.Grpc.Surveys;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.Shell;
 using Replication.Parsing;

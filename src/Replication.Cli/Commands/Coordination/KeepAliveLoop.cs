@@ -1,7 +1,7 @@
 using Replication.Access;
-using Replication.Coordination;
 using Replication.Errors;
 using Replication.Kv;
+using Replication.Patterns.Coordination;
 
 namespace Replication.Cli.Commands;
 

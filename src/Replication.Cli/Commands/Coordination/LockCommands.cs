@@ -3,7 +3,6 @@ using System.Diagnostics;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Coordination;
 using Replication.Parsing;
 
 namespace Replication.Cli.Commands;

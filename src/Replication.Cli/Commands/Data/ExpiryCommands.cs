@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Kv;
-using Replication.Partitioning;
 
 namespace Replication.Cli.Commands;
 

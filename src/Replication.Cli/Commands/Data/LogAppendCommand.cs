@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using Replication.Cli.Settings;
 using Replication.Grpc;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Cli.Commands;

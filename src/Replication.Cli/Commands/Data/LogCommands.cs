@@ -5,7 +5,7 @@ using Replication.Cli.Settings;
 using Replication.Grpc.Doctor;
 using Replication.Log;
 using Replication.Parsing;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 
 namespace Replication.Cli.Commands;
 

@@ -3,7 +3,7 @@ using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Errors;
 using Replication.Log;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 
 namespace Replication.Cli.Commands;
 

@@ -4,7 +4,7 @@ using Replication.Cli.Settings;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 
 namespace Replication.Cli.Commands;
 

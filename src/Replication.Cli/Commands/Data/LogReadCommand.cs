@@ -6,7 +6,6 @@ using Replication.Errors;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
 
 namespace Replication.Cli.Commands;
 

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using Replication.Kv;
 using Replication.Parsing;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Cli.Commands;

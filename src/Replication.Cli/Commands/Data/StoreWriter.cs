@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Kv;
-using Replication.Transfer;
+using Replication.Patterns.Transfer;
 
 namespace Replication.Cli.Commands;
 

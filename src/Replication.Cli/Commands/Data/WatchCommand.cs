@@ -5,7 +5,7 @@ using Replication.Cli.Settings;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Parsing;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Cli.Commands;

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using Replication.Cli.Output;
 using Replication.Kv;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 
 namespace Replication.Cli.Commands;
 

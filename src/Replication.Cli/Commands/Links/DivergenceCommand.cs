@@ -4,7 +4,7 @@ using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Geo;
 using Replication.Parsing;
-using Replication.Transfer;
+using Replication.Patterns.Transfer;
 
 namespace Replication.Cli.Commands;
 

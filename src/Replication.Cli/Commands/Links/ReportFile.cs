@@ -1,6 +1,7 @@
+using Replication.Hosting;
+using Replication.Patterns.Transfer;
 using Replication.Storage.Files;
 using Replication.Storage.Files.Shell;
-using Replication.Transfer;
 
 namespace Replication.Cli.Commands;
 

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
+using Replication.Hosting;
 using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;

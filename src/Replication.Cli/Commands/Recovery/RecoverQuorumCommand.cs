@@ -1,5 +1,6 @@
 using System.Globalization;
 using Replication.Cli.Settings;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Inspection;
 

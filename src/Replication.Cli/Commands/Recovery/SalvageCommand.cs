@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Salvage;
 using Replication.Storage.Files;

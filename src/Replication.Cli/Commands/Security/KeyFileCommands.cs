@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Replication.Cli.Output;
 using Replication.Encryption;
+using Replication.Hosting;
 using Replication.Parsing;
 
 namespace Replication.Cli.Commands;

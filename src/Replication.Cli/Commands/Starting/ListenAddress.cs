@@ -1,4 +1,5 @@
 using System.Net;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

@@ -6,7 +6,7 @@ internal sealed partial class ResponseHeader
 {
     // Reads that complete together have the same position.
     [ThreadStatic]
-    private static (Kv.StorePosition Position, string? Text) _lastToken;
+    private static (Replication.StorePosition Position, string? Text) _lastToken;
 
     public StorePosition Position => new(StoreId, HistoryId, Revision, new(Timestamp));
 
@@ -26,10 +26,10 @@ internal sealed partial class ResponseHeader
     {
         if (SessionToken.Length == 0)
         {
-            ref (Kv.StorePosition Position, string? Text) last = ref _lastToken;
+            ref (Replication.StorePosition Position, string? Text) last = ref _lastToken;
             if (last.Text is null || last.Position != Position)
             {
-                last = (Position, Kv.SessionToken.At(Position).ToString());
+                last = (Position, Replication.SessionToken.At(Position).ToString());
             }
 
             SessionToken = last.Text;

@@ -4,8 +4,8 @@ using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
 using static Replication.Grpc.Remote.ClusterMethods;
-using GroupId = Replication.Primitives.GroupId;
-using GroupKind = Replication.Primitives.GroupKind;
+using GroupId = Replication.GroupId;
+using GroupKind = Replication.GroupKind;
 
 namespace Replication.Grpc.Remote;
 

@@ -1,7 +1,7 @@
 using Grpc.Core;
 using Replication.Grpc.Api.V1;
 using Replication.Invoking.Routing;
-using GroupKind = Replication.Primitives.GroupKind;
+using GroupKind = Replication.GroupKind;
 
 namespace Replication.Grpc.Remote;
 

@@ -81,6 +81,6 @@ internal sealed class RemoteRestore(RemoteCatalog catalog, RemoteCaller caller) 
         }
 
         QuorumUnavailableException Unavailable(string problem) =>
-            new($"'{group}' does not accept the restore. {problem}", Primitives.RejectReason.NoQuorum, default);
+            new($"'{group}' does not accept the restore. {problem}", Replication.RejectReason.NoQuorum, default);
     }
 }

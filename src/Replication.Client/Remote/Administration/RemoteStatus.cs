@@ -60,7 +60,7 @@ internal static class RemoteStatus
         RegionLosses = [.. group.RegionLosses.Select(LossOf)],
     };
 
-    private static Groups.RegionLoss LossOf(RegionLossStatus loss) => new(
-        loss.Region, Enum.IsDefined(loss.Outcome) ? (Groups.RegionLossOutcome)loss.Outcome : default,
+    private static Hosting.RegionLoss LossOf(RegionLossStatus loss) => new(
+        loss.Region, Enum.IsDefined(loss.Outcome) ? (Hosting.RegionLossOutcome)loss.Outcome : default,
         loss.MayLoseWrites);
 }

@@ -3,9 +3,11 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Kv;
 using Replication.Log;
-using WriteOutcome = Replication.Primitives.WriteOutcome;
+using WriteOutcome = Replication.WriteOutcome;
 
 namespace Replication.Grpc.Remote;
+
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
 
 /// <summary>Makes the unary calls of one log, and turns failures into the outcomes and exceptions of the embedded log.
 /// </summary>

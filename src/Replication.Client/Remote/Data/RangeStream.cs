@@ -9,6 +9,8 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Remote;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>One <c>RangeStream</c> call at a revision. Each attempt continues after the last page received.</summary>
 /// <remarks>The request limits the size, and all of it is received whether or not anyone reads it. So a slow or
 /// abandoned reader holds nothing on the node.</remarks>

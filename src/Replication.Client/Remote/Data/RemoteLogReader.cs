@@ -9,6 +9,8 @@ using Replication.Log;
 
 namespace Replication.Grpc.Remote;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>Reads a log page by page. Committed records are the same everywhere, so any node may serve the next page.
 /// </summary>
 /// <remarks>The first page is an ordinary read, which chooses a node and meets the consistency level. That node then
@@ -164,7 +166,7 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller, ReaderPo
             Cursor = from.Cursor is { Position: > 0 } cursor ? cursor.ToApi() : null,
             Level = ReadConversions.BasicLevelOf(level),
         };
-        if (level.Level == Kv.ReadLevel.BoundedStaleness)
+        if (level.Level == Replication.ReadLevel.BoundedStaleness)
         {
             request.MaxStalenessMs = level.MaxStaleness.TotalMilliseconds;
         }

@@ -4,9 +4,9 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Kv;
 using Replication.Raft.Primitives;
-using RejectReason = Replication.Primitives.RejectReason;
+using RejectReason = Replication.RejectReason;
 using WireReason = Replication.Grpc.Api.V1.RejectReason;
-using WriteOutcome = Replication.Primitives.WriteOutcome;
+using WriteOutcome = Replication.WriteOutcome;
 
 namespace Replication.Grpc.Remote;
 

@@ -3,6 +3,8 @@ using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Remote;
 
+using RequestId = Replication.Grpc.Api.V1.RequestId;
+
 /// <summary>Keeps a recent basis for each group, so that a client's writes can be resent. Thread-safe.</summary>
 /// <remarks>A wrong or old basis only gets an attempt refused, so races between updates are harmless.</remarks>
 internal sealed class StampSource(bool isNode, TimeProvider time)

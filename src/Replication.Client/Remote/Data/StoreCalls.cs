@@ -91,7 +91,7 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
             {
                 Outcome = failed.Outcome,
                 Reason = failed.Reason,
-                Results = new NoResults<Kv.TxnOperationResult>(failed.Detail),
+                Results = new NoResults<Replication.TxnOperationResult>(failed.Detail),
                 Durability = options.Durability,
                 Node = failed.Node,
                 Leader = failed.Leader,
@@ -100,7 +100,7 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
 
         return new TransactionResult
         {
-            Outcome = Primitives.WriteOutcome.Committed,
+            Outcome = Replication.WriteOutcome.Committed,
             Succeeded = response.Succeeded,
             Results = response.Results.Map(TxnConversions.ToStore),
             Position = response.Header.Position,

@@ -4,6 +4,9 @@ using PartitionName = Replication.Primitives.PartitionName;
 
 namespace Replication.Grpc.Remote;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using RequestId = Replication.Grpc.Api.V1.RequestId;
+
 /// <summary>The stamp of one call, from attempt to attempt. This is a mutable value: keep it in one variable.</summary>
 /// <param name="source">The client's stamps; null if the call takes none.</param>
 /// <param name="name">The call's group.</param>

@@ -9,6 +9,8 @@ using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Remote;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>A node as a client knows it: its address and the connections to it.</summary>
 internal sealed class Endpoint : IDisposable
 {

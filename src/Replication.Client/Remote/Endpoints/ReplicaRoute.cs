@@ -2,6 +2,8 @@ using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Remote;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>Chooses among the replicas of one placed group. Thread-safe: a race costs at most a detour.</summary>
 /// <remarks>A node's readiness covers all its groups, so this group's leader only has to be responsive.</remarks>
 internal sealed class ReplicaRoute(EndpointSet endpoints, TimeProvider time)

@@ -4,6 +4,8 @@ using Replication.Grpc.Calls;
 
 namespace Replication.Grpc.Remote;
 
+using RequestId = Replication.Grpc.Api.V1.RequestId;
+
 /// <summary>A call that <see cref="RemoteCaller"/> can attempt on any node.</summary>
 internal interface IRemoteMethod<TRequest, TResponse>
 {

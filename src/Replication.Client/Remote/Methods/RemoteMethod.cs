@@ -7,6 +7,8 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Remote;
 
+using RequestId = Replication.Grpc.Api.V1.RequestId;
+
 /// <summary>Describes one gRPC method to the client, to forwarding nodes and to the access check.</summary>
 internal abstract class RemoteMethod(string name, CallKind kind, AccessRule access)
 {

@@ -6,6 +6,8 @@ using WriteWindow = Replication.Primitives.WriteWindow;
 
 namespace Replication.Grpc.Remote;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>Many calls to one node over one stream. Callable from any thread; used until the stream ends.</summary>
 /// <remarks>
 /// Nothing is sent before the node has accepted the stream, and calls are numbered in the order in which they are sent.

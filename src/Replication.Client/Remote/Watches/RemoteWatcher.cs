@@ -9,6 +9,8 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Remote;
 
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+
 /// <summary>Runs the watches of a store, and resumes each after its last whole batch when its node fails.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
 internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls calls)

@@ -13,6 +13,8 @@ using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Api;
 
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Serves <c>replication.v1.Backups</c>.</summary>
 internal sealed class BackupService(
     Func<IBackupSource?> source, ApiErrors errors, Guid clusterId, bool needsOperator)

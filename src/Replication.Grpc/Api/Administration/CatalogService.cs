@@ -8,10 +8,12 @@ using Replication.Grpc.Serving;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using GroupKind = Replication.Primitives.GroupKind;
-using Members = Replication.Raft.Members.Membership;
+using GroupKind = Replication.GroupKind;
+using Members = Replication.Raft.Membership;
 
 namespace Replication.Grpc.Api;
+
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 
 /// <summary>Serves <c>replication.v1.Catalog</c>.</summary>
 /// <param name="catalog">Returns the host's catalog; null while the node starts.</param>

@@ -7,9 +7,12 @@ using Replication.Grpc.Serving;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using Members = Replication.Raft.Members.Membership;
+using Members = Replication.Raft.Membership;
 
 namespace Replication.Grpc.Api;
+
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 
 /// <summary>Serves <c>replication.v1.ClusterNodes</c>, under the same rules as membership changes.</summary>
 internal sealed class ClusterService(MembershipApi membership, ApiErrors errors) : ClusterNodes.ClusterNodesBase

@@ -11,6 +11,8 @@ using Replication.Kv.Importing;
 
 namespace Replication.Grpc.Api;
 
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Serves <c>replication.v1.Imports</c>. With a policy, the route's rule has checked all keys.</summary>
 internal sealed class ImportService(GroupCalls calls, Guid clusterId, bool needsOperator) : Imports.ImportsBase
 {

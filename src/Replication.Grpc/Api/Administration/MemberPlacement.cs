@@ -11,6 +11,7 @@ using Replication.Grpc.Security;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
 using Replication.Kv;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;

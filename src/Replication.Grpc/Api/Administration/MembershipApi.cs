@@ -5,10 +5,13 @@ using Replication.Grpc.Serving;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using GroupStatus = Replication.Groups.GroupStatus;
+using GroupStatus = Replication.Hosting.GroupStatus;
 using KeptName = Replication.Primitives.KeptName;
 
 namespace Replication.Grpc.Api;
+
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 
 /// <summary>
 /// Answers the calls of <c>replication.v1.Membership</c> for the groups of a host. Refuses until it has one.

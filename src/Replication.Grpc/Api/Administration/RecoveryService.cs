@@ -11,6 +11,8 @@ using Excerpt = Replication.Primitives.Excerpt;
 
 namespace Replication.Grpc.Api;
 
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Serves <c>replication.v1.ClusterRecovery</c>.</summary>
 internal sealed class RecoveryService(MembershipApi membership, ApiErrors errors) : ClusterRecovery.ClusterRecoveryBase
 {

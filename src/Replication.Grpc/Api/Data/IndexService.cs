@@ -6,6 +6,8 @@ using Replication.Kv;
 
 namespace Replication.Grpc.Api;
 
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Serves <c>replication.v1.Indexes</c>.</summary>
 internal sealed class IndexService(KeyValueApi api) : Indexes.IndexesBase
 {

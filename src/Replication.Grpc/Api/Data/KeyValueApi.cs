@@ -7,9 +7,13 @@ using Replication.Grpc.Calls;
 using Replication.Kv;
 using Replication.Kv.Shell;
 using Replication.Raft.Primitives;
-using RequestId = Replication.Grpc.Api.V1.RequestId;
 
 namespace Replication.Grpc.Api;
+
+using CopyRule = Replication.Grpc.Api.V1.CopyRule;
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using RequestId = Replication.Grpc.Api.V1.RequestId;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 
 /// <summary>
 /// Answers the calls of <c>replication.v1.KeyValue</c> with the stores of a host. Refuses until it has one.
@@ -264,7 +268,7 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
             Fault = host.Fault?.Message ?? "",
             UptimeMs = (long)host.Uptime.TotalMilliseconds,
         };
-        foreach (Replication.Groups.GroupStatus status in host.Statuses)
+        foreach (Replication.Hosting.GroupStatus status in host.Statuses)
         {
             if (request.Group.Length == 0 ? Calls.Caller?.Sees(status.Name) != false : request.Group == status.Name)
             {

@@ -5,9 +5,12 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Kv;
 using Replication.Raft.Primitives;
-using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
 
 namespace Replication.Grpc.Api;
+
+using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
+using RejectReason = Replication.Grpc.Api.V1.RejectReason;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 
 /// <summary>Serves gets, scans and range reads.</summary>
 internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudget budget)
@@ -23,7 +26,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
 
     /// <summary>Tells whether the store may run a get on its caller's thread.</summary>
     public bool IsLocal(GetRequest get) => get.UseDefaultLevel
-        ? calls.StoreOf(get.Group).DefaultConsistency.Level != Kv.ReadLevel.Linearizable
+        ? calls.StoreOf(get.Group).DefaultConsistency.Level != Replication.ReadLevel.Linearizable
         : get.Level != ReadLevel.Linearizable;
 
     /// <summary>Answers gets of one group and level by one read.</summary>
@@ -62,7 +65,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
                 .ConfigureAwait(false);
         }
         catch (Exception e) when (gets.Length > 1
-            && e is ArgumentException or Errors.StorageCorruptedException or { InnerException: ArgumentException }
+            && e is ArgumentException or Replication.StorageCorruptedException or { InnerException: ArgumentException }
                 or AccessDeniedException
                 or KeyValueStoreException { Error: StoreError.NotReplicated or StoreError.NotMergeable })
         {

@@ -8,6 +8,10 @@ using Replication.Log;
 
 namespace Replication.Grpc.Api;
 
+using CopyRule = Replication.Grpc.Api.V1.CopyRule;
+using RequestId = Replication.Grpc.Api.V1.RequestId;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Serves <c>replication.v1.Log</c>.</summary>
 internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.LogBase
 {
@@ -239,7 +243,7 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
             .Reaching(result.Durability, fallback),
         Position = result.Position,
         DataCopies = result.DataCopies,
-        ConditionFailed = result.Outcome == Primitives.WriteOutcome.ConditionFailed,
+        ConditionFailed = result.Outcome == Replication.WriteOutcome.ConditionFailed,
         HistoryId = result.HistoryId,
         KeptThrough = result.KeptThrough,
         Chained = result.IsChained,

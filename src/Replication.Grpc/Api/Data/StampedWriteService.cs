@@ -5,6 +5,9 @@ using WriteStamp = Replication.Sessions.WriteStamp;
 
 namespace Replication.Grpc.Api;
 
+using RequestId = Replication.Grpc.Api.V1.RequestId;
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Serves <c>replication.v1.StampedWrites</c> with the handlers of the methods that it mirrors.</summary>
 internal sealed class StampedWriteService(
     GroupCalls calls, LeaseService leases, HistoryService history, LogService logs) : StampedWrites.StampedWritesBase

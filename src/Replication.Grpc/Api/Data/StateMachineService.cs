@@ -11,6 +11,8 @@ using ServedMachine = Replication.Hosting.ReplicatedStateMachine<Replication.IRe
 
 namespace Replication.Grpc.Api;
 
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>Serves <c>replication.v1.StateMachine</c> for the machines that have opted in.</summary>
 internal sealed class StateMachineService(GroupCalls calls, ILogger logger) : StateMachine.StateMachineBase
 {

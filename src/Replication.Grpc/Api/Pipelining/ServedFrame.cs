@@ -7,6 +7,8 @@ using Replication.Kv.Shell;
 
 namespace Replication.Grpc.Api;
 
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
+
 /// <summary>The small puts of one stream message that have the same store and deadline.</summary>
 internal sealed class ServedFrame(ServedPipeline pipeline, CancellationToken deadline)
 {
@@ -46,7 +48,7 @@ internal sealed class ServedFrame(ServedPipeline pipeline, CancellationToken dea
     }
 
     private static bool Continues(WriteResponse first, int offset, in KeyValueWriteResult next) =>
-        next.Outcome == Primitives.WriteOutcome.Committed && next.Id == first.Position.ToLogId()
+        next.Outcome == Replication.WriteOutcome.Committed && next.Id == first.Position.ToLogId()
         && next.DataCopies == first.DataCopies
         && next.Position == first.Header.Position with { Revision = first.Header.Revision + offset };
 

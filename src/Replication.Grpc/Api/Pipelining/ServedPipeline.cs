@@ -12,9 +12,12 @@ using Replication.Grpc.Budgeting;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
+using Replication.Runtime;
 using Activity = System.Diagnostics.Activity;
 
 namespace Replication.Grpc.Api;
+
+using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 
 /// <summary>One stream of calls: begins each as it comes, answers each as it ends.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphores never create a wait handle.")]

@@ -1,6 +1,6 @@
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Counters;
+namespace Replication.Testing.Checkers;
 
 /// <summary>Checks that increments are executed exactly once.</summary>
 public static class CounterCheck

@@ -1,6 +1,7 @@
+using Replication.Testing.Checkers.Geo;
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Geo;
+namespace Replication.Testing.Checkers;
 
 /// <summary>Checks histories of a store with an active-passive link. Thread-safe.</summary>
 /// <remarks>Each write creates its own key, which is never changed again. Record operations with

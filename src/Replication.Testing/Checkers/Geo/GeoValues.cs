@@ -4,7 +4,7 @@ using Replication.Kv;
 using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Geo;
+namespace Replication.Testing.Checkers;
 
 /// <summary>Converts the requests and results of a linked store to the values that <see cref="GeoCheck"/> reads.
 /// </summary>

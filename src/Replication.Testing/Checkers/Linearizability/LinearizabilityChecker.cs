@@ -1,7 +1,8 @@
+using Replication.Testing.Checkers.Linearizability;
 using Replication.Testing.Checkers.Linearizability.Models;
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Linearizability;
+namespace Replication.Testing.Checkers;
 
 /// <summary>Checks whether the operations can be put into one order that keeps real time and that the model
 /// explains.</summary>

@@ -1,6 +1,6 @@
 using Replication.Testing.Checkers.Linearizability.Models;
 
-namespace Replication.Testing.Checkers.Linearizability;
+namespace Replication.Testing.Checkers;
 
 /// <summary>The models that come with the library.</summary>
 public static class LinearizabilityModels

@@ -1,6 +1,6 @@
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Linearizability;
+namespace Replication.Testing.Checkers;
 
 /// <summary>What a check of linearizability starts from and what it may spend.</summary>
 /// <remarks>A cap that is reached makes the verdict unknown, unless another object is not linearizable.</remarks>

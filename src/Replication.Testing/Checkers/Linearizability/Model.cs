@@ -1,6 +1,7 @@
+using Replication.Testing.Checkers.Linearizability;
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Linearizability;
+namespace Replication.Testing.Checkers;
 
 /// <summary>What an object does when its operations come one after the other.</summary>
 /// <remarks>Derive from <see cref="Model{TState}"/>; the models that come with the library are in

@@ -1,6 +1,6 @@
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Linearizability;
+namespace Replication.Testing.Checkers;
 
 /// <summary>What a model sees of an operation. Operations that are equal here are interchangeable.</summary>
 public readonly record struct ModelOperation

@@ -1,6 +1,7 @@
+using Replication.Testing.Checkers.Linearizability;
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Linearizability;
+namespace Replication.Testing.Checkers;
 
 /// <summary>A model as a state machine of your own.</summary>
 /// <typeparam name="TState">A state: immutable, with an equality by content that is cheap to ask.</typeparam>

@@ -9,7 +9,7 @@ namespace Replication.Testing.Checkers.Linearizability;
 /// a forward zone. Else one moment within the zone is enough: a backward zone. Linearizable means that no
 /// forward zones overlap and no backward zone lies within a forward one.
 /// </remarks>
-public static class ZoneChecker
+internal static class ZoneChecker
 {
     /// <summary>Checks the reads and writes of each key.</summary>
     /// <param name="history">The history; operations "read" and "write".</param>

@@ -1,6 +1,7 @@
+using Replication.Testing.Checkers.Logs;
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Logs;
+namespace Replication.Testing.Checkers;
 
 /// <summary>Checks histories of replicated logs: unique positions, no gap, nothing lost, producers in
 /// order.</summary>

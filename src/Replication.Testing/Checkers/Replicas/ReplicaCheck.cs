@@ -3,7 +3,7 @@ using Replication.Testing.Histories;
 namespace Replication.Testing.Checkers.Replicas;
 
 /// <summary>Checks that replicas agree.</summary>
-public static class ReplicaCheck
+internal static class ReplicaCheck
 {
     /// <summary>Checks that the last digests of all nodes are equal, and any two digests at one position.</summary>
     /// <param name="history">Operations "digest" with the node, the digest of its applied state as the result, and the

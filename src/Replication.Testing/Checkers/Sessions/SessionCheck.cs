@@ -1,6 +1,7 @@
+using Replication.Testing.Checkers.Sessions;
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Sessions;
+namespace Replication.Testing.Checkers;
 
 /// <summary>Checks what weaker levels than linearizability promise, on histories of reads and writes.</summary>
 /// <remarks>

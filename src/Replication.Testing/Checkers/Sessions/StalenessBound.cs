@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Replication.Testing.Checkers.Sessions;
+namespace Replication.Testing.Checkers;
 
 /// <summary>How stale a read may be.</summary>
 public sealed class StalenessBound

@@ -1,8 +1,9 @@
 using Replication.Kv;
 using Replication.Testing.Checkers.Linearizability;
+using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Stores;
+namespace Replication.Testing.Checkers;
 
 /// <summary>Checks histories of one key-value store with revisions, within one epoch. Thread-safe.</summary>
 /// <remarks>Record operations with <see cref="StoreValues"/>; docs/contribute/store-checkers.md lists them.

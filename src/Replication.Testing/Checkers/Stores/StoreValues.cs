@@ -3,7 +3,7 @@ using System.Text;
 using Replication.Kv;
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Stores;
+namespace Replication.Testing.Checkers;
 
 /// <summary>Converts a store's requests and results to the values that <see cref="StoreCheck"/> reads.</summary>
 public static class StoreValues

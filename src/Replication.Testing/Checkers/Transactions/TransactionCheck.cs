@@ -1,6 +1,7 @@
+using Replication.Testing.Checkers.Transactions;
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Transactions;
+namespace Replication.Testing.Checkers;
 
 /// <summary>Checks histories of transactions against a consistency model, from outside: by what they read and
 /// wrote.</summary>

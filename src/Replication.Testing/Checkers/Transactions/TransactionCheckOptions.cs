@@ -1,6 +1,6 @@
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Transactions;
+namespace Replication.Testing.Checkers;
 
 /// <summary>How to check transactions.</summary>
 public sealed class TransactionCheckOptions

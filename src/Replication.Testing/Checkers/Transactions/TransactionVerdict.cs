@@ -1,4 +1,4 @@
-namespace Replication.Testing.Checkers.Transactions;
+namespace Replication.Testing.Checkers;
 
 /// <summary>What a checker of transactions found.</summary>
 public sealed record TransactionVerdict

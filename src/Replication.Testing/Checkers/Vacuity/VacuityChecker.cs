@@ -1,7 +1,7 @@
 using System.Globalization;
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Vacuity;
+namespace Replication.Testing.Checkers;
 
 /// <summary>Tells a history that shows something from one in which nothing could go wrong.</summary>
 /// <remarks>Join its verdict with those of the other checkers by <see cref="Verdict.All"/>: a good result of a run that

@@ -1,6 +1,6 @@
 using Replication.Testing.Histories;
 
-namespace Replication.Testing.Checkers.Vacuity;
+namespace Replication.Testing.Checkers;
 
 /// <summary>What a history must show before a verdict that nothing is wrong with it means anything.</summary>
 public sealed class VacuityOptions

@@ -1,7 +1,7 @@
 using Replication.Errors;
 using Replication.Raft.Primitives;
 using Replication.Testing.Disks;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 
 namespace Replication.Testing.Conformance.Engine;
 

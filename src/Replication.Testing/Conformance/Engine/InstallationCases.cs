@@ -1,8 +1,9 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 
 namespace Replication.Testing.Conformance.Engine;
 

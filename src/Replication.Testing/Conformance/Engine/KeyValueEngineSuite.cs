@@ -1,13 +1,15 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
-using Replication.Testing.Files;
+using Replication.Testing.Conformance.Engine;
+using Replication.Testing.Simulation;
 
-namespace Replication.Testing.Conformance.Engine;
+namespace Replication.Testing.Conformance;
 
 /// <summary>What every <see cref="IKeyValueEngine"/> promises, whatever it is made of.</summary>
 /// <remarks>

@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Records;

@@ -1,10 +1,12 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
+using Replication.Testing.Conformance.Records;
 using Replication.Testing.Disks;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 
-namespace Replication.Testing.Conformance.Records;
+namespace Replication.Testing.Conformance;
 
 /// <summary>What every <see cref="IRecordLog"/> promises, its files included: segments named "log.*", recycled by
 /// rename.</summary>

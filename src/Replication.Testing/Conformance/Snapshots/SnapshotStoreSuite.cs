@@ -1,14 +1,16 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Files;
+using Replication.Testing.Conformance.Snapshots;
 using Replication.Testing.Disks;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 
-namespace Replication.Testing.Conformance.Snapshots;
+namespace Replication.Testing.Conformance;
 
 /// <summary>What every snapshot store promises: an <see cref="ICheckpointedStateMachine"/> that puts an
 /// <see cref="IStateMachine"/> on a disk.</summary>

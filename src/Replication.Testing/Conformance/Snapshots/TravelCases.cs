@@ -1,9 +1,10 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Files;
-using Replication.Testing.Files;
-using static Replication.Testing.Conformance.Snapshots.SnapshotStoreSuite;
+using Replication.Testing.Simulation;
+using static Replication.Testing.Conformance.SnapshotStoreSuite;
 
 namespace Replication.Testing.Conformance.Snapshots;
 

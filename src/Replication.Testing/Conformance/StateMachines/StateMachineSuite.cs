@@ -1,10 +1,11 @@
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
+using Replication.Testing.Conformance.StateMachines;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Randomness;
 
-namespace Replication.Testing.Conformance.StateMachines;
+namespace Replication.Testing.Conformance;
 
 /// <summary>What every <see cref="IStateMachine"/> promises: determinism, and snapshots that are the state.</summary>
 /// <remarks>Runs in one thread, in well under a second for small machines. Random commands follow from fixed seeds.

@@ -2,7 +2,7 @@ using System.Text;
 using Replication.Federation;
 using Replication.Kv;
 
-namespace Replication.Testing.Conformance.Stores;
+namespace Replication.Testing.Conformance;
 
 /// <summary>Checks the contract of <see cref="IFederatedSource"/> against the capabilities that a source declares.
 /// </summary>

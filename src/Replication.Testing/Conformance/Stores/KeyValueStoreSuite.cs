@@ -1,8 +1,9 @@
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Sessions;
+using Replication.Testing.Conformance.Stores;
 
-namespace Replication.Testing.Conformance.Stores;
+namespace Replication.Testing.Conformance;
 
 /// <summary>Checks the contract of <see cref="IKeyValueStore"/>, with the default limits and without faults.</summary>
 public sealed class KeyValueStoreSuite : ConformanceSuite

@@ -3,8 +3,9 @@ using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;
 using Replication.Sessions;
+using Replication.Testing.Conformance.Stores;
 
-namespace Replication.Testing.Conformance.Stores;
+namespace Replication.Testing.Conformance;
 
 /// <summary>Checks the contract of <see cref="IReplicatedLog"/>, with the default limits and without faults.</summary>
 public sealed class ReplicatedLogSuite : ConformanceSuite

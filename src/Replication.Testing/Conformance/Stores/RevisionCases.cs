@@ -1,6 +1,6 @@
 using Replication.Kv;
 using Replication.Primitives;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Testing.Conformance.Stores;

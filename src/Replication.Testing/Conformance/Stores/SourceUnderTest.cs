@@ -1,6 +1,6 @@
 using Replication.Federation;
 
-namespace Replication.Testing.Conformance.Stores;
+namespace Replication.Testing.Conformance;
 
 /// <summary>A source, and the means to change the database behind it.</summary>
 /// <param name="source">The source. It starts without keys.</param>

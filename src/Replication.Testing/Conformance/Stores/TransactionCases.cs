@@ -1,5 +1,5 @@
 using Replication.Kv;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Testing.Conformance.Stores;

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using Replication.Raft.Messages;
+using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;

@@ -1,8 +1,9 @@
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;
 
-namespace Replication.Testing.Conformance.Transport;
+namespace Replication.Testing.Conformance;
 
 /// <summary>A network that a <see cref="TransportSuite"/> tries.</summary>
 /// <param name="Members">The nodes that there can be, with the numbers from 1 on, and where each is reached.</param>

@@ -1,10 +1,12 @@
 using System.Buffers;
+using Replication.Hosting;
 using Replication.Primitives;
-using Replication.Raft.Messages;
+using Replication.Raft;
 using Replication.Raft.Primitives;
+using Replication.Testing.Conformance.Transport;
 using Replication.Transport;
 
-namespace Replication.Testing.Conformance.Transport;
+namespace Replication.Testing.Conformance;
 
 /// <summary>What every <see cref="ITransport"/> promises, on a network that works but may be slow to connect.</summary>
 /// <remarks>Threads, sockets and time are real: the cases send again what does not arrive. They take well under a

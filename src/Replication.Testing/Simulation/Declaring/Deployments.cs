@@ -1,5 +1,6 @@
 using Replication.Cluster.Record;
 using Replication.Groups;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Nodes;

@@ -1,5 +1,6 @@
 using Replication.Encryption;
 using Replication.Groups.Scheduling;
+using Replication.Hosting;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;

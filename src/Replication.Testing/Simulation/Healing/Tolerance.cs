@@ -1,4 +1,5 @@
 using System.Numerics;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Quorums;
 using Replication.Testing.Simulation.Invariants;

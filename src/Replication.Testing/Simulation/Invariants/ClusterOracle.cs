@@ -1,8 +1,8 @@
 using Replication.Groups;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Storage.Wal;
 using Replication.Testing.Simulation.Nodes;

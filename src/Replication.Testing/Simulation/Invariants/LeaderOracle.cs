@@ -1,6 +1,5 @@
 using Replication.Groups;
 using Replication.Raft;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Nodes;
 

@@ -1,6 +1,6 @@
+using Replication.Hosting;
 using Replication.Raft;
 using Replication.Raft.Members;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Testing.Simulation.Probes;

@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Transport;
 

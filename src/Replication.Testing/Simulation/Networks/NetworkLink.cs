@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Events;
 using Replication.Testing.Simulation.Faults;

@@ -1,4 +1,5 @@
 using Replication.Groups;
+using Replication.Hosting;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;

@@ -1,7 +1,7 @@
 using Replication.Errors;
 using Replication.Groups;
+using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Probes;
 using Replication.Transport;

@@ -1,6 +1,6 @@
 using Replication.Groups.Scheduling;
+using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Clocks;
 using Replication.Testing.Simulation.Events;

@@ -1,4 +1,5 @@
-using Replication.Raft.Messages;
+using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

@@ -1,6 +1,7 @@
 using Replication.Cluster.Placement;
 using Replication.Groups.Moving;
 using Replication.Groups.Scheduling;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Runtime;
 using Replication.Storage.Files;

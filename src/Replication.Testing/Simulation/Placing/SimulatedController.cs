@@ -8,6 +8,7 @@ using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;

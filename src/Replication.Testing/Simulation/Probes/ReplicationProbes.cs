@@ -1,5 +1,4 @@
 using Replication.Raft;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Nodes;
 

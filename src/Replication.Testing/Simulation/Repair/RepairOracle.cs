@@ -1,6 +1,7 @@
 using System.IO.Hashing;
 using Replication.Errors;
 using Replication.Groups.Repair;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Tables;

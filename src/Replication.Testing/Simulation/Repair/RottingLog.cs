@@ -1,4 +1,5 @@
 using Replication.Groups.Persistence;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Testing.Simulation.Nodes;

@@ -6,6 +6,7 @@ using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Storage.Snapshots;
+using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;

@@ -1,6 +1,7 @@
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Sessions;
+using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Events;
 using Replication.Testing.Simulation.Nodes;

@@ -1,4 +1,4 @@
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>The state of an index in one store or partition.</summary>
 /// <param name="Definition">The index.</param>

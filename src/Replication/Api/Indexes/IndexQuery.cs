@@ -1,7 +1,7 @@
 using System.Text;
 using Replication.Indexing;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>Selects one page of an index. Each value is JSON text, such as <c>"ann"</c> with its quotes, or <c>42</c>.
 /// </summary>
@@ -70,7 +70,7 @@ public sealed record IndexQuery(IndexDefinition Index)
             throw new ArgumentException("A listing of an index's problems takes no values, and is never reversed.");
         }
 
-        if (After.Length > IndexEncoding.MaxBytes + Machine.KeyValueFormat.KeyBytesMax)
+        if (After.Length > IndexEncoding.MaxBytes + Kv.Machine.KeyValueFormat.KeyBytesMax)
         {
             throw new ArgumentException($"After has {After.Length} bytes, so it is not from ContinueAfter.");
         }

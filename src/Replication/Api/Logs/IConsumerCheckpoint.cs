@@ -1,4 +1,4 @@
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>Keeps the position of one claim of a consumer beside the effects of its records.</summary>
 internal interface IConsumerCheckpoint

@@ -1,4 +1,4 @@
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>Handles the records of a consumer that <c>AddLogConsumer</c> hosts.</summary>
 public interface ILogHandler

@@ -1,4 +1,4 @@
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>What the cluster stores about a named consumer.</summary>
 public sealed record LogConsumerInfo

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>The settings of a <see cref="LogConsumer"/>, which copies them.</summary>
 public sealed class LogConsumerOptions

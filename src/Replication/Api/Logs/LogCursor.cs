@@ -1,7 +1,7 @@
 using System.Globalization;
 using Replication.Primitives;
 
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>Identifies the last record that a reader has passed. A position alone does not, because a failover, a
 /// restore or a recovery reuses positions. The default value lies before the first record.</summary>

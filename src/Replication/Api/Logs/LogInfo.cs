@@ -1,4 +1,4 @@
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>The state of a log at one moment.</summary>
 public sealed record LogInfo

@@ -1,6 +1,6 @@
 using Replication.Codecs;
 
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>The fixed limits of a log.</summary>
 public static class LogLimits

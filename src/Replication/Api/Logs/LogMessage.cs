@@ -1,4 +1,4 @@
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>A record to append.</summary>
 /// <param name="Value">Its bytes: at least one, and at most 1 MiB by default.</param>

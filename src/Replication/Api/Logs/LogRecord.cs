@@ -3,7 +3,7 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>A record of a replicated log.</summary>
 public readonly record struct LogRecord

@@ -1,4 +1,4 @@
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>When a log trims its oldest records by itself. The default value keeps everything.</summary>
 public readonly record struct LogRetention

@@ -1,4 +1,4 @@
-namespace Replication.Log;
+namespace Replication;
 
 /// <summary>Where a reader starts. The default value is <see cref="Beginning"/>.</summary>
 public readonly record struct LogStart

@@ -1,7 +1,7 @@
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>Consecutive whole revisions of a store, filtered by a key range.</summary>
 public sealed record ChangeBatch

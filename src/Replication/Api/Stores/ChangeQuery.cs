@@ -1,6 +1,6 @@
 using Replication.Primitives;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>Selects changes for the change feed or a watch.</summary>
 /// <param name="Range">The keys.</param>

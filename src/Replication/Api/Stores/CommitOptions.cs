@@ -1,6 +1,6 @@
 using Replication.Sessions;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>The options of one write.</summary>
 public readonly record struct CommitOptions

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Replication.Primitives;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>Parses read levels as people type them in configuration and on the command line.</summary>
 internal static class ConsistencyText

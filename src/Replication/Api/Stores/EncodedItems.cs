@@ -3,7 +3,7 @@ using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Tables;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>The protobuf field numbers, all below 16, of a list of items and of their parts. 0 omits a number.
 /// </summary>

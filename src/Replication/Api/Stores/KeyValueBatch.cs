@@ -1,6 +1,6 @@
 using Replication.Raft.Primitives;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>Operations and conditions over the keys of one group, executed as one: all conditions hold and all
 /// operations take effect, or nothing does.</summary>

@@ -1,8 +1,9 @@
+using Replication.Hosting;
 using Replication.Kv.Leases;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>A key with its value.</summary>
 public readonly record struct KeyValueItem

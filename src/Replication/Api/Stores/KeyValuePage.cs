@@ -1,6 +1,6 @@
 using Replication.Raft.Primitives;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>One page of a scan. All its items come from one state of the store.</summary>
 public sealed record KeyValuePage

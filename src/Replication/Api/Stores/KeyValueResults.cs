@@ -1,7 +1,7 @@
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>The answer to a read of one key, with what was really served.</summary>
 public readonly record struct KeyValueReadResult

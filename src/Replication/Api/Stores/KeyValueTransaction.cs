@@ -1,4 +1,4 @@
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>If all conditions hold, runs one list of operations, and otherwise another. Atomic.</summary>
 /// <remarks>Each operation sees those before it, and all changes share one revision. Not thread-safe. Keys and values

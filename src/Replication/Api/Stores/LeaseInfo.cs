@@ -1,4 +1,4 @@
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>A lease. Its keys are deleted when it expires or is revoked.</summary>
 /// <param name="Id">The id.</param>

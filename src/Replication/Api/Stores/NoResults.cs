@@ -1,6 +1,6 @@
 using System.Collections.ObjectModel;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>The empty result list of a failed write. It carries the cause, so that successful results need no field
 /// for one.</summary>

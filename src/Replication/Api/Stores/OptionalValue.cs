@@ -1,4 +1,4 @@
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>Tells an absent value from an empty one.</summary>
 /// <remarks>C# converts a null array, and the null in <c>found ? value : null</c>, to default memory instead of a null

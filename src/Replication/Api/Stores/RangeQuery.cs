@@ -1,4 +1,4 @@
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>Selects one page of a range.</summary>
 /// <param name="Range">The keys.</param>

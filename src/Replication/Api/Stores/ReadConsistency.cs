@@ -1,7 +1,7 @@
 using System.Text;
 using Replication.Primitives;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>How fresh the result of a read must be.</summary>
 /// <remarks>The <c>default</c> value stands for the store's default level, which is linearizable unless configured.

@@ -7,7 +7,7 @@ using Replication.Codecs;
 using Replication.Kv.History;
 using Replication.Primitives;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>What a user has written and seen, in up to 32 stores. Pass it to
 /// <see cref="ReadConsistency.Session"/> to read at least that. Immutable.</summary>

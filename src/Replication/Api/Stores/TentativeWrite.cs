@@ -1,7 +1,7 @@
 using System.Globalization;
 using Replication.Primitives;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>Identifies a write that a leader has appended in memory. Any failure may still lose it.</summary>
 /// <param name="HistoryId">The store's history at the time.</param>

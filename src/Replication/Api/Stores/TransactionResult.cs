@@ -3,7 +3,7 @@ using System.Text;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>How a transaction ended.</summary>
 public sealed record TransactionResult

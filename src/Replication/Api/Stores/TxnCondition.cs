@@ -1,4 +1,4 @@
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>A condition of a transaction. For an absent key all numbers are 0, and no value comparison holds.</summary>
 public sealed class TxnCondition

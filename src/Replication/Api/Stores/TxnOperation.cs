@@ -1,4 +1,4 @@
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>An operation of a transaction.</summary>
 public sealed class TxnOperation

@@ -4,7 +4,7 @@ using Replication.Groups.Proposals;
 using Replication.Primitives;
 using Replication.Raft.Quorums;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>Where a write must be flushed before it is acknowledged. The default is <see cref="Quorum"/>.</summary>
 /// <remarks>A write is visible once it is committed. If the further copies are not confirmed in time, it ends as

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 
-namespace Replication.Kv;
+namespace Replication;
 
 /// <summary>Reads and writes a <see cref="WriteDurability"/> as a JSON string.</summary>
 public sealed class WriteDurabilityJsonConverter : JsonConverter<WriteDurability>

@@ -6,6 +6,7 @@ using System.Text.Json;
 using System.Text.RegularExpressions;
 using Replication.Encryption;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Storage.Engine.States;
 

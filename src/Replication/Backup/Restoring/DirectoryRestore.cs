@@ -1,7 +1,9 @@
 using Replication.Backup.Format;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Encrypting;

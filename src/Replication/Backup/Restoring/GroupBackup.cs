@@ -1,5 +1,6 @@
 using Replication.Backup.Format;
 using Replication.Encryption;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

@@ -1,4 +1,5 @@
 using Replication.Backup.Format;
+using Replication.Hosting;
 using Replication.Log;
 using Replication.Log.Links;
 using Replication.Log.Machine;

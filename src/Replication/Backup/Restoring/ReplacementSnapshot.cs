@@ -1,8 +1,10 @@
 using Replication.Errors;
 using Replication.Groups.Snapshots;
+using Replication.Hosting;
 using Replication.Kv.Machine;
 using Replication.Log.Machine;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;

@@ -1,4 +1,5 @@
 using Replication.Backup.Format;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;

@@ -1,5 +1,6 @@
 using Replication.Backup.Format;
 using Replication.Geo.State;
+using Replication.Hosting;
 using Replication.Indexing;
 using Replication.Kv;
 using Replication.Kv.EtcdMode;

@@ -3,6 +3,7 @@ using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Backup.Pruning;
 using Replication.Diagnostics;
+using Replication.Hosting;
 using Replication.Storage.Files;
 
 namespace Replication.Backup.Scheduling;

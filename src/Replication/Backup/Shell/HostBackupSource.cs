@@ -9,6 +9,7 @@ using Replication.Geo.State;
 using Replication.Groups.Applying;
 using Replication.Groups.Resources;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.Raft.Primitives;

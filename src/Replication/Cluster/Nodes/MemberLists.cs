@@ -1,3 +1,4 @@
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 

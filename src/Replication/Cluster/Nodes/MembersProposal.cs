@@ -1,5 +1,6 @@
 using Replication.Groups;
 using Replication.Groups.Proposals;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 

@@ -1,7 +1,9 @@
 using Replication.Cluster.Placement;
 using Replication.Groups;
 using Replication.Groups.Proposals;
+using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Replication.Cluster.Placement;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 

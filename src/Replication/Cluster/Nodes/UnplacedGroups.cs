@@ -1,6 +1,8 @@
 using Replication.Cluster.Placement;
 using Replication.Groups;
+using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 

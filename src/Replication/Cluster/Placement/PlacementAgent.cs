@@ -5,6 +5,7 @@ using Replication.Cluster.Nodes;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Transport;

@@ -2,6 +2,7 @@ using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement.Planning;
 using Replication.Codecs;
+using Replication.Raft;
 using Replication.Raft.Members;
 using static Replication.Cluster.Placement.PlacementFields;
 

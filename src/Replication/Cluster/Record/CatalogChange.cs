@@ -1,6 +1,7 @@
 using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Storage.Identity;
 

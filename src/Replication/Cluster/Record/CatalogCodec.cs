@@ -6,6 +6,7 @@ using Replication.Codecs;
 using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Storage.Identity;
 

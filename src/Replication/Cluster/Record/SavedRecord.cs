@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using Replication.Cluster.Placement;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
 
 namespace Replication.Cluster.Record;

@@ -4,6 +4,7 @@ using Replication.Cluster.Placement.Planning;
 using Replication.Cluster.Record;
 using Replication.Groups.Recovering;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;

@@ -3,6 +3,7 @@ using Replication.Cluster.Record;
 using Replication.Codecs;
 using Replication.Groups.Recovering;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;

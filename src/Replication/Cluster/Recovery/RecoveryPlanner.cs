@@ -1,6 +1,7 @@
 using Replication.Errors;
 using Replication.Groups.Recovering;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 

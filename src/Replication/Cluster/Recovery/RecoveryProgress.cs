@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
@@ -25,7 +26,7 @@ internal sealed record RecoveryProgress(
     public bool IsPastCancel => Plan?.Number > Finished || Final.Exists(each => each.Number > Finished);
 
     /// <summary>Reads the files. A recovery from before a change of the incarnation counts as finished.</summary>
-    /// <exception cref="Errors.StorageCorruptedException">A file is damaged.</exception>
+    /// <exception cref="StorageCorruptedException">A file is damaged.</exception>
     public static RecoveryProgress Read(IFileSystem files, int incarnation)
     {
         (long writtenIn, RecoveryProgress progress) =

@@ -1,5 +1,6 @@
 using System.Buffers;
 using Replication.Geo.State;
+using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Kv;
+using Replication.Raft;
 using Replication.Raft.Members;
 
 namespace Replication.Geo.Shell;

@@ -86,7 +86,7 @@ internal sealed class PeerWatch(LinkedReplica replica, RecoveryPoint recoveryPoi
         }
     }
 
-    /// <inheritdoc cref="Log.LogInfo.StandbyPosition"/>
+    /// <inheritdoc cref="LogInfo.StandbyPosition"/>
     public long? CopiedThrough(GroupHead head) => head.Geo.Role is GeoRole.Primary or GeoRole.Draining
         ? head.Geo.Links.Where(link => link.IsWhole).Min(link => CopiedThrough(head, link))
         : null;

@@ -1,5 +1,6 @@
 using System.Buffers;
 using Replication.Cluster.Levels;
+using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.StateMachines;

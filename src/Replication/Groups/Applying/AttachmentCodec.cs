@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using Replication.Errors;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 

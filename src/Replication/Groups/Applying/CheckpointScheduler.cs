@@ -1,6 +1,7 @@
 using Replication.Diagnostics;
 using Replication.Groups.Persistence;
 using Replication.Groups.Scheduling;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;

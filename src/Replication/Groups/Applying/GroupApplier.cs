@@ -4,6 +4,7 @@ using Replication.Groups.Prefetching;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;

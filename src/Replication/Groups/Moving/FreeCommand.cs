@@ -1,6 +1,7 @@
 using Replication.Errors;
 using Replication.Groups.Persistence;
 using Replication.Groups.Scheduling;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;

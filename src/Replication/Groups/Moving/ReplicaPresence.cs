@@ -1,7 +1,7 @@
 using Replication.Errors;
 using Replication.Groups.Snapshots;
+using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;

@@ -1,6 +1,6 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Messages;
 using Replication.Storage.Identity;
 
 namespace Replication.Groups.Persistence;

@@ -46,7 +46,7 @@ internal sealed class PersistBatch : ExecutorItem
     {
         if (_error is not null)
         {
-            throw new Errors.StorageFailedException($"The write-ahead log failed: {_error.Message}", _error);
+            throw new Replication.StorageFailedException($"The write-ahead log failed: {_error.Message}", _error);
         }
 
         executor.Turn.Metrics.Flushed(executor.Turn.Now - HandedOverAt);

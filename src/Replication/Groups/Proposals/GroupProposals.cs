@@ -1,5 +1,6 @@
 using Replication.Groups.Persistence;
 using Replication.Groups.Resources;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

@@ -1,7 +1,7 @@
 using Replication.Groups.Resources;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Transport;

@@ -1,6 +1,7 @@
 using Replication.Errors;
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Inputs;
 using Replication.Raft.Primitives;
 

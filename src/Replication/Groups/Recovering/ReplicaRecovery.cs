@@ -5,7 +5,6 @@ using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Inputs;
 using Replication.Raft.Members;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

@@ -1,10 +1,10 @@
 using Replication.Diagnostics;
 using Replication.Groups.Persistence;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Inputs;
 using Replication.Raft.Members;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

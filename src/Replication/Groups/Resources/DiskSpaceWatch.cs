@@ -1,5 +1,6 @@
 using Replication.Diagnostics;
 using Replication.Groups.Scheduling;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 

@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Transport;
 
 namespace Replication.Groups.Resources;

@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Storage.Files;
 
 namespace Replication.Groups.Scheduling;
@@ -27,7 +28,7 @@ internal abstract class BackgroundItem(IInbox home) : ExecutorItem
     {
         if (_error is not null)
         {
-            throw new Errors.StorageFailedException($"{Name} failed: {_error.Message}", _error);
+            throw new Replication.StorageFailedException($"{Name} failed: {_error.Message}", _error);
         }
 
         if (Slot?.Removal is null)

@@ -1,6 +1,8 @@
 using Replication.Diagnostics;
 using Replication.Groups.Persistence;
 using Replication.Groups.Resources;
+using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Inputs;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;

@@ -1,4 +1,5 @@
 using Replication.Groups.Resources;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

@@ -3,6 +3,7 @@ using Replication.Errors;
 using Replication.Groups.Moving;
 using Replication.Groups.Repair;
 using Replication.Groups.Snapshots;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;

@@ -23,7 +23,7 @@ internal sealed class GroupQuery<T>(ReplicaGroup group, Func<T> query, Cancellat
     }
 
     public override void Refuse(Exception error) =>
-        _source.TrySetException(error as Errors.QuorumUnavailableException ?? HostErrors.For(error));
+        _source.TrySetException(error as Replication.QuorumUnavailableException ?? HostErrors.For(error));
 
     private bool RefuseIfDamaged()
     {

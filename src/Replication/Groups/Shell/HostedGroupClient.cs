@@ -4,6 +4,7 @@ using Replication.Groups.Moving;
 using Replication.Groups.Repair;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Snapshots;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Sessions;

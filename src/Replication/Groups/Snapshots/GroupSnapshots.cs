@@ -2,6 +2,7 @@ using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Groups.Applying;
 using Replication.Groups.Scheduling;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;

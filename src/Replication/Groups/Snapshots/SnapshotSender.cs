@@ -1,6 +1,8 @@
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups.Scheduling;
+using Replication.Hosting;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;

@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Indexing;
 using Replication.Kv.History;
 using Replication.Storage.Engine;

@@ -1,6 +1,7 @@
 using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo.State;
+using Replication.Hosting;
 using Replication.Indexing;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.History;

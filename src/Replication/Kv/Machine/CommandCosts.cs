@@ -1,6 +1,7 @@
 using MessagePack;
 using Replication.Geo.Merging;
 using Replication.Geo.State;
+using Replication.Hosting;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
 using Replication.Kv.Importing;

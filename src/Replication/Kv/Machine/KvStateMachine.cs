@@ -2,6 +2,7 @@ using System.Buffers;
 using MessagePack;
 using Replication.Errors;
 using Replication.Geo.State;
+using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Links;

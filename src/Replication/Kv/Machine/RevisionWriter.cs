@@ -1,4 +1,5 @@
 using System.Buffers;
+using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Kv.Indexes;
 using Replication.Kv.Leases;

@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Indexing;
 using Replication.Kv.History;
 using Replication.Kv.Indexes;

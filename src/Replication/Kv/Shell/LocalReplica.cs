@@ -3,6 +3,7 @@ using Replication.Errors;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Kv.Duties;
 using Replication.Kv.History;
 using Replication.Primitives;

@@ -1,4 +1,5 @@
 using Replication.Geo.Merging;
+using Replication.Hosting;
 using Replication.Indexing;
 using Replication.Kv.History;
 using Replication.Kv.Indexes;

@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log.Links;
 using Replication.Primitives;

@@ -4,6 +4,7 @@ using MessagePack;
 using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo.State;
+using Replication.Hosting;
 using Replication.Log.Links;
 using Replication.Primitives;
 using Replication.Raft.Primitives;

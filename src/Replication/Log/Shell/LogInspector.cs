@@ -1,5 +1,6 @@
 using Replication.Geo.Shell;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Storage.Engine;

@@ -1,4 +1,5 @@
 using Replication.Codecs;
+using Replication.Hosting;
 using Replication.Log.Machine;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;

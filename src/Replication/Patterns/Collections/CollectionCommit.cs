@@ -1,5 +1,5 @@
-using Replication.Coordination;
 using Replication.Kv;
+using Replication.Patterns.Coordination;
 
 namespace Replication.Patterns.Collections;
 

@@ -2,7 +2,6 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Unicode;
 using Replication.Kv;
-using Replication.Partitioning;
 
 namespace Replication.Patterns.Collections;
 

@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 using Replication.Kv;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 
 namespace Replication.Patterns.Collections;
 

@@ -1,7 +1,6 @@
-using Replication.Coordination;
 using Replication.Invoking;
 using Replication.Kv;
-using Replication.Partitioning;
+using Replication.Patterns.Coordination;
 
 namespace Replication.Patterns.Collections;
 

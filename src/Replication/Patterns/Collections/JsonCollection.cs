@@ -3,7 +3,6 @@ using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.Logging;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Patterns.Collections;
 using static Replication.ValueFormats;
 
@@ -117,7 +116,7 @@ public sealed class JsonCollection<T>
 
     /// <summary>Gets a view whose writes and transactions need a lock, in addition to any that this view needs.
     /// </summary>
-    /// <param name="guard">The <see cref="Coordination.LockHandle.Guard"/> of a lock in the items' store and partition.
+    /// <param name="guard">The <see cref="LockHandle.Guard"/> of a lock in the items' store and partition.
     /// A write to another one throws <see cref="ArgumentException"/>.</param>
     /// <remarks>Once the lock is lost, they write nothing and throw <see cref="LockLostException"/>, also in place of a
     /// status such as NotFound. Reads are not guarded.</remarks>

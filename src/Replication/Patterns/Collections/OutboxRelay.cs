@@ -1,10 +1,8 @@
 using System.Text;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Replication.Coordination;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Sessions;
 

@@ -1,7 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Replication.Coordination;
-using Replication.Partitioning;
 
 namespace Replication.Patterns.Collections;
 

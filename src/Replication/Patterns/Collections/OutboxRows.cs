@@ -10,7 +10,6 @@ using Replication.Kv;
 using Replication.Kv.Transactions;
 using Replication.Log;
 using Replication.Log.Producing;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Patterns.Collections;

@@ -1,4 +1,4 @@
-using Replication.Coordination;
+using Replication.Patterns.Coordination;
 
 namespace Replication.Patterns.Collections;
 

@@ -1,4 +1,4 @@
-using Replication.Coordination;
+using Replication.Patterns.Coordination;
 
 namespace Replication;
 
@@ -9,7 +9,7 @@ public static class CoordinationExtensions
 {
     /// <summary>Grants a lease, and renews it until the handle is disposed.</summary>
     /// <exception cref="WriteFailedException">No lease could be granted now.</exception>
-    /// <exception cref="Kv.KeyValueStoreException">The store has too many leases.</exception>
+    /// <exception cref="KeyValueStoreException">The store has too many leases.</exception>
     public static Task<LeaseHandle> OpenLeaseAsync(
         this IKeyValueStore store, TimeSpan ttl, CancellationToken cancellationToken = default) =>
         LeaseHandle.OpenAsync(store, ttl, TimeProvider.System, cancellationToken);

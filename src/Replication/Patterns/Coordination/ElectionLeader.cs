@@ -1,4 +1,4 @@
-namespace Replication.Coordination;
+namespace Replication;
 
 /// <summary>The leader of an election.</summary>
 /// <param name="Value">The value that it campaigned with.</param>

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Replication.Coordination;
+namespace Replication;
 
 /// <summary>Orders the holders of a lock. A protected resource refuses tokens below the greatest that it has seen.
 /// </summary>

@@ -1,4 +1,6 @@
-namespace Replication.Coordination;
+using Replication.Patterns.Coordination;
+
+namespace Replication;
 
 /// <summary>A lease that renews itself. Disposing it revokes the lease, which deletes its keys. Thread-safe.</summary>
 public sealed class LeaseHandle : IAsyncDisposable

@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 using Replication.Errors;
 using Replication.Kv;
 
-namespace Replication.Coordination;
+namespace Replication.Patterns.Coordination;
 
 /// <summary>Keeps a lease alive until the store says that it is gone. By itself, it promises no exclusivity.</summary>
 internal sealed class LeaseRenewer(IKeyValueStore store, TimeProvider time, LeaseInfo lease, long sentAt)

@@ -1,7 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 
-namespace Replication.Coordination;
+namespace Replication.Patterns.Coordination;
 
 /// <summary>The callers that want one lock through one store object. Bounds their concurrent calls and watches, so that
 /// no number of them can crowd out the holder, which is not limited. Thread-safe.</summary>

@@ -1,8 +1,7 @@
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 
-namespace Replication.Coordination;
+namespace Replication.Patterns.Coordination;
 
 /// <summary>The locks that must all be held for a write, or for an answer in place of one. Immutable.</summary>
 internal sealed class LockGuards

@@ -1,6 +1,7 @@
 using Replication.Kv;
+using Replication.Patterns.Coordination;
 
-namespace Replication.Coordination;
+namespace Replication;
 
 /// <summary>A held lock, or the leadership of an election. Dispose it to release or resign. Thread-safe.</summary>
 /// <remarks>A paused process can lose the lock before it notices. Protect writes to the same store with

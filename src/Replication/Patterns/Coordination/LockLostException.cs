@@ -9,6 +9,6 @@ public sealed class LockLostException(string key) : ReplicationException(
     $"The lock with the key '{key}' is no longer held, so nothing was written. Stop the work that it protects, and "
     + "acquire the lock again.")
 {
-    /// <summary>Gets the <see cref="Coordination.LockHandle.Key"/> of the lock.</summary>
+    /// <summary>Gets the <see cref="LockHandle.Key"/> of the lock.</summary>
     public string Key { get; } = key;
 }

@@ -4,7 +4,7 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Kv.Transactions;
 
-namespace Replication.Coordination;
+namespace Replication.Patterns.Coordination;
 
 /// <summary>The keys of a lock or election: one leased key per contender. The oldest one holds the lock.</summary>
 /// <remarks>The store stamps each key with its revision, so neighbors in the queue are neighbors in key order. Keys

@@ -3,7 +3,7 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Primitives;
 
-namespace Replication.Coordination;
+namespace Replication.Patterns.Coordination;
 
 /// <summary>One caller's wait for a lock.</summary>
 /// <param name="queue">The lock.</param>

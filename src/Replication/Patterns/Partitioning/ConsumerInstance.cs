@@ -5,7 +5,7 @@ using Replication.Log;
 using Replication.Log.Consuming;
 using Replication.Log.Producing.Shell;
 
-namespace Replication.Partitioning;
+namespace Replication.Patterns.Partitioning;
 
 /// <summary>Reads the claims of all partitions in rounds, and runs a <see cref="LogConsumer"/> on those that
 /// <see cref="PartitionBalancer"/> chooses.</summary>

@@ -3,7 +3,7 @@ using System.Threading.Channels;
 using Replication.Errors;
 using Replication.Primitives;
 
-namespace Replication.Partitioning;
+namespace Replication.Patterns.Partitioning;
 
 /// <summary>Runs a call or a stream on many partitions. If one fails, the whole fails.</summary>
 internal static class PartitionCalls

@@ -6,7 +6,7 @@ using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Log;
 
-namespace Replication.Partitioning;
+namespace Replication.Patterns.Partitioning;
 
 /// <summary>Reads or follows all partitions of a log.</summary>
 internal sealed class PartitionReader(PartitionedLog log, ReadConsistency consistency, bool follows)

@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
 using Replication.Kv;
 
-namespace Replication.Partitioning;
+namespace Replication.Patterns.Partitioning;
 
 /// <summary>One scan that merges partitions in key order. It buffers at most two pages of each, besides what a remote
 /// store reads ahead, and holds their revisions for as long as any of them advances.</summary>

@@ -4,7 +4,7 @@ using Replication.Errors;
 using Replication.Invoking;
 using Replication.Kv;
 
-namespace Replication.Partitioning;
+namespace Replication.Patterns.Partitioning;
 
 /// <summary>Watches a range in every partition that can have its keys.</summary>
 internal sealed class PartitionWatch(PartitionedStore store, ChangeQuery query)

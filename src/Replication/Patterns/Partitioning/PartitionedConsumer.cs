@@ -1,7 +1,8 @@
 using Replication.Log;
 using Replication.Log.Machine;
+using Replication.Patterns.Partitioning;
 
-namespace Replication.Partitioning;
+namespace Replication;
 
 /// <summary>Delivers the records of a partitioned log at least once, in order within each partition. Thread-safe.
 /// </summary>

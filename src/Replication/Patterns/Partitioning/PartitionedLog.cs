@@ -1,9 +1,10 @@
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
+using Replication.Patterns.Partitioning;
 using Replication.Primitives;
 
-namespace Replication.Partitioning;
+namespace Replication;
 
 /// <summary>A log whose records are spread over partitions by a partition key. Thread-safe.</summary>
 /// <remarks>Records with the same key keep their order. There is no order across partitions. A call fails if a

@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json.Serialization.Metadata;
-using Replication.Partitioning;
 using Replication.Values;
 using static Replication.ValueFormats;
 

@@ -11,7 +11,7 @@ using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;
 
-namespace Replication.Partitioning;
+namespace Replication;
 
 /// <summary>How far a watch, a session or a log reader has come in each partition. Immutable.</summary>
 /// <remarks>It is not a snapshot of the whole, and positions have no order. Save it with <see cref="ToString"/>.

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 
-namespace Replication.Partitioning;
+namespace Replication;
 
 /// <summary>Converts a <see cref="PartitionedPosition"/> to and from a JSON string.</summary>
 public sealed class PartitionedPositionJsonConverter : JsonConverter<PartitionedPosition>

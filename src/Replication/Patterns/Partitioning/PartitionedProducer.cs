@@ -1,6 +1,6 @@
 using Replication.Log;
 
-namespace Replication.Partitioning;
+namespace Replication;
 
 /// <summary>Appends to a partitioned log through one <see cref="LogProducer"/> per partition. Thread-safe.</summary>
 /// <remarks>Records of one key keep the order of the calls. The partitions get equal shares of

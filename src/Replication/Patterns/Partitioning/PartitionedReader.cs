@@ -1,6 +1,6 @@
 using Replication.Kv;
 
-namespace Replication.Partitioning;
+namespace Replication.Patterns.Partitioning;
 
 /// <summary>Reads single pages across partitions, in key order. Thread-safe.</summary>
 /// <remarks>Unlike a scan, it neither reads ahead nor holds revisions. A page has no position, because each partition

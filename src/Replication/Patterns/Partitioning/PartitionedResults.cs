@@ -1,7 +1,7 @@
 using Replication.Kv;
 using Replication.Log;
 
-namespace Replication.Partitioning;
+namespace Replication;
 
 /// <summary>Consecutive whole revisions of one partition. Batches of different partitions have no order.</summary>
 /// <param name="Partition">The partition to which the changes and their revisions belong.</param>

@@ -1,9 +1,10 @@
 using System.Runtime.CompilerServices;
 using Replication.Errors;
 using Replication.Kv;
+using Replication.Patterns.Partitioning;
 using Replication.Primitives;
 
-namespace Replication.Partitioning;
+namespace Replication;
 
 /// <summary>A key-value store whose keys are spread over partitions by <see cref="PartitionKey"/>. Thread-safe.
 /// </summary>

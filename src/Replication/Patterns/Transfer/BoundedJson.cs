@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Text.Json;
 using Replication.Kv.Machine;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Parses a JSON value of an import only if it can be stored. A document takes 12 bytes for each token, and
 /// writing it six for each byte of text.</summary>

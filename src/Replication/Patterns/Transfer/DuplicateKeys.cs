@@ -1,7 +1,7 @@
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Finds a repeated key. It partitions hashes on disk, and holds one partition in memory at a time.</summary>
 internal static class DuplicateKeys

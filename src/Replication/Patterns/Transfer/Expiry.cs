@@ -1,7 +1,7 @@
 using Replication.Kv;
 using Replication.Kv.Leases;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>When an exported or imported key expires. The default value means never.</summary>
 /// <param name="Milliseconds">A time to live or, above <see cref="LeaseRow.MaxTtl"/>, a Unix time.</param>

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 using Replication.Errors;
 using Replication.Kv;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Finds the expiry of exported keys.</summary>
 /// <remarks>Leases cannot be read at a past revision, and overwriting a key ends its lease. So an export copies all

@@ -2,9 +2,9 @@ using System.Runtime.CompilerServices;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Reads a store or a log into an <see cref="ExportWriter"/>.</summary>
 internal static class Export

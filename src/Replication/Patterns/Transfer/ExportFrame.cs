@@ -1,4 +1,4 @@
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Checks the first and last line of an export, which show that it is whole. Other input has neither.
 /// </summary>

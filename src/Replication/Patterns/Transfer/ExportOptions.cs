@@ -1,6 +1,6 @@
 using Replication.Kv;
 
-namespace Replication.Transfer;
+namespace Replication;
 
 /// <summary>The options of an export.</summary>
 public sealed class ExportOptions

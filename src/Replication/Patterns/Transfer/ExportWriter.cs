@@ -5,7 +5,7 @@ using System.Text.Unicode;
 using Replication.Kv;
 using Replication.Log;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Writes the lines of an export. Only <see cref="EndAsync"/> makes it one that an import accepts.</summary>
 internal sealed class ExportWriter : IDisposable

@@ -2,7 +2,7 @@ using System.Buffers;
 using Replication.Errors;
 using Replication.Kv.Machine;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>One import. A reader adds all records, which are checked and staged in batches. Only then are they
 /// written.</summary>

@@ -7,7 +7,7 @@ using Replication.Log.Producing.Shell;
 using Replication.Primitives;
 using Replication.Sessions;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Sends the batches of a log import several at a time, each on the assumption that the one before lands at
 /// its expected position. They are chained, because a condition could also hold without the previous batch.</summary>

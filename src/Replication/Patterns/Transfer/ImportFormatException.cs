@@ -1,6 +1,6 @@
 using Replication.Primitives;
 
-namespace Replication.Transfer;
+namespace Replication;
 
 /// <summary>The input of an import is invalid or ambiguous. Nothing was written.</summary>
 public sealed class ImportFormatException : FormatException

@@ -1,6 +1,4 @@
-using Replication.Partitioning;
-
-namespace Replication.Transfer;
+namespace Replication;
 
 /// <summary>The options of an import.</summary>
 public sealed class ImportOptions

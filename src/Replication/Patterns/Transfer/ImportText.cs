@@ -2,7 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Text;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Turns the input of an import into UTF-8 without a byte order mark. Needs no seeking.</summary>
 internal static class ImportText

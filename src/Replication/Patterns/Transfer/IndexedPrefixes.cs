@@ -4,7 +4,7 @@ using Replication.Access;
 using Replication.Kv;
 using Replication.Patterns.Collections;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>The prefixes of a store under which imports and the tool write only JSON objects. The store accepts any
 /// value there, but neither its indexes nor a collection can read it.</summary>

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Computes the hashes by which an <see cref="Log.ImportMark"/> identifies an input.</summary>
 internal sealed class InputHash

@@ -3,7 +3,7 @@ using System.Text.Json;
 using System.Text.Unicode;
 using Replication.Primitives;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Streams the records of JSON Lines, an array or a <see cref="JsonWrapper"/> into an import.</summary>
 internal sealed class JsonInput

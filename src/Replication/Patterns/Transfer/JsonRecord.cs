@@ -8,7 +8,7 @@ using Replication.Kv.Machine;
 using Replication.Parsing;
 using Replication.Primitives;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Turns one JSON object at a time into a record of an import.</summary>
 internal sealed class JsonRecord : IDisposable

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using Replication.Primitives;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Follows the one object around the records of an input. It holds them in an array, or is a map from keys to
 /// values.</summary>

@@ -6,7 +6,7 @@ using Replication.Log;
 using Replication.Log.Producing.Shell;
 using Replication.Primitives;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Imports log records in order and once, however often and from however many processes it runs.</summary>
 /// <remarks>Each batch carries an <see cref="ImportMark"/>, and requires the position up to which the log was searched

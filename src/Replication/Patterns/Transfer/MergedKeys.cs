@@ -3,7 +3,7 @@ using Replication.Access;
 using Replication.Errors;
 using Replication.Kv;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Finds the records of an import that are counters of an active-active link, or that the link refuses.
 /// </summary>

@@ -2,9 +2,9 @@ using System.Text;
 using System.Text.Unicode;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Hands each record to the import of its partition. All pass their checks before any writes.</summary>
 internal abstract class PartitionedImport(ImportOptions options, int count)

@@ -1,4 +1,4 @@
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Gives the keys that shared a lease in their source one new lease. Any other key gets a time to live of its
 /// own. Thread-safe, once all keys are added.</summary>

@@ -1,7 +1,7 @@
 using System.Buffers;
 using Replication.Encryption;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Keeps blocks of bytes for one operation: the first 4 MiB in memory, and the rest in a temporary file,
 /// which is encrypted with a key that is never stored.</summary>

@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Text;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>A checked record of an import, as it waits in a <see cref="Spool"/>.</summary>
 /// <param name="Line">Where it starts in the input.</param>

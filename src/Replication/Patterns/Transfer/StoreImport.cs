@@ -5,7 +5,7 @@ using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.Sessions;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Imports keys. Repeating it writes the same values again.</summary>
 internal sealed class StoreImport : Import

@@ -1,7 +1,6 @@
 using Replication.Errors;
 using Replication.Kv;
-using Replication.Partitioning;
-using Replication.Transfer;
+using Replication.Patterns.Transfer;
 
 namespace Replication;
 

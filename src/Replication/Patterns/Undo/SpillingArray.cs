@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using Replication.Transfer;
+using Replication.Patterns.Transfer;
 
 namespace Replication.Patterns.Undo;
 

@@ -1,5 +1,5 @@
 using System.Buffers;
-using Replication.Transfer;
+using Replication.Patterns.Transfer;
 
 namespace Replication.Patterns.Undo;
 

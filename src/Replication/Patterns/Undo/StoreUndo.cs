@@ -1,4 +1,4 @@
-using Replication.Transfer;
+using Replication.Patterns.Transfer;
 
 namespace Replication.Patterns.Undo;
 

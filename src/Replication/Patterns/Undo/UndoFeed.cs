@@ -1,6 +1,6 @@
 using Replication.Kv;
+using Replication.Patterns.Transfer;
 using Replication.Primitives;
-using Replication.Transfer;
 
 namespace Replication.Patterns.Undo;
 

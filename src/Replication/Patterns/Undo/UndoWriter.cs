@@ -2,7 +2,7 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
-using Replication.Transfer;
+using Replication.Patterns.Transfer;
 
 namespace Replication.Patterns.Undo;
 

@@ -9,6 +9,7 @@ using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;

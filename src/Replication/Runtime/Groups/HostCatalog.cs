@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using Replication.Cluster.Record;
+using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
@@ -20,7 +22,7 @@ internal sealed class HostCatalog
     /// <summary>Reads what is noted, and finishes what a crash interrupted.</summary>
     /// <param name="directory">The data directory.</param>
     /// <param name="isReadOnly">Whether to leave interrupted work unfinished.</param>
-    /// <exception cref="Errors.StorageCorruptedException">A file is damaged.</exception>
+    /// <exception cref="StorageCorruptedException">A file is damaged.</exception>
     public HostCatalog(DataDirectory directory, bool isReadOnly = false)
     {
         _files = directory.View;

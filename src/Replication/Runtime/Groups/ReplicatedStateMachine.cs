@@ -107,7 +107,7 @@ public sealed class ReplicatedStateMachine<TMachine>
     /// <param name="consistency">How fresh the state must be; linearizable by default.</param>
     /// <param name="cancellationToken">Stops the wait, nothing else.</param>
     /// <returns>What the query returned.</returns>
-    /// <exception cref="Errors.QuorumUnavailableException">The level can't be met now. Safe to retry.</exception>
+    /// <exception cref="QuorumUnavailableException">The level can't be met now. Safe to retry.</exception>
     public ValueTask<TResult> QueryAsync<TResult>(
         Func<TMachine, TResult> query, ReadConsistency consistency = default,
             CancellationToken cancellationToken = default) => Requests.Run(
@@ -121,7 +121,7 @@ public sealed class ReplicatedStateMachine<TMachine>
     /// <param name="cancellationToken">Stops the wait; the session may be opened nevertheless and expires by
     /// itself.</param>
     /// <returns>The session.</returns>
-    /// <exception cref="Errors.SessionRefusedException">The group has 10,000 sessions, or can't be reached. Safe to
+    /// <exception cref="SessionRefusedException">The group has 10,000 sessions, or can't be reached. Safe to
     /// retry.</exception>
     public ValueTask<ClientSession> OpenSessionAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>

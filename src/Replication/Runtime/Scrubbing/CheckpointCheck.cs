@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Groups.Snapshots;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Tables;
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Replication.Cluster.Record;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;

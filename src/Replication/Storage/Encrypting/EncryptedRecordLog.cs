@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using Replication.Encryption;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Records;

@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Engine.Spilling;

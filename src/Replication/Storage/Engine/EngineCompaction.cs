@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.StateMachines;
 
 namespace Replication.Storage.Engine;

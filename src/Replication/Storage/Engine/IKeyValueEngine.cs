@@ -2,8 +2,9 @@ using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
+using Replication.Storage.Engine;
 
-namespace Replication.Storage.Engine;
+namespace Replication.Hosting;
 
 /// <summary>An ordered key-value engine for one group: exact snapshots while entries are applied, checkpoints at exact
 /// log positions.</summary>

@@ -2,7 +2,7 @@ using Replication.Errors;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 
-namespace Replication.Storage.Engine;
+namespace Replication.Hosting;
 
 /// <summary>Opens key-value engines of one kind.</summary>
 /// <remarks>A host opens one for each store and each log, one after the other, before it starts. An engine reads only

@@ -2,7 +2,7 @@ using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Storage.Engine;
+namespace Replication.Hosting;
 
 /// <summary>The replacement of everything that a key-value engine holds by a state from another node.</summary>
 public interface IKeyValueInstallation

@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Engine.Spilling;

@@ -1,7 +1,7 @@
 using Replication.Storage.Caching;
 using Replication.Storage.Engine.Spilling;
 
-namespace Replication.Storage.Engine;
+namespace Replication.Hosting;
 
 /// <summary>Sizes and limits of a key-value engine.</summary>
 public sealed class KeyValueEngineOptions

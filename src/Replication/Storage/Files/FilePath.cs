@@ -1,3 +1,5 @@
+using Replication.Hosting;
+
 namespace Replication.Storage.Files;
 
 /// <summary>Paths relative to the root of a file system, with '/' between parts; the root itself is empty.</summary>

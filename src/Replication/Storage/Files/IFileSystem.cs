@@ -1,6 +1,6 @@
 using Replication.Errors;
 
-namespace Replication.Storage.Files;
+namespace Replication.Hosting;
 
 /// <summary>
 /// The files of one node, as far as durability needs to see them. Paths are relative to the file system's root, with
@@ -100,7 +100,7 @@ public interface IFile : IDisposable
     void WriteDirect(long offset, ReadOnlySpan<byte> source) => Write(offset, source);
 
     /// <summary>Makes everything written so far, and the length, durable.</summary>
-    /// <remarks>For <see cref="Records.IRecordLog.BeginFlush"/> also what other handles of the file wrote, while they
+    /// <remarks>For <see cref="IRecordLog.BeginFlush"/> also what other handles of the file wrote, while they
     /// go on to write and sync; a failure must then be told to each handle that is open, as Linux does.</remarks>
     void Sync();
 

@@ -1,6 +1,7 @@
 using Replication.Errors;
+using Replication.Storage.Files;
 
-namespace Replication.Storage.Files;
+namespace Replication.Hosting;
 
 /// <summary>A disk in memory that knows what is durable, for tests and simulations.</summary>
 /// <remarks>

@@ -1,8 +1,9 @@
 using Microsoft.Win32.SafeHandles;
 using Replication.Errors;
+using Replication.Storage.Files;
 using Replication.Storage.Files.Shell;
 
-namespace Replication.Storage.Files;
+namespace Replication.Hosting;
 
 /// <summary>The files below a directory of this machine's disk.</summary>
 /// <remarks>

@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Hosting;
 
 namespace Replication.Storage.Files;
 

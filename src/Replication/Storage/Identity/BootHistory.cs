@@ -11,7 +11,7 @@ namespace Replication.Storage.Identity;
 /// <param name="Count">How often the write-ahead log was opened; 0 before the first start.</param>
 /// <param name="Ids">The random numbers of the last starts, the newest last; 0 where the log was opened and no node
 /// ran.</param>
-public sealed record BootHistory(int Count, ImmutableArray<int> Ids)
+internal sealed record BootHistory(int Count, ImmutableArray<int> Ids)
 {
     /// <summary>How many starts are shown: a peer that was away for longer can't tell.</summary>
     internal const int IdsMax = 64;

@@ -1,4 +1,5 @@
 using Replication.Cluster.Levels;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Files;
 
@@ -28,7 +29,7 @@ internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupReco
     public bool IsFounding { get; init; }
 
     /// <summary>Reads the vote. Of one from before a quorum recovery, only the level counts.</summary>
-    /// <exception cref="Errors.StorageCorruptedException">The file is damaged.</exception>
+    /// <exception cref="StorageCorruptedException">The file is damaged.</exception>
     public static CatalogVote Read(IFileSystem files, int incarnation)
     {
         if (ReadFile(files, out int version) is not { } content)

@@ -1,7 +1,8 @@
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Storage.Identity;
+namespace Replication.Hosting;
 
 /// <summary>A node of a cluster, and where it is.</summary>
 /// <param name="NodeId">The node.</param>
@@ -11,7 +12,7 @@ namespace Replication.Storage.Identity;
 /// <param name="Priority">Who should lead: higher is preferred; 0 only when nobody else can. The default is 1.</param>
 public sealed record ClusterMember(NodeId NodeId, Uri Address, int Priority = 1)
 {
-    /// <summary>Gets the region that it is in, for <see cref="Raft.Quorums.CopyRule"/> and
+    /// <summary>Gets the region that it is in, for <see cref="CopyRule"/> and
     /// <see cref="RegionPriorities"/>.</summary>
     /// <value>Empty by default. At most 128 characters.</value>
     public string Region { get; init; } = string.Empty;

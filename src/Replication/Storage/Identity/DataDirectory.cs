@@ -2,9 +2,10 @@ using Replication.Errors;
 using Replication.Raft.Primitives;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
+using Replication.Storage.Identity;
 using Replication.Storage.Records;
 
-namespace Replication.Storage.Identity;
+namespace Replication.Hosting;
 
 /// <summary>
 /// The data directory of a node: its identity, its members, its lock, and what it knows of its peers' directories.
@@ -48,7 +49,7 @@ public sealed class DataDirectory : IDisposable
     public int Incarnation => _content.Incarnation;
 
     /// <summary>Gets the starts of the node from this directory.</summary>
-    public BootHistory Boots => _content.Boots;
+    internal BootHistory Boots => _content.Boots;
 
     /// <summary>Gets the members that the cluster began with, in order of node id; none if this node joined
     /// later.</summary>
@@ -167,7 +168,7 @@ public sealed class DataDirectory : IDisposable
     /// </exception>
     /// <remarks>The first directory that a peer shows is trusted, and remembered for good, also of a node that is no
     /// member any more: its number must not come back with another one. Callable from any thread.</remarks>
-    public bool TryAcceptPeer(NodeId peer, Guid directoryId, BootHistory boots) =>
+    internal bool TryAcceptPeer(NodeId peer, Guid directoryId, BootHistory boots) =>
         TryAccept(peer, directoryId, boots, recordsStart: true);
 
     /// <summary>Checks a peer's directory, and may leave its latest start unrecorded.</summary>

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Collections.Immutable;
 using MessagePack;
 using Replication.Codecs;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 
@@ -48,7 +49,7 @@ internal sealed record DeclaredLoss(LossStop? Stop, ImmutableSortedSet<NodeId> O
     public static DeclaredLoss None { get; } = new(null, []);
 
     /// <summary>Reads the file. One from before a quorum recovery is void.</summary>
-    /// <exception cref="Errors.StorageCorruptedException">The file is damaged.</exception>
+    /// <exception cref="StorageCorruptedException">The file is damaged.</exception>
     public static DeclaredLoss Read(IFileSystem files, int incarnation) =>
         files.List(string.Empty).Contains(FileName)
         && Decode(AtomicFile.Read(files, FileName, FormatVersion)) is var (writtenIn, loss) && writtenIn == incarnation

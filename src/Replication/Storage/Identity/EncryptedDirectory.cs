@@ -3,15 +3,16 @@ using Replication.Errors;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
+using Replication.Storage.Identity;
 using Replication.Storage.Records;
 
-namespace Replication.Storage.Identity;
+namespace Replication.Hosting;
 
 /// <summary>Gives offline tools access to an encrypted data directory.</summary>
 public static class EncryptedDirectory
 {
-    /// <summary>Unlocks the directory of a stopped node for <see cref="Inspection.DataDirectoryInspection"/> and
-    /// <see cref="Inspection.QuorumRecovery"/>. It changes nothing.</summary>
+    /// <summary>Unlocks the directory of a stopped node for <see cref="DataDirectoryInspection"/> and
+    /// <see cref="QuorumRecovery"/>. It changes nothing.</summary>
     /// <param name="files">The directory.</param>
     /// <param name="keys">Its master key; null if there is none.</param>
     /// <param name="cancellationToken">Cancels the call to the key wrapper.</param>

@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Storage.Files;
 
 namespace Replication.Storage.Identity;
@@ -19,7 +20,7 @@ internal sealed record EpochFloors(int All, IReadOnlyDictionary<string, int> Sto
     public const string FileName = "epoch-floors";
     private const int FormatVersion = 1;
 
-    /// <exception cref="Errors.StorageCorruptedException">The file is damaged.</exception>
+    /// <exception cref="StorageCorruptedException">The file is damaged.</exception>
     public static EpochFloors Read(IFileSystem files)
     {
         Dictionary<string, int> stores = new(StringComparer.Ordinal);

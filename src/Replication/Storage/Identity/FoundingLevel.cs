@@ -1,5 +1,6 @@
 using Replication.Cluster.Levels;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
 
 namespace Replication.Storage.Identity;

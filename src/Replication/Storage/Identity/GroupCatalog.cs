@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
@@ -83,7 +84,7 @@ internal static class GroupCatalog
     /// <summary>Reads everything that is noted.</summary>
     /// <param name="files">The data directory.</param>
     /// <returns>The groups, in order of their identities as text.</returns>
-    /// <exception cref="Errors.StorageCorruptedException">A file is damaged.</exception>
+    /// <exception cref="StorageCorruptedException">A file is damaged.</exception>
     public static IReadOnlyList<GroupRecord> Read(IFileSystem files) =>
     [
         .. files.List(DirectoryLayout.Catalog)

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 

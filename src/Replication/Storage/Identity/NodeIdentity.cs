@@ -1,6 +1,6 @@
 using Replication.Raft.Primitives;
 
-namespace Replication.Storage.Identity;
+namespace Replication.Hosting;
 
 /// <summary>Who a data directory belongs to; written by Initialize, and never changed.</summary>
 /// <param name="ClusterId">The cluster; equal on all its nodes.</param>

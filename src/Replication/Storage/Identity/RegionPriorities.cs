@@ -1,6 +1,7 @@
+using Replication.Raft;
 using Replication.Raft.Members;
 
-namespace Replication.Storage.Identity;
+namespace Replication.Hosting;
 
 /// <summary>In which regions leaders should be: turns the priority of a member's region, and its own within that
 /// region, into the one priority that its groups go by.</summary>

@@ -1,13 +1,15 @@
 using Replication.Errors;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
+using Replication.Storage.Inspection;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
 
-namespace Replication.Storage.Inspection;
+namespace Replication.Hosting;
 
 /// <summary>What the data directory of a node that doesn't run holds, after every checksum in it was
 /// compared.</summary>
@@ -40,7 +42,7 @@ public sealed class DataDirectoryInspection
     public bool IsRolledBack { get; }
 
     /// <inheritdoc cref="DataDirectory.Boots"/>
-    public BootHistory Boots { get; }
+    internal BootHistory Boots { get; }
 
     /// <summary>Gets the groups, in order of their names; of a damaged log as far as it can be read.</summary>
     /// <remarks>They include <c>(catalog)</c>.</remarks>

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Encrypting;

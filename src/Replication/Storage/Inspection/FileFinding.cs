@@ -1,4 +1,4 @@
-namespace Replication.Storage.Inspection;
+namespace Replication.Hosting;
 
 /// <summary>Something in a data directory that is not as a node leaves it when it stops.</summary>
 /// <param name="Kind">How bad it is.</param>
@@ -7,7 +7,7 @@ namespace Replication.Storage.Inspection;
 /// <param name="Description">What is wrong there, with the values.</param>
 public sealed record FileFinding(FileFindingKind Kind, string File, long Offset, string Description)
 {
-    /// <inheritdoc cref="Errors.StorageCorruptedException.IsDropMark"/>
+    /// <inheritdoc cref="StorageCorruptedException.IsDropMark"/>
     internal bool IsDropMark { get; init; }
 }
 

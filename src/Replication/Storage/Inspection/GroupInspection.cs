@@ -1,8 +1,9 @@
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Storage.Inspection;
+namespace Replication.Hosting;
 
 /// <summary>What a data directory holds of a group.</summary>
 public sealed record GroupInspection

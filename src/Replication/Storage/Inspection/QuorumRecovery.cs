@@ -6,8 +6,9 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
+using Replication.Storage.Inspection;
 
-namespace Replication.Storage.Inspection;
+namespace Replication.Hosting;
 
 /// <summary>The unsafe way back after a majority of the voters is lost for good: one node that is left goes on alone,
 /// and new ones join it.</summary>
@@ -151,8 +152,8 @@ public sealed class QuorumRecovery
 
     /// <summary>Tells whether a finding keeps the whole node from starting, and not only one group.</summary>
     internal static bool StopsNode(FileFinding finding) => finding.Kind == FileFindingKind.Damage
-        && !finding.File.EndsWith(Tables.TableFolder.Extension, StringComparison.Ordinal)
-        && FilePath.Name(finding.File) != Manifests.ManifestForm.FileName;
+        && !finding.File.EndsWith(Storage.Tables.TableFolder.Extension, StringComparison.Ordinal)
+        && FilePath.Name(finding.File) != Storage.Manifests.ManifestForm.FileName;
 
     private static QuorumRecovery Plan(DataDirectory directory, IEnumerable<string> groupNames)
     {

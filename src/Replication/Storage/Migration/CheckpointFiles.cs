@@ -1,5 +1,6 @@
 using System.Globalization;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
 
 namespace Replication.Storage.Migration;

@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Files;

@@ -1,4 +1,5 @@
 using Replication.Codecs;
+using Replication.Hosting;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Hashing;
+using Replication.Hosting;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
@@ -45,7 +46,7 @@ internal sealed class StoredTables(IFileSystem files, string directory) : IDispo
     public Manifest? ReadManifest() => ManifestStore.Read(_folder);
 
     /// <summary>Compares all bytes of a table, as the disk has them, with the hash in the manifest.</summary>
-    /// <exception cref="Errors.StorageCorruptedException">It is missing or damaged.</exception>
+    /// <exception cref="StorageCorruptedException">It is missing or damaged.</exception>
     public void CheckHash(Table table)
     {
         if (!table.Info.IsInline)

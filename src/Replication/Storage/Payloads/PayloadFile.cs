@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Caching;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;

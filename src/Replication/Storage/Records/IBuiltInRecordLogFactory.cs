@@ -1,3 +1,5 @@
+using Replication.Hosting;
+
 namespace Replication.Storage.Records;
 
 /// <summary>A factory whose logs are all a <see cref="RecordLog"/>. Only those can be encrypted, because the node must

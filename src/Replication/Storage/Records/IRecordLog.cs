@@ -2,7 +2,7 @@ using Replication.Errors;
 using Replication.StateMachines;
 using Replication.Storage.Files;
 
-namespace Replication.Storage.Records;
+namespace Replication.Hosting;
 
 /// <summary>
 /// An append-only log of checksummed records in segment files: what the write-ahead log and the key-value engine stand

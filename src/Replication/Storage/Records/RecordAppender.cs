@@ -1,3 +1,5 @@
+using Replication.Hosting;
+
 namespace Replication.Storage.Records;
 
 /// <summary>Decides the frames of the records that an owner appends: address, padding, fillers, sequence.</summary>

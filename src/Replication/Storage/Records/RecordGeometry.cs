@@ -1,3 +1,5 @@
+using Replication.Hosting;
+
 namespace Replication.Storage.Records;
 
 /// <summary>Where records lie: pages, segments and sectors of one log.</summary>

@@ -1,7 +1,8 @@
 using System.Buffers;
 using Replication.Storage.Files;
+using Replication.Storage.Records;
 
-namespace Replication.Storage.Records;
+namespace Replication.Hosting;
 
 /// <summary>
 /// A record log that writes on its caller's thread and nowhere else: equal calls leave equal bytes, in equal order.

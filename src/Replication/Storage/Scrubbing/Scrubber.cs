@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;

@@ -2,8 +2,9 @@ using Replication.Errors;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Files;
+using Replication.Storage.Snapshots;
 
-namespace Replication.Storage.Snapshots;
+namespace Replication.Hosting;
 
 /// <summary>Snapshot files: a state with its entry and its attachment, in which nodes hand states to each
 /// other.</summary>

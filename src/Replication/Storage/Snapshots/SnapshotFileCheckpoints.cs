@@ -1,4 +1,5 @@
 using System.Buffers;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Files;
@@ -26,7 +27,7 @@ internal sealed class SnapshotFileCheckpoints : ICheckpointedStateMachine
     /// <param name="machine">A fresh machine; owned from now on.</param>
     /// <param name="files">Where the snapshots are.</param>
     /// <param name="directory">Their directory; created if needed.</param>
-    /// <exception cref="Errors.StorageCorruptedException">The newest snapshot is damaged.</exception>
+    /// <exception cref="StorageCorruptedException">The newest snapshot is damaged.</exception>
     public SnapshotFileCheckpoints(IStateMachine machine, IFileSystem files, string directory)
     {
         _machine = machine;

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 

@@ -1,4 +1,5 @@
 using System.IO.Hashing;
+using Replication.Hosting;
 using Replication.Storage.Caching;
 using Replication.Storage.Files;
 

@@ -1,7 +1,8 @@
 using System.Collections.Concurrent;
 using Replication.Raft.Primitives;
+using Replication.Transport.InMemory;
 
-namespace Replication.Transport.InMemory;
+namespace Replication.Hosting;
 
 /// <summary>A network within one process, for tests and trials: nodes reach each other through queues; links can be
 /// cut.</summary>

@@ -1,5 +1,6 @@
 using Replication.Backup.Format;
 using Replication.Backup.Restoring;
+using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.Raft.Primitives;

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Snapshots;

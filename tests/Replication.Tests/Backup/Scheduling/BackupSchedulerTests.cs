@@ -3,6 +3,7 @@ using Replication.Backup.Format;
 using Replication.Backup.Pruning;
 using Replication.Backup.Scheduling;
 using Replication.Encryption;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Tests.Geo;
 

@@ -3,7 +3,7 @@ using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Testing.Conformance.Stores;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Geo.Merging;

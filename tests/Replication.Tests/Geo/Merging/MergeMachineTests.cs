@@ -3,7 +3,7 @@ using Replication.Geo.Merging;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Tests.StateMachines;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Tests.Geo.Merging.MergeReplica;
 
 namespace Replication.Tests.Geo.Merging;

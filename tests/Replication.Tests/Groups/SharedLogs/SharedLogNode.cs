@@ -6,6 +6,7 @@ using Replication.Groups;
 using Replication.Groups.Persistence;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;

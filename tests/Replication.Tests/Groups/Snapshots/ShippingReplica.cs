@@ -1,4 +1,5 @@
 using Replication.Groups.Snapshots;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
@@ -7,6 +8,7 @@ using Replication.Storage.Engine.States;
 using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Testing.Disks;
+using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Groups.Snapshots;
 

@@ -1,8 +1,10 @@
 using Replication.CrashImages.Exploring;
 using Replication.Groups.Snapshots;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Testing.Disks;
+using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Groups.Snapshots;
 

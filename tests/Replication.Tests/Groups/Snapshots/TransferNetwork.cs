@@ -1,4 +1,5 @@
 using Replication.Groups.Snapshots;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Transport;

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Diagnostics;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Snapshots;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;

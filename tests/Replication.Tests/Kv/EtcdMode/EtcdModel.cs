@@ -3,7 +3,7 @@ using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Testing.Simulation.Randomness;
 using static Replication.Tests.StateMachines.TestReplica;
-using State = System.Collections.Immutable.ImmutableSortedDictionary<string, Replication.Kv.KeyValueItem>;
+using State = System.Collections.Immutable.ImmutableSortedDictionary<string, Replication.KeyValueItem>;
 
 namespace Replication.Tests.Kv.EtcdMode;
 

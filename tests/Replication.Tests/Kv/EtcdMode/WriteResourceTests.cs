@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.Machine;

@@ -6,7 +6,7 @@ using Replication.Indexing;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Indexes;
-using static Replication.Kv.IndexMemberType;
+using static Replication.IndexMemberType;
 
 namespace Replication.Tests.Kv.Indexes;
 

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Security.Cryptography;
+using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Primitives;

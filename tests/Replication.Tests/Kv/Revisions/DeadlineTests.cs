@@ -1,6 +1,6 @@
 using Replication.Kv;
 using Replication.Testing.Conformance.Stores;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.Revisions;

@@ -1,7 +1,7 @@
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Testing.Conformance.Stores;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.Revisions;

@@ -5,7 +5,7 @@ using Replication.Raft.Primitives;
 using Replication.Testing.Conformance;
 using Replication.Testing.Conformance.Stores;
 using Replication.Testing.Simulation.Randomness;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 using static Replication.TestSupport.TestCluster;
 

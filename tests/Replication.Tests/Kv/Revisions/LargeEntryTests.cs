@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Replication.Geo.State;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;

@@ -11,7 +11,7 @@ using Replication.Storage.Inspection;
 using Replication.Testing.Conformance.Stores;
 using Replication.Tests.Backup;
 using Replication.Tests.Geo;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.Revisions;

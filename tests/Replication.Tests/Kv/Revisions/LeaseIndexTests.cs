@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
@@ -13,7 +14,7 @@ using Replication.Storage.Tables;
 using Replication.Testing.Conformance.Stores;
 using Replication.Tests.StateMachines;
 using static Replication.Kv.Machine.StoreCommandKind;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.Revisions;

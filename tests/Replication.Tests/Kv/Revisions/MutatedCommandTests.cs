@@ -8,7 +8,7 @@ using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Tests.StateMachines;
 using static Replication.Kv.Machine.StoreCommandKind;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.Revisions;

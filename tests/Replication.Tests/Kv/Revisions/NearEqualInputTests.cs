@@ -2,7 +2,7 @@ using Replication.Geo.Merging;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Testing.Conformance.Stores;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.Revisions;

@@ -5,7 +5,7 @@ using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.Storage.Inspection;
 using Replication.Testing.Conformance.Stores;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 using static Replication.TestSupport.TestCluster;
 

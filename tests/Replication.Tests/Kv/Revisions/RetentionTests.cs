@@ -3,7 +3,7 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Testing.Conformance.Stores;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 using static Replication.TestSupport.TestCluster;
 

@@ -8,7 +8,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Testing.Conformance.Stores;
 using Replication.Tests.Hosting;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 using static Replication.TestSupport.TestCluster;
 

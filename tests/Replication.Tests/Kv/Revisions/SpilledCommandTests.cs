@@ -1,5 +1,6 @@
 using Replication.Geo;
 using Replication.Geo.State;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Importing;

@@ -4,7 +4,7 @@ using Replication.Kv.Machine;
 using Replication.Kv.Transactions;
 using Replication.Storage.Engine;
 using Replication.Tests.StateMachines;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.Revisions;

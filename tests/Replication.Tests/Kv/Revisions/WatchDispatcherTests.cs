@@ -2,7 +2,7 @@ using Replication.Groups.Resources;
 using Replication.Kv;
 using Replication.Kv.Watching;
 using Replication.Testing.Conformance.Stores;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.Revisions;

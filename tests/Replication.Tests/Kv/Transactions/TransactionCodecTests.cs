@@ -1,7 +1,7 @@
 using Replication.Kv;
 using Replication.Kv.Machine;
 using Replication.Kv.Transactions;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.Transactions;

@@ -2,7 +2,7 @@ using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Kv.Transactions;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.Transactions;

@@ -1,7 +1,7 @@
 using Replication.Kv;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Tests.Kv.Revisions;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Kv.Transactions;

@@ -6,7 +6,7 @@ using Replication.Kv.Machine;
 using Replication.Kv.Transactions;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine.Snapshots;
-using static Replication.Kv.TxnOperation;
+using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Tests.Kv.Transactions;

@@ -3,6 +3,7 @@ using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
 using Replication.Diagnostics;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Transport;

@@ -3,6 +3,7 @@ using Replication.Cluster.Placement;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;

@@ -3,6 +3,7 @@ using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 
 namespace Replication.Tests.Placement.Stepped;

@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Storage.Caching;
 using Replication.Storage.Compaction;
 using Replication.Storage.Files;

@@ -1,4 +1,5 @@
 using Replication.Groups.Applying;
+using Replication.Hosting;
 using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Engine.Spilling.Shell;
 using Replication.Storage.Files;

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;

@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;

@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Fuzz;
+using Replication.Hosting;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Files;

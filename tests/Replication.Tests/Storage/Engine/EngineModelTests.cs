@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using Replication.Hosting;
 using Replication.StateMachines;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine;

@@ -1,9 +1,11 @@
+using Replication.Hosting;
 using Replication.StateMachines;
 using Replication.Storage.Compaction;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
+using Replication.Testing.Conformance;
 using Replication.Testing.Conformance.Engine;
 
 namespace Replication.Tests.Storage.Engine;

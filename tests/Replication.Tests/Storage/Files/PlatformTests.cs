@@ -1,4 +1,5 @@
 using Replication.Backup;
+using Replication.Hosting;
 using Replication.Storage.Files;
 
 namespace Replication.Tests.Storage.Files;

@@ -1,7 +1,9 @@
 using System.Runtime.CompilerServices;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Testing.Disks;
+using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Storage.Files;
 

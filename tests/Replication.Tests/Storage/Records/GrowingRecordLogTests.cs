@@ -1,5 +1,7 @@
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
+using Replication.Testing.Conformance;
 using Replication.Testing.Conformance.Records;
 
 namespace Replication.Tests.Storage.Records;

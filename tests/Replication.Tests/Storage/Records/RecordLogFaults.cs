@@ -1,8 +1,9 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Records;
 using Replication.Testing.Conformance.Records;
 using Replication.Testing.Disks;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Storage.Records;
 

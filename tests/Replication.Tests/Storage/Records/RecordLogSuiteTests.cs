@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Records;

@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Storage.Caching;
 using Replication.Storage.Files;
 using Replication.Storage.Tables;

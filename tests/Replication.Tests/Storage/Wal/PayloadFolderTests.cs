@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Caching;
@@ -8,7 +9,7 @@ using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Storage.Wal;
 using Replication.Testing.Disks;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 using Replication.Tests.Encrypting;
 
 namespace Replication.Tests.Storage.Wal;

@@ -1,10 +1,11 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
-using Replication.Testing.Files;
+using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Randomness;
 
 namespace Replication.Tests.Storage.Wal;

@@ -49,7 +49,7 @@ public sealed class TornTailTests
     private static async Task<string> ContentAsync(NodeCluster cluster, int node)
     {
         List<string> items = [];
-        await foreach (Kv.KeyValueItem item in cluster.Client.ScanReplicaAsync(node))
+        await foreach (Replication.KeyValueItem item in cluster.Client.ScanReplicaAsync(node))
         {
             items.Add($"{Convert.ToHexString(item.Key.Span)}={Convert.ToHexString(item.Value.Span)}@{item.Version}");
         }

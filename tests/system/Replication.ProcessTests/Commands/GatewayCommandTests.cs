@@ -9,7 +9,6 @@ using Replication.Cli.Gateway;
 using Replication.Federation;
 using Replication.Grpc;
 using Replication.Kv;
-using Replication.Partitioning;
 
 namespace Replication.ProcessTests.Commands;
 

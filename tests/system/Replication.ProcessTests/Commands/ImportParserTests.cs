@@ -3,7 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Replication.Cli.Settings;
 using Replication.Cli.Transfer;
-using Replication.Transfer;
+using Replication.Patterns.Transfer;
 
 namespace Replication.ProcessTests.Commands;
 

@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.ProcessTests.Commands;

@@ -5,7 +5,6 @@ using KvProcesses.Processes;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.ProcessTests.Commands;

@@ -97,7 +97,7 @@ public sealed class LinkCommandTests : ToolTestBase
                 () => SucceedAsync(["link", "status", .. store]),
                 status => !status.Contains("copying", StringComparison.Ordinal));
 
-            int paused = Primitives.PartitionKey.PartitionOf("lost", 2);
+            int paused = Replication.PartitionKey.PartitionOf("lost", 2);
             await SucceedAsync(["link", "pause", "dr", "--partition", $"{paused}", .. store]);
             ProgramResult partial = await RunAsync(["link", "switchover", "dr", .. store]);
             Assert.Equal(9, partial.ExitCode);

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
-using Replication.Coordination;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.ProcessTests.Support;

@@ -3,7 +3,7 @@ using Replication.Federation;
 using Replication.Kv;
 using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
-using static Replication.Testing.Histories.HistoryValue;
+using static Replication.Testing.Checkers.HistoryValue;
 
 namespace Replication.ProcessTests.Harness;
 

@@ -1,4 +1,5 @@
 using KvProcesses.Processes;
+using Replication.Hosting;
 using Replication.ProcessTests.Support;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;

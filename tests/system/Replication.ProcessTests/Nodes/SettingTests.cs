@@ -179,7 +179,7 @@ public sealed class SettingTests
         Hosting.ReplicaHostOptions host = Read("--config", file, "--stores", "a,b", "--max-leases", "7",
             "--store-overrides", "b:default-consistency=bounded:2s,prefix", "--max-history-bytes", "1MiB").Host;
 
-        Kv.KeyValueStoreOptions own = host.StoreOverrides["b"];
+        Replication.KeyValueStoreOptions own = host.StoreOverrides["b"];
         Assert.Equal((5, 1L << 20, "bounded:2s,prefix"), (own.MaxLeases, own.MaxHistoryBytes, own.DefaultConsistency));
         Assert.Equal((7, "linearizable"), (host.StoreDefaults.MaxLeases, host.StoreDefaults.DefaultConsistency));
     }
@@ -201,8 +201,8 @@ public sealed class SettingTests
         HashSet<string> known = SettingTable.All.Select(s => s.Name).ToHashSet();
         IEnumerable<string> options = new[]
             {
-                typeof(Hosting.ReplicaHostOptions), typeof(Kv.KeyValueLimits), typeof(Kv.KeyValueStoreOptions),
-                    typeof(Storage.Engine.KeyValueEngineOptions), typeof(Grpc.GrpcTransportOptions),
+                typeof(Hosting.ReplicaHostOptions), typeof(KeyValueLimits), typeof(KeyValueStoreOptions),
+                    typeof(Hosting.KeyValueEngineOptions), typeof(Grpc.GrpcTransportOptions),
             }
             .SelectMany(t => t.GetProperties())
             .Where(p => p.Name != nameof(Hosting.ReplicaHostOptions.KeyWrapper))
@@ -210,7 +210,7 @@ public sealed class SettingTests
             .Select(p => p.Name)
             .Except(["CertificateFiles", "IntermediateCertificates", "Access"])
             .Except(["KeyValue", "StoreDefaults", "Engine", "PeerAddresses", "AdvertisedAddresses", "Authorities"])
-            .Except(["Backup", "Standby", nameof(Storage.Engine.KeyValueEngineOptions.VersionWindow)])
+            .Except(["Backup", "Standby", nameof(Hosting.KeyValueEngineOptions.VersionWindow)])
             .Concat(typeof(Hosting.StandbyOptions).GetProperties().Select(p => $"Standby{p.Name}"))
             .Concat(typeof(Backup.BackupScheduleOptions).GetProperties().Select(p => $"Backup{p.Name}"));
 

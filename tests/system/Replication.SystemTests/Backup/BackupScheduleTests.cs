@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Text.Json.Nodes;
 using Replication.Encryption;
 using Replication.Grpc;
+using Replication.Hosting;
 
 namespace Replication.SystemTests.Backup;
 

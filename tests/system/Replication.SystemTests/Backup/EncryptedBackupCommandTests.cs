@@ -1,6 +1,7 @@
 using Replication.Backup;
 using Replication.Encryption;
 using Replication.Grpc;
+using Replication.Hosting;
 
 namespace Replication.SystemTests.Backup;
 

@@ -3,6 +3,7 @@ using Replication.Errors;
 using Replication.Federation;
 using Replication.Federation.PostgreSql;
 using Replication.Kv;
+using Replication.Testing.Conformance;
 using Replication.Testing.Conformance.Stores;
 
 namespace Replication.SystemTests.Databases;

@@ -4,6 +4,7 @@ using Replication.Errors;
 using Replication.Federation;
 using Replication.Federation.Redis;
 using Replication.Kv;
+using Replication.Testing.Conformance;
 using Replication.Testing.Conformance.Stores;
 using StackExchange.Redis;
 

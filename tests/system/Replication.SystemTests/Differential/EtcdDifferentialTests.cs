@@ -12,7 +12,7 @@ public sealed class EtcdDifferentialTests(ITestOutputHelper output) : IDisposabl
     private readonly Random _random = new(Setting("DIFFERENTIAL_SEED", 1));
     private readonly SortedDictionary<string, int> _counts = [];
     private RandomRequests _requests = null!;
-    private Grpc.RemoteKeyValueStore _store = null!;
+    private Replication.RemoteKeyValueStore _store = null!;
     private long _revision = 1;
     private long _compacted = 1;
 

@@ -9,7 +9,7 @@ public sealed class FirstStartFaultTests : IAsyncLifetime
 {
     private const int Victim = 3;
     private const int StorageFailed = 7;
-    private static readonly string Group = $"groups/{Primitives.GroupId.FromName("kv")}";
+    private static readonly string Group = $"groups/{Replication.GroupId.FromName("kv")}";
     private readonly string _trace = Path.Combine(Path.GetTempPath(), $"replication-strace-{Guid.NewGuid():N}");
     private LoadedCluster _cluster = null!;
 

@@ -66,7 +66,7 @@ internal sealed class LoadedCluster : IAsyncDisposable
     public string[] PathsOf(string files)
     {
         string id = Path.GetFileName(Directory.GetDirectories(
-            Path.Combine(Nodes.DataDirectory(1), "groups"), $"{Primitives.GroupId.FromName(ClusterClient.Group)}")[0]);
+            Path.Combine(Nodes.DataDirectory(1), "groups"), $"{Replication.GroupId.FromName(ClusterClient.Group)}")[0]);
         return files switch
         {
             "log" => [.. Enumerable.Range(0, 10).Select(i => $"wal/log.{i}")],

@@ -3,7 +3,6 @@ using System.Text;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.SystemTests.Upgrades;

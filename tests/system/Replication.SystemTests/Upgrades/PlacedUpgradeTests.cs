@@ -179,7 +179,7 @@ public sealed class PlacedUpgradeTests(ITestOutputHelper output)
         Assert.Matches("release", error.Message);
         Assert.DoesNotContain(
             (await client.Cluster.GetPlacementAsync()).Nodes,
-            each => each.Id.Value == node && each.Role == Raft.Members.MemberRole.Voter);
+            each => each.Id.Value == node && each.Role == Raft.MemberRole.Voter);
     }
 
     private async Task LeadAllAsync(ReplicationClient client, int node)

@@ -232,6 +232,6 @@ public sealed class ClusterAdmin
         }
 
         // The constructor checks the id, the priority and the region.
-        _ = new Raft.Members.Membership([node.InGroup()]);
+        _ = new Raft.Membership([node.InGroup()]);
     }
 }

@@ -1,4 +1,5 @@
 using Replication.Cluster.Levels;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
@@ -90,7 +91,7 @@ internal sealed class FoundingDirectory : IDisposable
     /// <param name="id">The id that the cluster has reserved for this directory.</param>
     /// <param name="members">This node and its first contacts.</param>
     /// <returns>Whether it was empty.</returns>
-    /// <exception cref="Errors.DataDirectoryException">The members are invalid. Nothing was changed.</exception>
+    /// <exception cref="DataDirectoryException">The members are invalid. Nothing was changed.</exception>
     public bool TryEnroll(NodeId id, IReadOnlyList<ClusterMember> members)
     {
         IdentityContent joining = Plan(_configured.Identity with { NodeId = id }, members, isFounder: false);

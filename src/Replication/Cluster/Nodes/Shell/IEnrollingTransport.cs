@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
@@ -8,11 +9,11 @@ internal interface IEnrollingTransport
 {
     /// <param name="address">The node's address.</param>
     /// <param name="member">Its id, if it is a member.</param>
-    /// <exception cref="Errors.ClusterException">This node may not dial that address.</exception>
+    /// <exception cref="ClusterException">This node may not dial that address.</exception>
     ICandidateChannel Dial(Uri address, NodeId member);
 }
 
-/// <summary>Calls one address. A refusal is a <see cref="Errors.ClusterException"/>, and a failure that may pass is an
+/// <summary>Calls one address. A refusal is a <see cref="ClusterException"/>, and a failure that may pass is an
 /// <see cref="IOException"/>.</summary>
 internal interface ICandidateChannel : IDisposable
 {

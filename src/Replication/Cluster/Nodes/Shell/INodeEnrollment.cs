@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
@@ -23,11 +24,11 @@ internal sealed record NewNode(Uri Address, NodeId Replaces, string? Region, int
             throw new ArgumentException($"The address '{Address}' must be like https://node4.example:7001.");
         }
 
-        if (Priority < 0 || Region?.Length > Raft.Members.Membership.RegionCharsMax)
+        if (Priority < 0 || Region?.Length > Raft.Membership.RegionCharsMax)
         {
             throw new ArgumentException(
                 $"The new node has priority {Priority ?? 1} and a region of {Region?.Length ?? 0} characters. The "
-                + $"priority must be 0 or more, and the region at most {Raft.Members.Membership.RegionCharsMax} long.");
+                + $"priority must be 0 or more, and the region at most {Raft.Membership.RegionCharsMax} long.");
         }
 
         return this;

@@ -1,6 +1,7 @@
 using Replication.Cluster.Placement.Planning;
 using Replication.Cluster.Record.Shell;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 

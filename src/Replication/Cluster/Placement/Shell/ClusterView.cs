@@ -3,6 +3,7 @@ using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
 using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 
 namespace Replication.Cluster.Placement.Shell;

@@ -1,6 +1,7 @@
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 

@@ -6,6 +6,7 @@ using Replication.Cluster.Record.Shell;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;

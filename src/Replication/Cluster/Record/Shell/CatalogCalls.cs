@@ -3,6 +3,7 @@ using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;

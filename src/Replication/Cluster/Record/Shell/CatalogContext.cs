@@ -4,6 +4,7 @@ using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
 using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;

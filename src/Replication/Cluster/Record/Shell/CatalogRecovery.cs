@@ -2,6 +2,7 @@ using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
 using Replication.Diagnostics;
 using Replication.Groups;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Inspection;
 

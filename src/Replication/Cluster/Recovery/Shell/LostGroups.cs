@@ -7,6 +7,7 @@ using Replication.Cluster.Record.Shell;
 using Replication.Groups;
 using Replication.Groups.Recovering;
 using Replication.Groups.Snapshots;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;

@@ -6,6 +6,7 @@ using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
 using Replication.Errors;
 using Replication.Groups.Recovering;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Runtime;

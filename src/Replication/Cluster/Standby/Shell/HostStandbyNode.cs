@@ -12,6 +12,7 @@ using Replication.Geo.State;
 using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;

@@ -132,7 +132,7 @@ internal sealed class ClaimKeeper : IAsyncDisposable
                 isAccepted = (_checkpoint is null || await _checkpoint.SaveAsync(cursor, token).ConfigureAwait(false))
                     && await _log.CommitConsumerAsync(_state.Claim, cursor, release, token).ConfigureAwait(false);
             }
-            catch (Exception error) when (error is not Errors.NotPrimaryException && backoff.ShouldRetry(error))
+            catch (Exception error) when (error is not Replication.NotPrimaryException && backoff.ShouldRetry(error))
             {
                 continue;
             }

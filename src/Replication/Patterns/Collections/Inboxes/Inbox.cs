@@ -1,9 +1,8 @@
-using Replication.Coordination;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Log.Machine;
-using Replication.Partitioning;
 using Replication.Patterns.Collections;
+using Replication.Patterns.Coordination;
 
 namespace Replication;
 

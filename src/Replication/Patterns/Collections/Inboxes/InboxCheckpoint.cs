@@ -3,7 +3,7 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Log;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 
 namespace Replication.Patterns.Collections;
 

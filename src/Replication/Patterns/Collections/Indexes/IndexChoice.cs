@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using Replication.Kv;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 
 namespace Replication.Patterns.Collections;
 

@@ -1,5 +1,5 @@
 using Replication.Kv;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 
 namespace Replication.Patterns.Collections;
 

@@ -1,8 +1,8 @@
 using System.Linq.Expressions;
 using Replication.Access;
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Patterns.Collections;
+using Replication.Patterns.Partitioning;
 
 namespace Replication;
 

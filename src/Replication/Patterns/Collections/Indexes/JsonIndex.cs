@@ -1,5 +1,4 @@
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Patterns.Collections;
 
 namespace Replication;

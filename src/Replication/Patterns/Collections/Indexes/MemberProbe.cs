@@ -59,7 +59,7 @@ internal sealed class MemberProbe
 
         return new(
             [.. path.Select((step, depth) => probe._readable is [] ? Assume(step) : probe.Observe(depth))],
-            value.Form, value.Type == Kv.IndexMemberType.Number && probe.ReadsQuoted(), value.Names);
+            value.Form, value.Type == Replication.IndexMemberType.Number && probe.ReadsQuoted(), value.Names);
     }
 
     // The type's validation has refused every made-up item, so only the contract tells something.

@@ -1,8 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Replication.Coordination;
 using Replication.Kv;
-using Replication.Partitioning;
+using Replication.Patterns.Partitioning;
 
 namespace Replication.Patterns.Collections;
 

@@ -1,4 +1,3 @@
-using Replication.Partitioning;
 using Replication.Patterns.Collections;
 
 namespace Replication;

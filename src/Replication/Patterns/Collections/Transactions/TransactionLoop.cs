@@ -1,7 +1,7 @@
 using System.Diagnostics;
-using Replication.Coordination;
 using Replication.Kv;
-using Replication.Partitioning;
+using Replication.Patterns.Coordination;
+using Replication.Patterns.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Patterns.Collections;

@@ -1,7 +1,7 @@
-using Replication.Coordination;
 using Replication.Invoking;
 using Replication.Kv;
 using Replication.Kv.History;
+using Replication.Patterns.Coordination;
 
 namespace Replication.Patterns.Collections;
 

@@ -1,5 +1,4 @@
 using Replication.Kv;
-using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Patterns.Collections;

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using Replication.Kv;
 using Replication.Patterns.Collections;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Writes the <see cref="ImportHold"/>s of one import. Not thread-safe.</summary>
 internal sealed class EventHolds

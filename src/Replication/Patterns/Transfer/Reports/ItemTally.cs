@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>What the import of a report has done, in the application's terms. The library's keys do not count.
 /// </summary>

@@ -3,11 +3,10 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Log;
-using Replication.Partitioning;
 using Replication.Patterns.Collections;
 using Replication.Primitives;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Appends the lost records of a log, each batch whole if it fits. A <see cref="LogImport"/> makes that safe
 /// to repeat.</summary>

@@ -2,7 +2,7 @@ using Replication.Kv;
 using Replication.Log;
 using Replication.Patterns.Collections;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>An outbox event in a store's report.</summary>
 internal sealed record LostEvent(ReportReplay Replay, long Revision)

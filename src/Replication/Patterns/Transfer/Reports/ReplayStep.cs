@@ -2,7 +2,7 @@ using System.IO.Hashing;
 using System.Text;
 using Replication.Patterns.Collections;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>One change of the revision that is being imported, with its key in the target.</summary>
 internal sealed class ReplayStep(LostChange change, TargetKey target, ChangeKind kind)

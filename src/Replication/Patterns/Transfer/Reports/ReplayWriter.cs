@@ -3,7 +3,7 @@ using Replication.Kv.Transactions;
 using Replication.Patterns.Collections;
 using Replication.Sessions;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Commits lost revisions, with a condition on each key. Not thread-safe.</summary>
 /// <remarks>A revision can be far larger than a transaction, as that of a range delete is. It is then written in parts,

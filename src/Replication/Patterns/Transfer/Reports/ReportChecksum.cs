@@ -3,7 +3,7 @@ using System.IO.Hashing;
 using System.Runtime.InteropServices;
 using Replication.Geo;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>The running hash of an exported report. It covers the meaning of the lines, so a program may reformat
 /// them.</summary>

@@ -4,7 +4,7 @@ using System.Text.Json.Nodes;
 using System.Text.Unicode;
 using Replication.Geo;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Writes a divergence report as JSON Lines.</summary>
 /// <remarks>Every line is one change, as in release 0.4. What an import needs is in further properties.</remarks>

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Text.Json;
 using Replication.Errors;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Imports a file of exported divergence reports. The whole file and all targets are checked before the first
 /// write. Its counts are in changes, which are the lines of the file.</summary>

@@ -4,7 +4,7 @@ using Replication.Kv;
 using Replication.Kv.Transactions;
 using Replication.Patterns.Collections;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>What a change of a report means to its import.</summary>
 internal enum ChangeKind

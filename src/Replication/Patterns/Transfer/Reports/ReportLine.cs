@@ -4,7 +4,7 @@ using System.Text.Json;
 using Replication.Geo;
 using Replication.Kv.Leases;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>One line of an exported divergence report.</summary>
 /// <param name="ReportId">The number of its report.</param>

@@ -1,7 +1,7 @@
 using System.Text;
 using Replication.Kv;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Decides in order which revisions of one report are written to a store. Not thread-safe.</summary>
 /// <remarks>It stores no progress. A revision counts as imported if the next change of all its keys is one revision of

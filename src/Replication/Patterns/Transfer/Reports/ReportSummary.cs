@@ -1,4 +1,4 @@
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>What the first line of an exported divergence report says about the whole report.</summary>
 /// <param name="Cut">The last revision or position that was not lost.</param>

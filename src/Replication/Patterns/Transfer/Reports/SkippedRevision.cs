@@ -1,4 +1,4 @@
-namespace Replication.Transfer;
+namespace Replication;
 
 /// <summary>A revision of a divergence report that an import did not write. For a log it is a batch of records.
 /// </summary>

@@ -2,7 +2,7 @@ using System.Buffers;
 using Replication.Geo;
 using Replication.Primitives;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>The checked changes of one report of an input. Keys and values wait in a <see cref="Spool"/>.</summary>
 internal sealed class StagedReport(ReportLine first, long firstLine, Spool spool)

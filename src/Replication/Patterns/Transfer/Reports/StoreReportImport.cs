@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 using Replication.Kv;
 using Replication.Patterns.Collections;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Prepares a <see cref="ReportReplay"/> for each report of a store.</summary>
 /// <param name="partitions">The partitions of the target, or only the target.</param>

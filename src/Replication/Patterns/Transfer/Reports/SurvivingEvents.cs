@@ -3,7 +3,7 @@ using Replication.Kv;
 using Replication.Log;
 using Replication.Patterns.Collections;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Finds the outbox events that only a log's report still has, although their writes survived.</summary>
 /// <remarks>A relay keeps its rows until the log's standby has the events, so such events are rare. They remain if it

@@ -3,7 +3,7 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Kv.History;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>Follows what a store has done to the keys of a report since the cut.</summary>
 /// <remarks>It reads the change feed, because the keys alone do not show that one was created and deleted again.

@@ -1,7 +1,7 @@
 using System.IO.Hashing;
 using Replication.Kv;
 
-namespace Replication.Transfer;
+namespace Replication.Patterns.Transfer;
 
 /// <summary>What an import knows about a report's key in the target: its state after the revisions handled so far,
 /// and the target's later changes.</summary>

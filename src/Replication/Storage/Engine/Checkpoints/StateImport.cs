@@ -1,5 +1,6 @@
 using System.Buffers;
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
 

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
+using Replication.Hosting;
 using Replication.Primitives;
 
 namespace Replication.Storage.Engine.Snapshots;

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Caching;

@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Caching;
@@ -8,6 +9,7 @@ using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
 using Replication.Testing.Disks;
+using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Storage.Engine.Model;
 
