@@ -9,6 +9,7 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Remote;
+using Replication.Hosting;
 
 namespace Replication.Grpc;
 
@@ -22,10 +23,10 @@ internal sealed class RemoteBackupSource(ReplicationClient client, RemoteMembers
         membership.GetGroupsAsync(includesDormant: true, cancellationToken);
 
     public async Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken cancellationToken) =>
-        StoreListing.GroupsOf(await client.ListStoresAsync(cancellationToken).ConfigureAwait(false));
+        StoreInfo.GroupsOf(await client.ListStoresAsync(cancellationToken).ConfigureAwait(false));
 
     public async Task<IReadOnlyList<ListedGroup>> GetWholeCatalogAsync(CancellationToken cancellationToken) =>
-        StoreListing.GroupsOf(
+        StoreInfo.GroupsOf(
             await client.StoreCatalog.TryListAllAsync(cancellationToken).ConfigureAwait(false)
             ?? throw new AccessDeniedException(
                 "The policy hides some of the catalog's stores or logs from this caller, so a default backup would "

@@ -5,7 +5,6 @@ using Replication.Grpc.Remote;
 using Replication.Invoking;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Log.Machine;
 using Replication.Log.Producing.Shell;
 using Replication.Sessions;
 using RequestId = Replication.RequestId;
@@ -54,7 +53,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
         ReadOnlyMemory<byte> record, RequestId request = default, CancellationToken cancellationToken = default)
     {
         // The node checks its own limit, but would not receive a message this large.
-        if (record.Length > LogCommandCodec.RecordBytesMax)
+        if (record.Length > LogArguments.RecordBytesMax)
         {
             throw new ArgumentOutOfRangeException(
                 nameof(record),
@@ -118,7 +117,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
         IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,
         CancellationToken cancellationToken = default)
     {
-        _ = LogBatch.Check(records, condition, maxRecordBytes: null);
+        _ = LogArguments.CheckBatch(records, condition, maxRecordBytes: null);
         LogAppendBatchRequest message = new()
         {
             Group = Name,
@@ -172,9 +171,9 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
     /// <inheritdoc/>
     public async ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken = default)
     {
-        LogControl valid = LogControl.SetRetention(retention);
+        LogArguments.CheckRetention(retention);
         LogSetRetentionRequest request =
-            new() { Group = Name, Retention = valid.Retention.ToApi(), Durability = _durability };
+            new() { Group = Name, Retention = retention.ToApi(), Durability = _durability };
         await _calls.ControlAsync(LogMethods.SetRetention, request, default, cancellationToken)
             .ConfigureAwait(false);
     }
@@ -184,13 +183,12 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
         string name, string instance, TimeSpan timeout, LogStart start = default,
         CancellationToken cancellationToken = default)
     {
-        LogControl valid = LogControl.Claim(name, instance, timeout, start);
         LogClaimRequest request = new()
         {
             Group = Name,
-            Consumer = valid.Name,
-            Instance = valid.Instance,
-            TimeoutMs = valid.TimeoutMilliseconds,
+            Consumer = LogArguments.CheckName(name),
+            Instance = LogArguments.CheckInstance(instance),
+            TimeoutMs = LogArguments.CheckTimeout(timeout),
             Start = start.ToApi(),
             Durability = _durability,
         };
@@ -203,12 +201,12 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
     public async ValueTask<bool> CommitConsumerAsync(
         LogConsumerClaim claim, LogCursor cursor, bool release = false, CancellationToken cancellationToken = default)
     {
-        LogControl valid = LogControl.Commit(claim, cursor, release);
+        LogArguments.CheckCommit(claim, cursor);
         LogCommitRequest request = new()
         {
             Group = Name,
             Claim = claim.ToApi(),
-            Cursor = valid.Cursor.ToApi(),
+            Cursor = cursor.ToApi(),
             Release = release,
             Durability = _durability,
         };
@@ -224,7 +222,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
         LogResetConsumerRequest request = new()
         {
             Group = Name,
-            Consumer = LogControl.CheckName(name),
+            Consumer = LogArguments.CheckName(name),
             Start = start.ToApi(),
             Durability = _durability,
         };
@@ -236,7 +234,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
     public async ValueTask<bool> DeleteConsumerAsync(string name, CancellationToken cancellationToken = default)
     {
         LogDeleteConsumerRequest request =
-            new() { Group = Name, Consumer = LogControl.CheckName(name), Durability = _durability };
+            new() { Group = Name, Consumer = LogArguments.CheckName(name), Durability = _durability };
         return (await _calls
             .ControlAsync(LogMethods.DeleteConsumer, request, default, cancellationToken)
             .ConfigureAwait(false)).Found;

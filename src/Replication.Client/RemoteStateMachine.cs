@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
@@ -45,7 +46,7 @@ public sealed class RemoteStateMachine
     public async ValueTask<StateMachineResult> TryProposeAsync(
         ReadOnlyMemory<byte> command, RequestId request = default, CancellationToken cancellationToken = default)
     {
-        ReplicatedStateMachine<IRemotelyAccessible>.CheckCommand(command);
+        SizeLimits.CheckCommand(command);
         ProposeRequest message = new()
         {
             Group = Name,

@@ -43,5 +43,5 @@ internal static class SessionBinding
         ? 0
         : (principal.Owner ?? OwnerId.Of(Encoding.UTF8.GetBytes(principal.Serialize()))).High | 1;
 
-    private static long StoredId(OwnerId owner, long id) => CommandEnvelope.MinBoundSession | (owner.Hash(id) >>> 2);
+    private static long StoredId(OwnerId owner, long id) => RequestId.MinBoundSession | (owner.Hash(id) >>> 2);
 }

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Replication.Errors;
-using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
@@ -70,16 +69,6 @@ internal static class HelperChecks
         });
     }
 
-    /// <summary>Checks the declaration of a partitioned store or log in a client's cluster.</summary>
-    public static StartCheck Layout(IServiceProvider provider, string name, GroupKind kind, int partitions) => new(
-        name, WorkTurns.Always, async token =>
-            await RefuseGatewayAsync(provider, name, WorkTurns.Always, $"'{name}', which has partitions,", token)
-                .ConfigureAwait(false)
-            ?? RefuseLayout(
-                (await provider.GetRequiredService<ReplicationClient>().ListStoresAsync(token).ConfigureAwait(false))
-                    .FirstOrDefault(store => store.Name == name),
-                kind, partitions));
-
     public static string? RefuseLayout(StoreInfo? found, GroupKind kind, int partitions)
     {
         if (found is null || (found.Kind == kind && found.Partitions == partitions))
@@ -99,11 +88,10 @@ internal static class HelperChecks
             + $"{partitions} partitions, but is {actual}, which cannot change. Call {method}, or choose another name.";
     }
 
-    private static async Task<string?> RefuseGatewayAsync(
+    public static async Task<string?> RefuseGatewayAsync(
         IServiceProvider provider, string name, IWorkTurns turns, string user, CancellationToken token) =>
-        turns == WorkTurns.Always && provider.GetService<GeoReplicationClient>() is null
-        && provider.GetService<ReplicationClient>() is { } client
-        && await client.IsGatewayAsync(name, token).ConfigureAwait(false)
+        turns == WorkTurns.Always && provider.GetService<GatewayProbe>() is { } isGateway
+        && await isGateway(name, token).ConfigureAwait(false)
             ? $"{user} cannot work through a gateway, which serves only gets and scans. Set Endpoints to the nodes of "
                 + "a cluster."
             : null;

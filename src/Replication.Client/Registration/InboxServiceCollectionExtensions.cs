@@ -1,6 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Replication.Log.Machine;
+using Replication.Log;
 using Replication.Patterns.Collections;
 using Replication.Stores;
 
@@ -21,7 +21,7 @@ public static class InboxServiceCollectionExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrEmpty(store);
-        LogControl.CheckName(consumer);
+        LogArguments.CheckName(consumer);
         InboxLeases.Check(retention);
         string user = $"The inbox of consumer '{consumer}'";
         services.AddNamed(consumer, provider => new Inbox(store, StoreOf(provider).OpenAsync, consumer, retention));

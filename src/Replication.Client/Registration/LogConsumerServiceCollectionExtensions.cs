@@ -4,7 +4,6 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Replication.Log;
-using Replication.Log.Machine;
 using Replication.Stores;
 
 namespace Replication;
@@ -54,7 +53,7 @@ public static class LogConsumerServiceCollectionExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrEmpty(log);
-        LogControl.CheckName(name);
+        LogArguments.CheckName(name);
         return Add<THandler>(services, Find, name, configure, deadLetterLog);
 
         HelperSource<PartitionedLog> Find(IServiceProvider provider) =>
@@ -79,7 +78,7 @@ public static class LogConsumerServiceCollectionExtensions
         return services.AddSingleton<IHostedService>(provider =>
         {
             HelperSource<PartitionedLog> source = find(provider);
-            if (!provider.GetRequiredService<HostedNames>().Add((source.Name, LogControl.CheckName(name))))
+            if (!provider.GetRequiredService<HostedNames>().Add((source.Name, LogArguments.CheckName(name))))
             {
                 // The two handlers would share one position, and each would miss the other's records.
                 throw new InvalidOperationException(

@@ -97,7 +97,7 @@ internal static class NamedServices
 
     private static string[] GroupsOf(string name, int partitions)
     {
-        CatalogCalls.Check(name, GroupKind.KeyValueStore);
+        CatalogArguments.Check(name, GroupKind.KeyValueStore);
         StoreLayout.Check(name, new() { Partitions = partitions });
         return PartitionName.GroupsOf(name, partitions);
     }
@@ -124,3 +124,6 @@ internal delegate Task<PartitionedStore> PartitionedStoreOpener(string name, Can
 
 /// <summary>Lists the stores and logs through the registered node or client.</summary>
 internal delegate Task<IReadOnlyList<StoreInfo>> StoreLister(CancellationToken cancellationToken);
+
+/// <summary>Tells whether the registered client reaches a store through a gateway.</summary>
+internal delegate Task<bool> GatewayProbe(string store, CancellationToken cancellationToken);

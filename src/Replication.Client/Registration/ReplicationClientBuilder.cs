@@ -62,7 +62,17 @@ public sealed class ReplicationClientBuilder
 
     private ReplicationClientBuilder AddCheck(string name, GroupKind kind, int partitions)
     {
-        StartCheckService.Add(Services, provider => HelperChecks.Layout(provider, name, kind, partitions));
+        StartCheckService.Add(Services, provider => Layout(provider, name, kind, partitions));
         return this;
     }
+
+    /// <summary>Checks the declaration of a partitioned store or log in the client's cluster.</summary>
+    private static StartCheck Layout(IServiceProvider provider, string name, GroupKind kind, int partitions) => new(
+        name, WorkTurns.Always, async token =>
+            await HelperChecks.RefuseGatewayAsync(
+                provider, name, WorkTurns.Always, $"'{name}', which has partitions,", token).ConfigureAwait(false)
+            ?? HelperChecks.RefuseLayout(
+                (await provider.GetRequiredService<ReplicationClient>().ListStoresAsync(token).ConfigureAwait(false))
+                    .FirstOrDefault(store => store.Name == name),
+                kind, partitions));
 }

@@ -65,6 +65,10 @@ public static class ReplicationClientServiceCollectionExtensions
             ?? provider.GetRequiredService<ReplicationClient>().OpenPartitionedStoreAsync(name, token));
         services.AddSingleton<StoreLister>(
             provider => token => provider.GetRequiredService<ReplicationClient>().ListStoresAsync(token));
+        services.AddSingleton<GatewayProbe>(provider => (store, token) =>
+            provider.GetService<GeoReplicationClient>() is null
+                ? provider.GetRequiredService<ReplicationClient>().IsGatewayAsync(store, token)
+                : Task.FromResult(false));
         return new ReplicationClientBuilder(services);
     }
 }

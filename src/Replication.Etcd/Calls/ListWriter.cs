@@ -4,6 +4,7 @@ using System.IO.Pipelines;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Replication.Codecs;
 using Replication.Etcd.Protocol;
 using Replication.Grpc.Budgeting;
 using Replication.Storage.Tables;

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Json;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
+using Replication.Codecs;
 using Replication.Storage.Tables;
 
 namespace Replication.Etcd.Json;

@@ -1,4 +1,5 @@
 using Replication.Geo.Shell;
+using Replication.Geo.State;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
@@ -29,7 +30,7 @@ internal static class NodeLookup
                 where peer is not null && member.Role != Member.Types.Role.Witness
                 let hint = status.Members.FirstOrDefault(each => each.NodeId == member.NodeId)
                 select (peer, Parse(hint?.Address) ?? peer);
-            return new([.. nodes.Take(Geo.State.LinkChecks.MaxEndpoints)], isCurrent);
+            return new([.. nodes.Take(Geo.State.LinkArguments.MaxEndpoints)], isCurrent);
         }
         catch (CallException)
         {

@@ -28,7 +28,7 @@ public sealed class DirectoryBackupStorage(string path) : IBackupStorage
         {
             // Nodes that share such a directory may have neither a user nor a group in common.
             PhysicalFileSystem files = new(_root) { IsShared = PrivateFiles.IsSharedByAll(_root) };
-            string temporary = name + AtomicFile.TemporaryEnding;
+            string temporary = name + FilePath.TemporaryEnding;
 
             // Only one writer can create the temporary file, so nobody takes the name between the check and the rename.
             using IFile file = files.Open(temporary, FileOpenMode.New);

@@ -6,6 +6,9 @@ internal static class SizeLimits
     /// <summary>Describes the limit of a batch or a transaction where the node's setting is unknown.</summary>
     public const string AnyBatchLimit = "BatchBytesMax is 2 MiB by default, and at most 3 MiB";
 
+    /// <summary>The largest command of a custom state machine.</summary>
+    public const int CommandBytesMax = 2 << 20;
+
     private const int HighestValueLimit = 2 << 20;
 
     /// <summary>Explains why a value or a log record is too large.</summary>
@@ -16,4 +19,14 @@ internal static class SizeLimits
         limit is null ? $"ValueBytesMax is 1 MiB by default, and at most 2 MiB. Split the {noun}."
         : bytes > HighestValueLimit ? $"ValueBytesMax is {limit}, and can be at most 2 MiB. Split the {noun}."
         : $"ValueBytesMax is {limit}. Split the {noun}, or raise the limit on every node.";
+
+    public static void CheckCommand(ReadOnlyMemory<byte> command)
+    {
+        if (command.Length > CommandBytesMax)
+        {
+            throw new ArgumentException(
+                $"The command has {command.Length} bytes; CommandBytesMax is {CommandBytesMax}. Split the command.",
+                nameof(command));
+        }
+    }
 }

@@ -26,7 +26,7 @@ public sealed class GroupLinks
     public Task CreateAsync(LinkDefinition link, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(link);
-        LinkChecks.Validate(link);
+        LinkArguments.Validate(link);
         return CreateWithReportAsync(link, cancellationToken);
     }
 
@@ -46,7 +46,7 @@ public sealed class GroupLinks
     public Task CreateActiveActiveAsync(ActiveActiveLink link, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(link);
-        MeshChecks.Validate(link);
+        LinkArguments.Validate(link);
         return CallAsync(new(LinkCall.CreateMesh, link.Name) { ActiveActive = link }, cancellationToken);
     }
 
@@ -203,7 +203,7 @@ public sealed class GroupLinks
         LinkUpdate update, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(update);
-        UpdateChecks.Validate(update);
+        LinkArguments.Validate(update);
         LinkMessage request = new(LinkCall.Update, update.Name) { Update = update };
         LinkMessage reply = await CallAsync(request, cancellationToken).ConfigureAwait(false);
         DivergenceReport? report = reply.IsDone ? null
@@ -214,7 +214,7 @@ public sealed class GroupLinks
     internal async Task<DivergenceReport?> CreateWithReportAsync(
         LinkDefinition link, CancellationToken cancellationToken = default)
     {
-        LinkChecks.Validate(link);
+        LinkArguments.Validate(link);
         await CallAsync(new(LinkCall.Create, link.Name) { Definition = link }, cancellationToken).ConfigureAwait(false);
         return link.DiscardDivergentWrites
             ? await FailbackAsync(link.Name, cancellationToken).ConfigureAwait(false)

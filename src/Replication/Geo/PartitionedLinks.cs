@@ -38,7 +38,7 @@ public sealed class PartitionedLinks
         LinkDefinition link, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(link);
-        LinkChecks.Validate(link);
+        LinkArguments.Validate(link);
 
         // Otherwise a call to the wrong cluster would make its empty partitions read-only.
         PartitionLinkResult[] checks =
@@ -62,7 +62,7 @@ public sealed class PartitionedLinks
         LinkUpdate update, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(update);
-        UpdateChecks.Validate(update);
+        LinkArguments.Validate(update);
         return ChangeAsync(
             async (part, token) =>
             {

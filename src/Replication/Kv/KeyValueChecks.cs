@@ -27,17 +27,18 @@ internal static class KeyValueChecks
         for (int i = 0; i < operations.Length; i++)
         {
             KeyValueOperation operation = operations[i];
-            CheckKey(operation.Key, limits, operations.Length == 1 ? -1 : i);
+            KeyChecks.CheckKey(operation.Key, limits, operations.Length == 1 ? -1 : i);
             if (operation.Value.Length > limits.ValueBytesMax)
             {
                 throw new ArgumentException(
-                    $"The value{At(operations.Length == 1 ? -1 : i)} has {operation.Value.Length} bytes; " +
+                    $"The value{KeyChecks.At(operations.Length == 1 ? -1 : i)} has {operation.Value.Length} bytes; " +
                     SizeLimits.OfValue("value", operation.Value.Length, limits.ValueBytesMax));
             }
 
             if (operation.Version.Value < 0)
             {
-                throw new ArgumentException($"The version{At(i)} is {operation.Version}; it must be at least 0.");
+                throw new ArgumentException(
+                    $"The version{KeyChecks.At(i)} is {operation.Version}; it must be at least 0.");
             }
         }
 
@@ -54,30 +55,6 @@ internal static class KeyValueChecks
         return size;
     }
 
-    /// <param name="key">The key.</param>
-    /// <param name="limits">The limits.</param>
-    /// <param name="position">Where in a batch; -1 if it stands alone.</param>
-    /// <exception cref="ArgumentException">It is empty or too large.</exception>
-    public static void CheckKey(ReadOnlyMemory<byte> key, KeyValueLimits limits, int position)
-    {
-        if (key.IsEmpty)
-        {
-            throw new ArgumentException(
-                $"The key{At(position)} is empty; it must have 1 to {limits.KeyBytesMax} bytes.");
-        }
-
-        if (key.Length > limits.KeyBytesMax)
-        {
-            throw new ArgumentException(
-                $"The key{At(position)} has {key.Length} bytes; KeyBytesMax is {limits.KeyBytesMax}. Shorten the key.");
-        }
-
-        if (limits.Partition.Count > 1)
-        {
-            KeyOwnership.CheckKey(key.Span, limits.Partition);
-        }
-    }
-
     /// <summary>Turns what a group answered into what a store answers.</summary>
     public static KeyValueWriteResult ResultOf(in ProposalCompletion completion, string store, long storeId)
     {
@@ -92,7 +69,7 @@ internal static class KeyValueChecks
             return Undone(completion) with { Outcome = WriteOutcome.Rejected, Reason = result.Reason };
         }
 
-        StoreErrors.ThrowIfRefused(store, result);
+        StoreResult.ThrowIfRefused(store, result);
         KeyValueStatus status = KeyValueResultCodec.Read(
             result.Body, out int position, out IReadOnlyList<KeyValueOperationResult> operations, out bool hasTrailer);
         bool isDone = status == KeyValueStatus.Done;
@@ -108,26 +85,6 @@ internal static class KeyValueChecks
             Failure = failure,
             Position = hasTrailer ? StoreResult.PositionOf(result, storeId) : default,
         };
-    }
-
-    /// <summary>Refuses an index that a store, or a partition of one, could never keep.</summary>
-    public static void CheckIndex(IndexDefinition index, PartitionName partition)
-    {
-        ArgumentNullException.ThrowIfNull(index);
-        if (LibraryKeys.Overlaps(index.PrefixBytes))
-        {
-            throw new ArgumentException(
-                $"The prefix of index {index} includes keys that the library uses. Choose one such as 'orders/'.");
-        }
-
-        if (index.IsUnique && partition.Count > 1
-            && KeyOwnership.PartitionOf(KeyRange.Prefix(index.PrefixBytes), partition.Count) is null)
-        {
-            throw new ArgumentException(
-                $"Index {index} cannot be unique, because its keys are spread over the {partition.Count} partitions "
-                + $"of store '{partition.Store}'. Keep them in one partition with a tag in the prefix, such as "
-                + "'{users}/', and move existing items to that prefix. Or make the unique value the item's id.");
-        }
     }
 
     private static KeyValueWriteResult Undone(in ProposalCompletion completion) => new()
@@ -148,6 +105,4 @@ internal static class KeyValueChecks
         _ => throw new ReplicationException(
             $"The store could not read the command of entry {completion.Id} and did not execute it."),
     };
-
-    private static string At(int position) => position < 0 ? string.Empty : $" of operation {position}";
 }

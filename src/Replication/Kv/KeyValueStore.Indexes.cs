@@ -18,7 +18,7 @@ public sealed partial class KeyValueStore
     public async ValueTask<IndexInfo> CreateIndexAsync(
         IndexDefinition index, CancellationToken cancellationToken = default)
     {
-        KeyValueChecks.CheckIndex(index, _limits.Partition);
+        KeyChecks.CheckIndex(index, _limits.Partition);
         if (Routed is { } routed)
         {
             return await routed.CreateIndexAsync(index, cancellationToken).ConfigureAwait(false);

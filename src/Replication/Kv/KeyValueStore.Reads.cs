@@ -20,7 +20,7 @@ public sealed partial class KeyValueStore
     public ValueTask<KeyValueReadResult> GetAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
-        KeyValueChecks.CheckKey(key, _limits, position: -1);
+        KeyChecks.CheckKey(key, _limits, position: -1);
         cancellationToken.ThrowIfCancellationRequested();
         if (Routed is { } routed)
         {
@@ -63,7 +63,7 @@ public sealed partial class KeyValueStore
         ArgumentNullException.ThrowIfNull(keys);
         for (int i = 0; i < keys.Count; i++)
         {
-            KeyValueChecks.CheckKey(keys[i], _limits, position: i);
+            KeyChecks.CheckKey(keys[i], _limits, position: i);
         }
 
         cancellationToken.ThrowIfCancellationRequested();

@@ -133,7 +133,7 @@ public sealed partial class KeyValueStore
 
         ArgumentOutOfRangeException.ThrowIfLessThan(duration, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(
-            duration, TimeSpan.FromMilliseconds(RevisionMachine.MaxUpgradedHoldMilliseconds));
+            duration, TimeSpan.FromMilliseconds(KeyValueFormat.MaxUpgradedHoldMilliseconds));
         long milliseconds = (long)Math.Ceiling(duration.TotalMilliseconds);
         var command = StoreCommand.Of(StoreCommandKind.Hold, holdId, revision, milliseconds);
         await _writer.ExecuteAsync(command, $"revision {revision}", cancellationToken).ConfigureAwait(false);

@@ -1,9 +1,6 @@
 using Replication.Kv.History;
-using Replication.Kv.Indexes;
-using Replication.Kv.Links;
 using Replication.Kv.Machine;
 using Replication.Kv.Transactions;
-using Replication.StateMachines;
 
 namespace Replication.Kv;
 
@@ -40,14 +37,15 @@ internal static class StoreErrors
                 + "live of another key. Grant a new lease.",
             StoreError.NotAnInteger => $"operation {number} increments a value that is not a 64-bit decimal integer, "
                 + "or the sum would overflow. Nothing was changed.",
-            StoreError.TransactionTooLarge => $"the transaction would visit more than {TransactionRunner.MaxRangeKeys} "
+            StoreError.TransactionTooLarge => $"the transaction would visit more than {KeyValueFormat.MaxRangeKeys} "
                 + $"keys, return more than {KeyValueFormat.ResultBytesMax} bytes, or change more than {number} bytes "
                 + "including old values. Nothing was changed. Split it, or set limits on its ranges.",
             StoreError.TooManyLeases => $"the limit of {number} leases is reached. Revoke some, or raise MaxLeases.",
             StoreError.TooManyWatchers =>
                 $"this node already serves {number} watches. Close some, use another node, or raise MaxWatchers.",
-            StoreError.TooManyHolds => $"the limit of {HistoryWriter.MaxHolds} history holds is reached. Release some.",
-            StoreError.NotMergeable => MergeRefusals.Explain((MergeRefusal)number),
+            StoreError.TooManyHolds =>
+                $"the limit of {KeyValueFormat.MaxHolds} history holds is reached. Release some.",
+            StoreError.NotMergeable => Explain((MergeRefusal)number),
             StoreError.UpgradePending =>
                 (number == ForIndexRules ? "this index needs release 0.6" : "this operation needs release 0.5")
                 + " here and in every linked cluster. Upgrade and connect them, or delete the link to the older one.",
@@ -59,14 +57,16 @@ internal static class StoreErrors
         return new(error, $"Store '{store}': {text}") { AvailableRevision = isRevision ? number : 0 };
     }
 
-    /// <summary>Throws if the state machine refused a command.</summary>
-    public static void ThrowIfRefused(string store, in CommandResult result, string subject = "the session token")
+    private static string Explain(MergeRefusal refusal) => "an active-active link merges these keys. " + refusal switch
     {
-        if (result.Body.Span is [(byte)KeyValueStatus.Refused, ..])
-        {
-            long[] numbers = StoreResult.ReadNumbers(result);
-            throw IndexRefusal.Read(numbers)?.ToException(store, StoreResult.PositionOf(result, storeId: 0))
-                ?? Of(store, (StoreError)numbers[0], numbers[1], subject);
-        }
-    }
+        MergeRefusal.Condition => "A condition cannot hold across clusters. Use a key outside the merged prefixes.",
+        MergeRefusal.Lease => "They cannot have a lease or a time to live. Use a key outside the merged prefixes.",
+        MergeRefusal.Read => "They cannot be read linearizably, with bounded staleness or within a write. Read at the "
+            + "level 'session' or 'prefix', or set DefaultConsistency to 'linearizable,prefix'.",
+        MergeRefusal.EtcdMode => "The store cannot also be in etcd mode. Delete the link, or serve another store.",
+        MergeRefusal.UniqueIndex => "A unique index cannot hold across clusters. Use an index that is not unique.",
+        MergeRefusal.RegisterWrite => "A register allows only put and delete.",
+        MergeRefusal.CounterWrite => "A counter allows only increment and delete, in separate requests.",
+        _ => "A member of a set allows only delete, and put with an empty value.",
+    };
 }

@@ -4,7 +4,6 @@ using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Log.Consuming.Shell;
-using Replication.Log.Machine;
 
 namespace Replication;
 
@@ -21,7 +20,7 @@ public sealed class LogConsumer
     internal LogConsumer(IReplicatedLog log, string name, LogConsumerOptions options)
     {
         ArgumentNullException.ThrowIfNull(log);
-        LogControl.CheckName(name);
+        LogArguments.CheckName(name);
         if (options.DeadLetterLog?.Name == log.Name)
         {
             throw new ArgumentException(

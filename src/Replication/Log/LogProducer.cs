@@ -1,7 +1,6 @@
 using System.Runtime.ExceptionServices;
 using Replication.Diagnostics;
 using Replication.Kv;
-using Replication.Log.Machine;
 using Replication.Log.Producing;
 using Replication.Log.Producing.Shell;
 using Replication.Primitives;
@@ -283,9 +282,9 @@ public sealed class LogProducer : IAsyncDisposable
     private (PendingBatch? Batch, short Index, long Bytes) Add(
         LogMessage message, bool isEnqueued, bool isAwaited = false)
     {
-        if (message is not { Value.Length: > 0 and <= LogCommandCodec.RecordBytesMax, Headers: null })
+        if (message is not { Value.Length: > 0 and <= LogArguments.RecordBytesMax, Headers: null })
         {
-            LogBatch.Check([message], default, maxRecordBytes: null);
+            LogArguments.CheckBatch([message], default, maxRecordBytes: null);
         }
 
         message = message with { Headers = MessageHeaders.CopyWithTrace(message.Headers) };

@@ -43,7 +43,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         LinkedGroup? links = null)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(recordBytesMax);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(recordBytesMax, LogCommandCodec.RecordBytesMax);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(recordBytesMax, LogArguments.RecordBytesMax);
         _group = group;
         _pages = new LogPages(group.Name, machine.Engine);
         _recordBytesMax = recordBytesMax;
@@ -343,9 +343,9 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     internal void WakeSubscriptions() => _published.Raise();
 
     internal void CheckBatch(IReadOnlyList<LogMessage> records, LogAppendCondition condition) =>
-        LogBatch.Check(records, condition, _recordBytesMax);
+        LogArguments.CheckBatch(records, condition, _recordBytesMax);
 
-    internal void CheckRecord(ReadOnlyMemory<byte> record) => LogBatch.CheckRecord(record, _recordBytesMax);
+    internal void CheckRecord(ReadOnlyMemory<byte> record) => LogArguments.CheckRecord(record, _recordBytesMax);
 
     /// <summary>Gets the position after the last record, once this node meets a consistency level.</summary>
     internal ValueTask<long> GetEndAsync(

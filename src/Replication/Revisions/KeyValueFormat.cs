@@ -17,6 +17,15 @@ internal static class KeyValueFormat
     /// <summary>The most bytes that the gets of one batch may return together, so that the answer fits in a
     /// message.</summary>
     public const int ResultBytesMax = 3 << 20;
+
+    /// <summary>The most keys that the range operations of a transaction visit.</summary>
+    public const int MaxRangeKeys = 100_000;
+
+    /// <summary>The most history holds of a store.</summary>
+    public const int MaxHolds = 1024;
+
+    /// <summary>The longest history hold, from format 4 on.</summary>
+    public const long MaxUpgradedHoldMilliseconds = 30 * TimeSpan.MillisecondsPerDay;
 }
 
 /// <summary>How a command ended: the first value of its result. Numbers are part of the format.</summary>

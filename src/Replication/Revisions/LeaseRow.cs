@@ -34,10 +34,10 @@ internal readonly record struct LeaseRow(long Id, long Ttl, long ExpiresAt, long
     public KeyRevisions Fields =>
         new(Ttl, ExpiresAt, RenewedBy, (IsKeyTtl ? KeyTtlFlag : 0) | (IsUnrenewed ? UnrenewedFlag : 0));
 
-    public static LeaseRow Of(Row row)
+    public static LeaseRow FromFields(long id, KeyRevisions fields)
     {
-        (long ttl, long expiresAt, long renewedBy, long flags) = row.Revisions;
-        return new LeaseRow(SystemRows.NumberOf(row), ttl, expiresAt, renewedBy, (flags & KeyTtlFlag) != 0)
+        (long ttl, long expiresAt, long renewedBy, long flags) = fields;
+        return new LeaseRow(id, ttl, expiresAt, renewedBy, (flags & KeyTtlFlag) != 0)
         {
             IsUnrenewed = (flags & UnrenewedFlag) != 0,
         };

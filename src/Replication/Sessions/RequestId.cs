@@ -11,6 +11,9 @@ namespace Replication;
 /// forget them.</param>
 public readonly record struct RequestId(long SessionId, long Sequence, long AcknowledgedBelow)
 {
+    /// <summary>The lowest number of a bound session. No log index reaches it.</summary>
+    internal const long MinBoundSession = 1L << 62;
+
     /// <summary>Gets whether there is none.</summary>
     public bool IsNone => SessionId == 0;
 

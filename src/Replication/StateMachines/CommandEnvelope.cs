@@ -53,9 +53,6 @@ internal readonly record struct CommandEnvelope
     /// <summary>The first byte for a kind that release 0.3 lacks.</summary>
     public const byte RecordedFormat = 5;
 
-    /// <summary>The lowest number of a bound session. No log index reaches it.</summary>
-    public const long MinBoundSession = 1L << 62;
-
     /// <summary>Gets the bytes of the most common one: that of a command without a request id.</summary>
     public static ReadOnlySpan<byte> Plain => [Format, (byte)CommandKind.Command];
 
@@ -214,7 +211,7 @@ internal readonly record struct CommandEnvelope
             && TimeoutMilliseconds <= SessionLimits.TimeoutMax.TotalMilliseconds,
         CommandKind.CloseSession => Request.SessionId > 0,
         CommandKind.OpenBoundSession =>
-            Request.SessionId >= MinBoundSession && (this with { Kind = CommandKind.OpenSession }).IsValid,
+            Request.SessionId >= RequestId.MinBoundSession && (this with { Kind = CommandKind.OpenSession }).IsValid,
         _ => false,
     };
 

@@ -1,5 +1,6 @@
 using Replication.Backup;
 using Replication.Backup.Copying;
+using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Encryption;
 using Replication.Errors;
@@ -82,7 +83,7 @@ public sealed class RestoredCopyTests : IDisposable
 
         Assert.Equal(expected, await DescribeAsync(copy));
         Assert.Single(await copy.ListLeasesAsync());
-        Assert.NotEqual(0, CopyOrigin.Of(cluster[1].FindGroup("c")!.Store!.Replica.Head!).RestoredAs);
+        Assert.NotEqual(0, HeadOrigin.Of(cluster[1].FindGroup("c")!.Store!.Replica.Head!).RestoredAs);
         Assert.Equal("damaged", await store.GetStringAsync("a"));
         Assert.True((await copy.PutAsync("a", "new")).Position.Epoch > good.Position.Epoch);
         Assert.True((await RestoreAsync(client, options)).WasComplete);

@@ -3,6 +3,7 @@ using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Telemetry;
 using Replication.Kv;
 using Replication.Patterns.Collections;
+using Replication.Runtime;
 
 namespace Replication.Grpc.Tests.Doctor;
 

@@ -43,7 +43,7 @@ internal sealed class LogSubject : SimulationSubject
         {
             LogDuties? gate = config.HasTightDisks || config.HasPayloadFiles ? new(machine, () => 1, 1) : null;
             return new Replica(
-                replica, machine, new(client, machine, LogCommandCodec.RecordBytesMax, sessionTimeout), gate);
+                replica, machine, new(client, machine, LogArguments.RecordBytesMax, sessionTimeout), gate);
         }
 
         SimulatedNode node = replica.Process.Node;
@@ -58,7 +58,7 @@ internal sealed class LogSubject : SimulationSubject
         LogLinkData data = new(client, machine);
         LinkedGroup links = new(
             new LinkedReplica(client, machine.LinkEngine!, data, machine.Guard!, environment), CancellationToken.None);
-        ReplicatedLog log = new(client, machine, LogCommandCodec.RecordBytesMax, sessionTimeout, links);
+        ReplicatedLog log = new(client, machine, LogArguments.RecordBytesMax, sessionTimeout, links);
         Opened?.Invoke(replica, log, machine, links);
         return new Replica(replica, machine, log, duties);
     }

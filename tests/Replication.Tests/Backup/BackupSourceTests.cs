@@ -127,7 +127,7 @@ public sealed class BackupSourceTests : BackupTestBase
         Warns("Backup 3 has more keys", await former.BackupAsync(Location, store));
 
         Assert.Equal("whole", await RestoredValueAsync());
-        Assert.NotEmpty(CopyOrigin.Of(head with { Geo = head.Geo with { Role = GeoRole.Fenced } }).Prefix);
+        Assert.NotEmpty(HeadOrigin.Of(head with { Geo = head.Geo with { Role = GeoRole.Fenced } }).Prefix);
     }
 
     [Fact]

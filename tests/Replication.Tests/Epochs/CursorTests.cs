@@ -2,6 +2,7 @@ using Replication.Hosting;
 using Replication.Invoking;
 using Replication.Kv;
 using Replication.Kv.History;
+using Replication.Kv.Machine;
 using Replication.Log;
 using Replication.Storage.Inspection;
 using Replication.Tests.Geo;
@@ -122,7 +123,7 @@ public sealed class CursorTests
         await using TestCluster cluster = await StoreClusters.StartAsync(1);
         KeyValueStore store = await cluster.KvAsync();
         await store.HoldHistoryAsync(1, 1, ScanHolds.Linger);
-        await Task.WhenAll(Enumerable.Range(1, HistoryWriter.MaxHolds - 1).Select(scan => store
+        await Task.WhenAll(Enumerable.Range(1, KeyValueFormat.MaxHolds - 1).Select(scan => store
             .HoldHistoryAsync(ScanHolds.IdOf(scan << 16), 1, ScanHolds.Linger * (scan == 9 ? 1 : 5)).AsTask()));
 
         await store.HoldHistoryAsync(2, 1, ScanHolds.Linger);

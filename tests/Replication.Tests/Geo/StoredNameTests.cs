@@ -15,7 +15,8 @@ public sealed class StoredNameTests
     [Fact]
     public void Link_state_commands_and_messages_keep_their_names_and_numbers() => GoldenFile.AssertEqual(
         "Geo", "link-names.golden.txt",
-        Describe(LinkJson.Default.Options, typeof(LinkCommand), typeof(LinkMessage))
+        Describe(LinkJson.Default.Options, typeof(LinkMessage), typeof(GeoState))
+            .Union(Describe(LinkCommandJson.Default.Options, typeof(LinkCommand))).Order(StringComparer.Ordinal)
             .Concat(NumbersOf(typeof(StoreCommandKind))));
 
     [Fact]

@@ -1,6 +1,7 @@
 using System.Text;
 using Replication.Groups.Proposals;
 using Replication.Hosting;
+using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
@@ -139,7 +140,7 @@ public sealed class ResendTests
     public void A_repeated_result_waits_for_the_requested_copies()
     {
         _cluster.Isolate(Third);
-        Write write = Start("a", rule: Acknowledgements.AllVoters);
+        Write write = Start("a", rule: WriteDurability.AllVoters);
         _cluster.RunFor(0.1);
         _cluster.Disconnected(_follower.Id);
         _cluster.RunFor(2);

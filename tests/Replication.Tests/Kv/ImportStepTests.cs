@@ -106,7 +106,7 @@ public sealed class ImportStepTests
     {
         Random random = new(1);
         ImportRequest request = new(Stage, 1, -2, 9) { Page = ShippedChange.Encode([Key("a", 7), Lease(7)]) };
-        byte[] body = request.ToCommand().Body.ToArray();
+        byte[] body = request.Encode().ToArray();
         Assert.Equal(2, ImportRequest.TryRead(body)?.ReadPage()?.Count);
 
         for (int round = 0; round < 1000; round++)

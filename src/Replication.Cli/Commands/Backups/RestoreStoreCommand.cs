@@ -42,7 +42,7 @@ internal static class RestoreStoreCommand
         ParseResult parsed = context.Arguments;
         RequiredSettings.Need(parsed.GetValue(As) is null, As.Name);
         (string original, string name) = (parsed.GetRequiredValue(Name), parsed.GetValue(As)!);
-        CatalogCalls.Check(name, GroupKind.KeyValueStore);
+        CatalogArguments.Check(name, GroupKind.KeyValueStore);
         await context.GetGroupsAsync();
         Action<IEnumerable<string>> warn = BackupCommands.WarnOnce();
         CopyResult result = await BackupCommands.RunAsync(

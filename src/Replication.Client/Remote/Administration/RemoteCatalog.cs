@@ -14,14 +14,14 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
 {
     public async Task<StoreInfo> CreateAsync(string name, GroupKind kind, CancellationToken token)
     {
-        CatalogCalls.Check(name, kind);
+        CatalogArguments.Check(name, kind);
         CreateStoreRequest request = new() { Group = name, Kind = (StoreKind)kind };
         return Read((await CallAsync(CreateStore, request, name, token).ConfigureAwait(false)).Store);
     }
 
     public async Task<StoreInfo> CreateAsync(string name, GroupKind kind, StoreLayout layout, CancellationToken token)
     {
-        CatalogCalls.Check(name, kind);
+        CatalogArguments.Check(name, kind);
         StoreLayout.Check(name, layout);
         if (!layout.IsPlaced)
         {
@@ -58,14 +58,14 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
 
     public Task UpdateAsync(string name, int? replicas, CancellationToken token)
     {
-        ReplicaCounts.Check(name, replicas);
+        CatalogArguments.CheckReplicas(name, replicas);
         return CallAsync(
             UpdateStore, new() { Group = name, Replicas = replicas ?? 0, All = replicas is null }, name, token);
     }
 
     public async Task<bool> DeleteAsync(string name, GroupId id, CancellationToken token)
     {
-        CatalogCalls.CheckLength(name);
+        CatalogArguments.CheckLength(name);
 
         // A partition is never listed. The server explains why it cannot be deleted. Nor is a kept copy, whose name
         // identifies it.

@@ -1,6 +1,6 @@
 using Grpc.Core;
+using Replication.Cluster.Record.Shell;
 using Replication.Grpc.Api.V1;
-using Replication.Invoking.Routing;
 using GroupKind = Replication.GroupKind;
 
 namespace Replication.Grpc.Remote;
@@ -21,7 +21,7 @@ internal static class RemotePartitions
         }
 
         LocateResponse found = result.Response ?? throw RemoteOutcomes.OfFailedRead(result, name, token);
-        GroupRouter.RequireKind(
+        CatalogArguments.RequireKind(
             name, kind, !found.HasIsLog ? null : found.IsLog ? GroupKind.ReplicatedLog : GroupKind.KeyValueStore);
         foreach (GroupRoute route in found.Routes)
         {

@@ -36,7 +36,7 @@ internal sealed class BackupService(
         }
 
         IBackupSource host = source() ?? throw errors.Starting(request.Group, WriteOutcome.Unspecified);
-        var hold = TimeSpan.FromMilliseconds(Math.Min(request.HoldMs, RevisionMachine.MaxUpgradedHoldMilliseconds));
+        var hold = TimeSpan.FromMilliseconds(Math.Min(request.HoldMs, KeyValueFormat.MaxUpgradedHoldMilliseconds));
         using var end = CancellationTokenSource.CreateLinkedTokenSource(context.WorkToken());
         try
         {

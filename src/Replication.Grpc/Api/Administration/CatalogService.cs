@@ -29,7 +29,7 @@ internal sealed class CatalogService(
         {
             Authorize(calls, context);
             GroupKind kind = KindOf(request.Kind);
-            Validate(request.Group, () => CatalogCalls.Check(request.Group, kind));
+            Validate(request.Group, () => CatalogArguments.Check(request.Group, kind));
             StoreInfo store = await calls.CreateAsync(
                 request.Group, kind, members => PlaceAsync(request.Group, members, context), context.WorkToken())
                 .ConfigureAwait(false);
@@ -47,7 +47,7 @@ internal sealed class CatalogService(
                 Replicas = request is { Replicas: 0, Partitions: not 0 } ? null : request.Replicas,
                 Partitions = request.Partitions == 0 ? null : request.Partitions,
             };
-            Validate(request.Group, () => CatalogCalls.Check(request.Group, kind));
+            Validate(request.Group, () => CatalogArguments.Check(request.Group, kind));
             Validate(request.Group, () => StoreLayout.Check(request.Group, layout));
             StoreInfo store = await calls.CreateWithLayoutAsync(request.Group, kind, layout, context.WorkToken())
                 .ConfigureAwait(false);
@@ -68,7 +68,7 @@ internal sealed class CatalogService(
             };
             Validate(name, () =>
             {
-                CatalogCalls.Check(name, kind);
+                CatalogArguments.Check(name, kind);
                 StoreLayout.Check(name, layout);
                 if (layout.Origin is not { Store.Length: > 0 and <= 128, Backup: > 0 })
                 {
@@ -93,7 +93,7 @@ internal sealed class CatalogService(
             int? replicas = request.All ? null : request.Replicas;
             Validate(request.Group, () =>
             {
-                ReplicaCounts.Check(request.Group, replicas);
+                CatalogArguments.CheckReplicas(request.Group, replicas);
                 if (request is { All: true, Replicas: not 0 })
                 {
                     throw new ArgumentException("The request sets both 'replicas' and 'all'. Set one of them.");
@@ -118,7 +118,7 @@ internal sealed class CatalogService(
         RunAsync(request.Group, async calls =>
         {
             Authorize(calls, context);
-            Validate(request.Group, () => CatalogCalls.CheckLength(request.Group));
+            Validate(request.Group, () => CatalogArguments.CheckLength(request.Group));
             return new DeleteStoreResponse
             {
                 Deleted = await calls.DeleteAsync(request.Group, new(request.Id), context.WorkToken())

@@ -252,5 +252,5 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
 
     // Repeating the store's check after a failure tells a bad request from an internal error.
     private void ThrowIfInvalid(GetRequest request, KeyValueLimits limits) => calls.Validate(
-        request.Group, WriteOutcome.Unspecified, () => KeyValueChecks.CheckKey(request.Key.Memory, limits, -1));
+        request.Group, WriteOutcome.Unspecified, () => KeyChecks.CheckKey(request.Key.Memory, limits, -1));
 }

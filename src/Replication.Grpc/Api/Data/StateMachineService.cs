@@ -1,6 +1,7 @@
 using System.Buffers;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
+using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
@@ -47,7 +48,7 @@ internal sealed class StateMachineService(GroupCalls calls, ILogger logger) : St
 
         void CheckCommand()
         {
-            ServedMachine.CheckCommand(request.Command.Memory);
+            SizeLimits.CheckCommand(request.Command.Memory);
             RunUserCode(group, () => served.Machine.ValidateCommand(request.Command.Span));
             if (served.Machine is IValidatingStateMachine validating)
             {

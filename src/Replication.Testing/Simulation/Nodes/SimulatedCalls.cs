@@ -3,6 +3,7 @@ using Replication.Errors;
 using Replication.Groups.Proposals;
 using Replication.Groups.Reads;
 using Replication.Groups.Shell;
+using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
@@ -65,7 +66,7 @@ internal sealed class SimulatedProposal(GroupReplica replica, ulong payloadHash,
 
     private void CheckCopies(ClusterOracle oracle)
     {
-        bool isAll = Acknowledgements.AllVoters.Equals(asked);
+        bool isAll = WriteDurability.AllVoters.Equals(asked);
         oracle.Witnesses.Acknowledged(_completion.Id, _completion.DataCopies, isAll ? null : asked);
         if (isAll)
         {

@@ -1,7 +1,7 @@
 using System.Buffers;
+using Replication.Codecs;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
-using Replication.Storage.Tables;
 
 namespace Replication;
 

@@ -40,12 +40,6 @@ public readonly record struct KeyValueItem
     /// </summary>
     internal long OwnTtlMilliseconds => LeaseTerm is < 0 and >= -LeaseRow.MaxTtl ? -LeaseTerm : 0;
 
-    internal static KeyValueItem Of(in KeyValueRecord record) =>
-        Of(record.Key, record.Value, record.Version, record.Revisions);
-
-    internal static KeyValueItem Of(Row version, ReadOnlyMemory<byte> value) =>
-        Of(version.Key, value, version.Index, version.Revisions);
-
     internal static KeyValueItem Of(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, LogIndex version, in KeyRevisions stored,
         long leaseTerm = 0)

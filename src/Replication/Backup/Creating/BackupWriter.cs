@@ -32,7 +32,7 @@ internal sealed class BackupWriter(
     public static async Task<BackupInfo> CreateAsync(
         IBackupSource source, IBackupStorage storage, BackupOptions options, TimeProvider time, CancellationToken token)
     {
-        if (options.HoldDuration.TotalMilliseconds is < 0 or > RevisionMachine.MaxUpgradedHoldMilliseconds)
+        if (options.HoldDuration.TotalMilliseconds is < 0 or > KeyValueFormat.MaxUpgradedHoldMilliseconds)
         {
             throw new ArgumentException($"The hold is {options.HoldDuration}; it must be from 0 to 30 days.");
         }

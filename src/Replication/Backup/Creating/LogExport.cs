@@ -20,7 +20,7 @@ internal static class LogExport
             return null;
         }
 
-        LogExtent now = new(CopyOrigin.Of(head).HistoryId, head.Bounds.First, head.Revision, TimeOf(head.Revision));
+        LogExtent now = new(HeadOrigin.Of(head).HistoryId, head.Bounds.First, head.Revision, TimeOf(head.Revision));
 
         // A standby that lacks a trim has records which the previous backup does not. A log whose disks were rolled
         // back keeps its history id, but has other records.

@@ -8,7 +8,6 @@ using Replication.Encryption;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Kv.History;
-using Replication.Storage.Engine.States;
 
 namespace Replication.Backup.Format;
 
@@ -273,9 +272,8 @@ internal sealed partial class BackupLocation(
 
             if (!_origins.TryGetValue(file.Name, out CopyOrigin? origin))
             {
-                using MemoryStream data = new(await ReadContentAsync(file).ConfigureAwait(false));
-                KeyValueStateReader reader = new(data, file.Name, KeyValueStateKind.Store, default);
-                _origins[file.Name] = origin = CopyOrigin.Of(StoreHead.Decode(reader.Metadata));
+                byte[] data = await ReadContentAsync(file).ConfigureAwait(false);
+                _origins[file.Name] = origin = StoredOrigin.Read(data, file.Name);
             }
 
             return state.Origin is null ? origin : state.Origin with { Prefix = origin.Prefix, IsPrefixHidden = false };

@@ -59,21 +59,26 @@ internal sealed record CopyOrigin(
     };
 
     /// <summary>Describes a state without asking other clusters, so only a primary counts as current.</summary>
-    public static CopyOrigin Of(GroupHead head)
+    /// <param name="epochs">The histories of the state.</param>
+    /// <param name="revision">Its revision.</param>
+    /// <param name="geo">Its role and links.</param>
+    /// <param name="knownEpoch">The highest epoch that another history may have used.</param>
+    /// <param name="start">Where a store's history starts; null for a log.</param>
+    public static CopyOrigin Of(HistoryEpoch[] epochs, long revision, GeoState geo, int knownEpoch, HistoryStart? start)
     {
         // A standby learns the source's epochs before it has reached them.
-        HistoryEpoch reached = head.Epochs.LastOrDefault(epoch => epoch.AfterRevision <= head.Revision, head.Epochs[0]);
-        var store = head as StoreHead;
+        HistoryEpoch reached = epochs.LastOrDefault(epoch => epoch.AfterRevision <= revision, epochs[0]);
+        int highest = Math.Max(HistoryIds.EpochOf(epochs[^1].HistoryId), knownEpoch);
         return new(
-            reached.HistoryId, head.Revision, head.Geo.Role, head.Geo.Source?.Prefix ?? [],
-            store?.OldestRevision ?? 0, store?.Start.Timestamp.Value ?? 0)
+            reached.HistoryId, revision, geo.Role, geo.Source?.Prefix ?? [], start?.Revision ?? 0,
+            start?.Timestamp ?? 0)
         {
-            IsCurrent = head.IsPrimary,
-            IsFormerEdge = Array.Exists(head.Epochs, epoch =>
+            IsCurrent = geo.Role == GeoRole.Primary,
+            IsFormerEdge = Array.Exists(epochs, epoch =>
                 epoch.AfterTimestamp == HistoryEpoch.AfterPrefix || epoch.AfterTimestamp.Value == AfterRestoredPrefix),
             RestoredAs = Array.FindLast(
-                head.Epochs, epoch => epoch.AfterTimestamp.Value is AfterRestore or AfterRestoredPrefix).HistoryId,
-            HighestEpoch = (int)Math.Clamp(head.Geo.Epoch, head.HighestEpoch, HistoryIds.LastEpoch),
+                epochs, epoch => epoch.AfterTimestamp.Value is AfterRestore or AfterRestoredPrefix).HistoryId,
+            HighestEpoch = (int)Math.Clamp(geo.Epoch, highest, HistoryIds.LastEpoch),
         };
     }
 

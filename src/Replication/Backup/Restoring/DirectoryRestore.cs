@@ -131,7 +131,7 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
             foreach (string name in names.Append(KeyRing.FileName))
             {
                 files.Delete(name);
-                files.Delete(name + AtomicFile.TemporaryEnding);
+                files.Delete(name + FilePath.TemporaryEnding);
             }
 
             // The identity must be gone for good before any data is.

@@ -43,7 +43,7 @@ internal sealed class HostBackupSource(
         GroupHead? head = (GroupHead?)group.Duties?.Machine.PublishedHead ?? group.LogMachine?.PublishedHead;
         return new(group.Name, group.Record.Kind!.Value, "", incarnation, 0, 0, 0)
         {
-            Origin = head is { Epochs.Length: > 0 } ? CopyOrigin.Of(head) : null,
+            Origin = head is { Epochs.Length: > 0 } ? HeadOrigin.Of(head) : null,
             IsInCatalog = group.Record.IsFromCatalog || group.Record.IsPlaced,
             IsLinked = head is { Geo.Links.Length: > 0 },
             IsRestoring = group.Guard is PrimaryGuard { IsRestoring: true },
@@ -73,7 +73,7 @@ internal sealed class HostBackupSource(
     public async Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken cancellationToken)
     {
         // A node that has not heard of a catalog asks the others.
-        return StoreListing.GroupsOf(await catalog.ListAsync(cancellationToken).ConfigureAwait(false));
+        return StoreInfo.GroupsOf(await catalog.ListAsync(cancellationToken).ConfigureAwait(false));
     }
 
     public ValueTask ReleaseAsync(string store, long holdId, CancellationToken cancellationToken) =>
@@ -222,7 +222,7 @@ internal sealed class HostBackupSource(
             IsUpgraded = head is not null,
             IsInCatalog = group.Record.IsFromCatalog
                 || groups.CatalogMachine.State.Groups.GetValueOrDefault(group.Name) is { Source: GroupSource.Created },
-            Origin = head is null ? null : CopyOrigin.Of(head) with
+            Origin = head is null ? null : HeadOrigin.Of(head) with
             {
                 IsCurrent = head.Geo.Role == confirmed,
                 Segments = request.HistoryId == 0

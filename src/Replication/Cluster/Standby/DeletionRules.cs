@@ -4,18 +4,6 @@ using Replication.Primitives;
 
 namespace Replication.Cluster.Standby;
 
-/// <summary>A deletion that the primary's catalog has committed.</summary>
-internal sealed record GroupDeletion(string Group, DeletedHistory History);
-
-/// <summary>What one node knows of a group, whether it is kept or not.</summary>
-/// <param name="Name">The group.</param>
-/// <param name="IsLeader">Whether the node leads it.</param>
-/// <param name="Revision">Its revision there.</param>
-/// <param name="History">What a deletion would record.</param>
-/// <param name="Report">The report of its last failback; null for none.</param>
-internal sealed record InspectedGroup(
-    string Name, bool IsLeader, long Revision, DeletedHistory History, DivergenceReport? Report);
-
 /// <summary>A store or log whose copy is to be kept under another name.</summary>
 /// <param name="Name">Its name until now.</param>
 /// <param name="HighestEpoch">The highest epoch of its history.</param>

@@ -4,48 +4,10 @@ using Replication.Primitives;
 
 namespace Replication.Cluster.Standby;
 
-/// <summary>Validates the commands of a standby cluster.</summary>
+/// <summary>Checks the commands of a standby cluster against its state.</summary>
 internal static class StandbyChecks
 {
-    private const int MaxExcluded = 4096;
     private const int MaxNamed = 5;
-
-    public static void Validate(StandbyDefinition standby)
-    {
-        LinkChecks.Validate(
-            new(Link.ManagedName, standby.Source) { Target = standby.Target, Arbiter = standby.Arbiter });
-        ValidateNames(standby.Exclude);
-    }
-
-    public static void Validate(StandbyUpdate update)
-    {
-        ValidateNames(update.Exclude);
-        ValidateNames(update.Include);
-        if (update.Peer is { } peer)
-        {
-            LinkChecks.Validate(peer, "other cluster");
-        }
-
-        if (update.Arbiter is { } arbiter)
-        {
-            LinkChecks.Validate(arbiter.Cluster, "arbiter");
-            LinkChecks.Validate(new LinkDefinition(Link.ManagedName, arbiter.Cluster) { Arbiter = arbiter });
-        }
-
-        string? problem = update switch
-        {
-            { Peer: null, Arbiter: null, RemovesArbiter: false, Exclude: [], Include: [] } =>
-                "The update is empty. Give addresses, an arbiter, or names to exclude or include.",
-            { Arbiter: not null, RemovesArbiter: true } => "The update both gives and removes an arbiter. Choose one.",
-            _ when update.Exclude.Intersect(update.Include).FirstOrDefault() is { } both =>
-                $"The update both excludes and includes '{both}'. Choose one.",
-            _ => null,
-        };
-        if (problem is not null)
-        {
-            throw new LinkException(LinkError.Invalid, problem);
-        }
-    }
 
     /// <summary>Refuses to make a cluster a standby if that would cost data that nobody has given up.</summary>
     public static void RequireUnused(ClusterFacts own, Guid source, StandbyRecord next, bool mayDiscard)
@@ -93,25 +55,8 @@ internal static class StandbyChecks
         + "history, as after a restore. To make it the standby, run 'standby failback' here. To use it alone, run "
         + "'standby delete' here.";
 
-    public static LinkException NoPeer() => new(
-        LinkError.NotFound,
-        "This cluster has neither a standby nor a primary. Run 'standby create' on the cluster that is to follow.");
-
     public static LinkException WrongState(string message) => new(LinkError.WrongState, message);
 
     public static LinkException Changed() =>
         new(LinkError.Unavailable, "Another change came first. Check 'standby status' and retry.");
-
-    public static void ValidateNames(IReadOnlyList<string>? names)
-    {
-        string? problem = names is not { Count: <= MaxExcluded } ? $"Give a list of at most {MaxExcluded} names."
-            : names.Any(name => name is not { Length: >= 1 and <= 128 }) ? "A name must have 1 to 128 characters."
-            : names.FirstOrDefault(name => PartitionName.StoreOf(name) != name) is { } partition
-                ? $"'{partition}' is one partition. Name the whole of '{PartitionName.StoreOf(partition)}'."
-            : null;
-        if (problem is not null)
-        {
-            throw new LinkException(LinkError.Invalid, problem);
-        }
-    }
 }

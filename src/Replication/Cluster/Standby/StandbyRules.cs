@@ -55,7 +55,7 @@ internal static class StandbyRules
     public static ClusterAddress Follow(ClusterAddress cluster, NodeList nodes)
     {
         Uri[] next =
-            [.. cluster.Endpoints.Except(nodes.Former).Union(nodes.Current).Take(LinkChecks.MaxEndpoints)];
+            [.. cluster.Endpoints.Except(nodes.Former).Union(nodes.Current).Take(LinkArguments.MaxEndpoints)];
         return nodes.Current.Length > 0 && cluster.Endpoints.Intersect(nodes.Current.Concat(nodes.Former)).Any()
             && !next.SequenceEqual(cluster.Endpoints)
                 ? cluster with { Endpoints = next }

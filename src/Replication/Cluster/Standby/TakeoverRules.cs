@@ -2,15 +2,6 @@ using Replication.Geo;
 
 namespace Replication.Cluster.Standby;
 
-/// <summary>The recovery point of one group's copy.</summary>
-/// <param name="Name">The group; empty if the standby has no copy of any.</param>
-/// <param name="Rpo">The recovery point; null if unknown.</param>
-internal sealed record GroupLag(string Name, TimeSpan? Rpo)
-{
-    /// <summary>Takes another proof into account.</summary>
-    public GroupLag AtMost(TimeSpan? bound) => Rpo is null || bound < Rpo ? this with { Rpo = bound } : this;
-}
-
 /// <summary>Works out what a failover would lose, and whether a standby may decide one by itself. Pure.</summary>
 internal static class TakeoverRules
 {

@@ -121,18 +121,17 @@ internal sealed record PeerProgress(
     /// <summary>Gets by how many milliseconds a refused timestamp was ahead; 0 without an alarm.</summary>
     [JsonPropertyName("AlarmSkew")]
     public long AlarmSkew { get; init; }
-}
 
-/// <summary>A position in the changes of one origin.</summary>
-internal readonly record struct MergeCursor(
-    [property: JsonPropertyName("Origin")] long Origin,
-    [property: JsonPropertyName("Sequence")] long Sequence)
-{
-    /// <summary>Gets the sequence number for an origin. Another origin starts over, which resynchronizes.</summary>
-    public long In(long origin) => origin == Origin ? Sequence : 0;
+    /// <summary>Gets the progress after a batch of the peer is merged through a sequence number.</summary>
+    public PeerProgress Advance(MergeBatch batch, long through)
+    {
+        // Until the end, the sender may still have writes from before it acknowledged.
+        long acknowledged = through == batch.End.Sequence ? batch.Merged.In(batch.Pull.Origin) : 0;
+        return this with
+        {
+            Cursor = batch.End with { Sequence = through },
+            Proof = batch.EndProof,
+            Acknowledged = Math.Max(acknowledged, Cursor.Origin == batch.End.Origin ? Acknowledged : 0),
+        };
+    }
 }
-
-/// <summary>A sequence number of an origin, and the segment in which it was given out.</summary>
-internal readonly record struct MergeProof(
-    [property: JsonPropertyName("Sequence")] long Sequence,
-    [property: JsonPropertyName("Segment")] long Segment);

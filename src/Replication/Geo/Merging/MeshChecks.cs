@@ -7,27 +7,9 @@ using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Geo.Merging;
 
-/// <summary>Validates active-active links and their members.</summary>
+/// <summary>Checks an active-active link against the state of its members.</summary>
 internal static class MeshChecks
 {
-    public static void Validate(ActiveActiveLink link)
-    {
-        LinkChecks.Validate(new LinkDefinition(link.Name, link.Source) { Target = link.Target });
-        string? problem = link.Rules is not { Count: >= 1 and <= 64 } rules
-            ? "An active-active link needs 1 to 64 merge rules."
-            : rules.Any(rule => rule is not { Prefix.Length: <= 256 } || !Enum.IsDefined(rule.Type))
-                ? "Each merge rule needs a prefix of up to 256 characters, and the type register, counter or set."
-            : rules.GroupBy(rule => rule.Prefix).FirstOrDefault(same => same.Count() > 1) is { } repeated
-                ? $"The prefix '{repeated.Key}' has several merge rules. Give it one."
-            : link.MaxAbsence is not { TotalSeconds: >= 1, TotalDays: <= 365 }
-                ? $"The maximum absence is {link.MaxAbsence}; it must be from 1 second to 365 days."
-            : null;
-        if (problem is not null)
-        {
-            throw new LinkException(LinkError.Invalid, problem);
-        }
-    }
-
     /// <summary>Refuses a pair of groups unless each can hold what the other accepts.</summary>
     public static void RequireCompatible(GroupProfile peer, GroupProfile own, string group)
     {

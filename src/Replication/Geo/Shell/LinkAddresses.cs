@@ -84,7 +84,7 @@ internal sealed class LinkAddresses(LinkedReplica replica, LinkContacts contacts
         bool hasMember = listed.Intersect(nodes.Current).Any();
         Uri[] kept =
             [.. cluster.Endpoints.Where(at => !isCurrent || OwnerOf(at) is not { } by || nodes.Current.Contains(by))];
-        Uri?[] added = await Task.WhenAll(nodes.Current.Except(listed).Take(LinkChecks.MaxEndpoints - kept.Length)
+        Uri?[] added = await Task.WhenAll(nodes.Current.Except(listed).Take(LinkArguments.MaxEndpoints - kept.Length)
             .Where(peer => !hasMember || replica.Group.Now >= _retryAt.GetValueOrDefault(peer))
             .Select(peer => ReachAsync(cluster.ClusterId, group, peer, token))).ConfigureAwait(false);
         Uri[] next = [.. kept, .. added.OfType<Uri>()];

@@ -68,8 +68,13 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
     /// <param name="cancellationToken">Ends the wait.</param>
     public async Task<LinkMessage> RegisterAsync(Link link, long epoch, CancellationToken cancellationToken)
     {
-        LinkChecks.Validate(
-            new(link.Name, link.Self) { Target = link.Peer, Prefix = link.Prefix, Arbiter = link.Arbiter });
+        LinkArguments.Validate(
+            new LinkDefinition(link.Name, link.Self)
+            {
+                Target = link.Peer,
+                Prefix = link.Prefix,
+                Arbiter = link.Arbiter,
+            });
         LinkChecks.RequireRoom(replica.State, link);
         if (link.IsWhole)
         {
@@ -177,7 +182,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
     // Pins the ids of the clusters, and changes nothing.
     private async Task<Link> ResolveAsync(LinkDefinition definition, CancellationToken cancellationToken)
     {
-        LinkChecks.Validate(definition);
+        LinkArguments.Validate(definition);
         GroupProfile own = replica.Profile;
         GroupProfile source =
             await contacts.DescribeSourceAsync(definition.Source, cancellationToken).ConfigureAwait(false);

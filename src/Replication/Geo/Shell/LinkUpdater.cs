@@ -13,7 +13,7 @@ internal sealed class LinkUpdater(LinkedReplica replica, LinkContacts contacts)
     /// <summary>Applies an update. The reply is not done if a failback must follow.</summary>
     public async Task<LinkMessage> UpdateAsync(LinkUpdate update, CancellationToken cancellationToken)
     {
-        UpdateChecks.Validate(update);
+        LinkArguments.Validate(update);
         GeoState state = replica.State;
         if (state.Mesh is { } mesh && mesh.Name == update.Name)
         {
@@ -201,7 +201,7 @@ internal sealed class LinkUpdater(LinkedReplica replica, LinkContacts contacts)
             Cluster = Pin(update.Arbiter ?? arbiter.Cluster, arbiter.Cluster.ClusterId, "arbiter"),
             MaxLag = update.MaxLag ?? arbiter.MaxLag,
         };
-        LinkChecks.Validate(new LinkDefinition(link.Name, link.Peer) { Arbiter = arbiter });
+        LinkArguments.Validate(new LinkDefinition(link.Name, link.Peer) { Arbiter = arbiter });
         await contacts.DescribeAsync(arbiter.Cluster, arbiter.Store, cancellationToken).ConfigureAwait(false);
         return arbiter;
     }

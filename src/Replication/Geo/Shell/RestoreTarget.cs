@@ -22,7 +22,7 @@ internal sealed class RestoreTarget(LinkedReplica replica)
             };
         }
 
-        var status = RestoreStatus.Of(head);
+        RestoreStatus status = StatusOf(head);
         if (status.Phase == RestorePhase.Open && RecoveryTerms.FollowsReplacement(replica.Group.Status.Raft.LastLogId))
         {
             return new(RestorePhase.Replaced);
@@ -51,7 +51,7 @@ internal sealed class RestoreTarget(LinkedReplica replica)
         }
 
         await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
-        return RestoreStatus.Of(replica.Head!);
+        return StatusOf(replica.Head!);
     }
 
     private async Task OpenAsync(CopyPipeline pipeline)
@@ -69,4 +69,12 @@ internal sealed class RestoreTarget(LinkedReplica replica)
             pipeline.Command(LinkStep.Promote) with { Number = replica.NextRandom() }, CopyProgress.None)
             .ConfigureAwait(false);
     }
+
+    private static RestoreStatus StatusOf(GroupHead head) => head switch
+    {
+        { Geo.IsRestoring: false } => new(RestorePhase.Open),
+        { Progress.Seed.Next: { } next } => new(RestorePhase.Loading, next),
+        { Progress: { Seed: null, Closed: 0 } } => new(RestorePhase.Loading),
+        _ => new(RestorePhase.Loaded),
+    };
 }

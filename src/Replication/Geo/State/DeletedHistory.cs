@@ -22,17 +22,17 @@ internal sealed record DeletedHistory(long[] Ids, HistorySegment[] Segments)
     [JsonIgnore]
     public bool IsWellFormed => this is { Ids.Length: > 0 and <= MaxIds, Segments.Length: > 0 and <= MaxSegments };
 
-    /// <param name="head">The state of a replica.</param>
+    /// <param name="replica">The position of a replica, with all segments of its history.</param>
     /// <param name="isLeader">Whether it leads. Any other replica vouches only for the revisions that it has.</param>
     /// <param name="partitions">How many groups its store has.</param>
-    public static DeletedHistory Of(GroupHead head, bool isLeader, int partitions)
+    public static DeletedHistory Of(LinkPosition replica, bool isLeader, int partitions)
     {
-        HistorySegment[] segments = !isLeader ? HistorySegments.Begin(head.Segments, End, head.Revision)
-            : head.Segments is [] ? HistorySegments.Anonymous
-            : head.Segments;
+        HistorySegment[] segments = !isLeader ? HistorySegments.Begin(replica.Segments ?? [], End, replica.Revision)
+            : replica.Segments is null or [] ? HistorySegments.Anonymous
+            : replica.Segments;
         int count = Math.Clamp(MaxSegmentsOfStore / partitions, 1, MaxSegments);
         return new(
-            [.. head.Epochs.Select(epoch => epoch.HistoryId).TakeLast(Math.Min(count, MaxIds))],
+            [.. replica.Epochs.Select(epoch => epoch.HistoryId).TakeLast(Math.Min(count, MaxIds))],
             [.. segments.TakeLast(count)]);
     }
 

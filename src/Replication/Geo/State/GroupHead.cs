@@ -254,7 +254,7 @@ internal abstract record GroupHead : IEngineMetadata
         if (Format >= GroupFormat.Links)
         {
             writer.Write(JsonSerializer.SerializeToUtf8Bytes(Geo, LinkJson.Default.GeoState));
-            writer.Write(JsonSerializer.SerializeToUtf8Bytes(Progress, LinkJson.Default.CopyProgress));
+            writer.Write(JsonSerializer.SerializeToUtf8Bytes(Progress, LinkCommandJson.Default.CopyProgress));
         }
 
         if (IsUpgraded)
@@ -284,7 +284,7 @@ internal abstract record GroupHead : IEngineMetadata
         if (!reader.End)
         {
             Geo = JsonSerializer.Deserialize(reader.ReadBytesSpan(), LinkJson.Default.GeoState)!;
-            Progress = JsonSerializer.Deserialize(reader.ReadBytesSpan(), LinkJson.Default.CopyProgress)!;
+            Progress = JsonSerializer.Deserialize(reader.ReadBytesSpan(), LinkCommandJson.Default.CopyProgress)!;
         }
 
         IsUpgraded = !reader.End && reader.ReadByte() == GroupFormat.Upgraded;
@@ -322,15 +322,4 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Reads one such field. A field that was not stored keeps its default.</summary>
     protected virtual void ReadUpgradedField(long[] field) => throw new NewerFormatException(
         $"The state has field {field.FirstOrDefault()}, which this release does not know. Upgrade this node.");
-}
-
-/// <summary>A history, and the point at which it branched from the one before.</summary>
-internal readonly record struct HistoryEpoch(
-    [property: JsonPropertyName("HistoryId")] long HistoryId,
-    [property: JsonPropertyName("AfterRevision")] long AfterRevision,
-    [property: JsonPropertyName("AfterTimestamp")] HybridTimestamp AfterTimestamp)
-{
-    /// <summary>Gets the branch time that marks a history which began with only an edge's keys. It follows every real
-    /// timestamp. As part of the history, the mark reaches all standbys and backups.</summary>
-    public static HybridTimestamp AfterPrefix => new(long.MaxValue - 1);
 }

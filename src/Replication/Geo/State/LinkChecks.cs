@@ -3,41 +3,11 @@ using Replication.Primitives;
 
 namespace Replication.Geo.State;
 
-/// <summary>Validates new links.</summary>
+/// <summary>Checks a link against the state of its two ends.</summary>
 internal static class LinkChecks
 {
     public const int MaxLinks = 256;
-    public const int MaxEndpoints = 16;
     public const int MaxReports = 64;
-
-    public static void Validate(LinkDefinition link)
-    {
-        Require(
-            link.Name is { Length: >= 1 and <= 64 }
-            && link.Name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.'),
-            $"The link name '{link.Name}' must have 1 to 64 letters, digits, '-', '_' or '.'.");
-        Require(link.Prefix.Length <= 1024, $"The prefix has {link.Prefix.Length} bytes; the limit is 1024.");
-        Validate(link.Source, "source");
-        Validate(link.Target ?? link.Source, "target");
-        if (link.Arbiter is { } arbiter)
-        {
-            Validate(arbiter.Cluster, "arbiter");
-            Require(arbiter.Store is { Length: >= 1 and <= 128 }, "Name the arbiter's store, in 1 to 128 characters.");
-            Require(link.Prefix.IsEmpty, "A link with a prefix cannot fail over, so it cannot have an arbiter.");
-            Require(
-                arbiter.LeaseDuration is { TotalSeconds: >= 1, TotalHours: <= 1 },
-                $"The arbiter's lease duration is {arbiter.LeaseDuration}; it must be from 1 second to 1 hour.");
-            Require(
-                arbiter.MaxLag is null || arbiter.MaxLag >= 2 * arbiter.LeaseDuration,
-                $"The lag limit is {arbiter.MaxLag}; it must be at least {2 * arbiter.LeaseDuration}, twice the lease "
-                + "duration, because the lag includes the wait for the lease's end.");
-        }
-    }
-
-    public static void Validate(ClusterAddress? cluster, string part) => Require(
-        cluster?.Endpoints is { Count: >= 1 and <= MaxEndpoints } endpoints
-        && endpoints.All(endpoint => endpoint is { IsAbsoluteUri: true, OriginalString.Length: <= 300 }),
-        $"The {part} needs 1 to 16 absolute addresses, such as https://host:7001.");
 
     /// <summary>Refuses a target that could not hold or, after a promotion, serve what the source accepts.</summary>
     public static void RequireCompatible(GroupProfile source, GroupProfile target, string group)
@@ -150,12 +120,4 @@ internal static class LinkChecks
     public static LinkException TooManyReports() => new(
         LinkError.WrongState,
         $"This cluster already keeps {MaxReports} divergence reports. Save and delete one with 'link divergence'.");
-
-    private static void Require(bool condition, string message)
-    {
-        if (!condition)
-        {
-            throw new LinkException(LinkError.Invalid, message);
-        }
-    }
 }

@@ -121,7 +121,8 @@ internal sealed record LinkCommand(
     /// <summary>Decodes a command for which <see cref="IsOne"/> holds; null if it is malformed.</summary>
     public static LinkCommand? TryRead(ReadOnlyMemory<byte> bytes)
     {
-        LinkCommand? command = LinkJson.Unframe(bytes[PrefixBytes..], LinkJson.Default.LinkCommand, out var payload);
+        LinkCommand? command =
+            LinkJson.Unframe(bytes[PrefixBytes..], LinkCommandJson.Default.LinkCommand, out var payload);
         command?.Payload = payload;
         return command is { Position: null or { IsWellFormed: true }, State: null or { Links: { }, Reports: { } } }
             && command.State?.Mesh?.IsWellFormed != false
@@ -136,6 +137,13 @@ internal sealed record LinkCommand(
         Span<byte> after = stackalloc byte[sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(after, Position?.Closed + 1 ?? 0);
         return LinkJson.Frame(
-            [.. CommandEnvelope.Plain, Format, (byte)Step, .. after], this, LinkJson.Default.LinkCommand, Payload.Span);
+            [.. CommandEnvelope.Plain, Format, (byte)Step, .. after], this, LinkCommandJson.Default.LinkCommand,
+            Payload.Span);
     }
 }
+
+/// <summary>The JSON of what only replicas read. It has the options of <see cref="LinkJson"/>.</summary>
+[JsonSourceGenerationOptions(
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull, RespectNullableAnnotations = true)]
+[JsonSerializable(typeof(LinkCommand))]
+internal sealed partial class LinkCommandJson : JsonSerializerContext;

@@ -11,7 +11,7 @@ namespace Replication.Geo.State;
 /// </summary>
 [JsonSourceGenerationOptions(
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull, RespectNullableAnnotations = true)]
-[JsonSerializable(typeof(LinkCommand))]
+[JsonSerializable(typeof(GeoState))]
 [JsonSerializable(typeof(LinkMessage))]
 internal sealed partial class LinkJson : JsonSerializerContext
 {

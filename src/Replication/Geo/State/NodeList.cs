@@ -9,11 +9,11 @@ internal sealed record NodeList(
     public const int MaxFormer = 32;
 
     [JsonIgnore]
-    public bool IsWellFormed => this is { Current.Length: <= LinkChecks.MaxEndpoints, Former.Length: <= MaxFormer }
+    public bool IsWellFormed => this is { Current.Length: <= LinkArguments.MaxEndpoints, Former.Length: <= MaxFormer }
         && Current.Concat(Former).All(address => address is { IsAbsoluteUri: true, OriginalString.Length: <= 300 });
 
     /// <summary>Replaces former nodes with the current ones. Returns the same instance if it lists none.</summary>
     public ClusterAddress Renew(ClusterAddress cluster) => Current.Length > 0 && cluster.Endpoints.Any(Former.Contains)
-        ? new([.. Current.Union(cluster.Endpoints.Except(Former)).Take(LinkChecks.MaxEndpoints)], cluster.ClusterId)
+        ? new([.. Current.Union(cluster.Endpoints.Except(Former)).Take(LinkArguments.MaxEndpoints)], cluster.ClusterId)
         : cluster;
 }

@@ -38,12 +38,4 @@ internal sealed record RestoreStatus(RestorePhase Phase, ReadOnlyMemory<byte> Ne
 {
     /// <summary>Gets why the step may have had no effect.</summary>
     public string? Problem { get; init; }
-
-    public static RestoreStatus Of(GroupHead head) => head switch
-    {
-        { Geo.IsRestoring: false } => new(RestorePhase.Open),
-        { Progress.Seed.Next: { } next } => new(RestorePhase.Loading, next),
-        { Progress: { Seed: null, Closed: 0 } } => new(RestorePhase.Loading),
-        _ => new(RestorePhase.Loaded),
-    };
 }

@@ -7,27 +7,6 @@ internal static class UpdateChecks
 {
     private const string Remedy = "Give the newer primary, or fail over to this cluster";
 
-    public static void Validate(LinkUpdate update)
-    {
-        if (update is { Source: null, Target: null, Arbiter: null, MaxLag: null })
-        {
-            throw new LinkException(
-                LinkError.Invalid, "The update is empty. Give a source, a target, an arbiter or a lag limit.");
-        }
-
-        Check(update.Source, "source");
-        Check(update.Target, "target");
-        Check(update.Arbiter, "arbiter");
-
-        static void Check(ClusterAddress? address, string part)
-        {
-            if (address is not null)
-            {
-                LinkChecks.Validate(address, part);
-            }
-        }
-    }
-
     /// <summary>Refuses a source that this cluster must not follow, even if the operator accepts a loss.</summary>
     public static void RequireFollowable(GeoState state, LinkPosition? own, Link link, PeerState source, Link? theirs)
     {

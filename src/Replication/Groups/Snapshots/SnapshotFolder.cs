@@ -49,7 +49,7 @@ internal sealed class SnapshotFolder(IFileSystem files, string directory)
     {
         IReadOnlyList<string> names = [.. files.List(directory).Where(name =>
             name is SendingName or ReceivingName or ReceivedName or ProgressName
-                or ProgressName + AtomicFile.TemporaryEnding || StagedFiles.IsStaged(name))];
+                or ProgressName + FilePath.TemporaryEnding || StagedFiles.IsStaged(name))];
         bool hasStaged = names.Any(StagedFiles.IsStaged);
         SnapshotLeftovers found = default;
         if (names.Contains(ReceivedName) && ReadId(Received) is var id && id.Index >= checkpoint)

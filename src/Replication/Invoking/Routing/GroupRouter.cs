@@ -1,5 +1,6 @@
 using Replication.Backup.Creating;
 using Replication.Cluster.Placement.Shell;
+using Replication.Cluster.Record.Shell;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting;
@@ -93,21 +94,11 @@ internal sealed class GroupRouter : IGroupAccess
 
     public GroupKind? KindOf(string name) => View.FindStore(name)?.Info.Kind;
 
-    /// <summary>Refuses to open a store as a log, or a log as a store. Null stands for any kind.</summary>
-    public static void RequireKind(string name, GroupKind? wanted, GroupKind? actual)
-    {
-        if (wanted is not null && actual is not null && wanted != actual)
-        {
-            string kind = actual == GroupKind.ReplicatedLog ? "log" : "key-value store";
-            throw new GroupNotFoundException(name, $"'{name}' is a {kind}. Open it as one, or choose another name.");
-        }
-    }
-
     public async Task<int?> GetPartitionCountAsync(string name, GroupKind? kind, CancellationToken token)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         await RefreshIfUnknownAsync(name, token).ConfigureAwait(false);
-        RequireKind(name, kind, KindOf(name));
+        CatalogArguments.RequireKind(name, kind, KindOf(name));
         return PartitionCountOf(name);
     }
 

@@ -30,7 +30,7 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
     /// <summary>Explains <see cref="EtcdRefusal.TooLarge"/> for a write to a store.</summary>
     public static string ExplainLimits(StoreHead head) =>
         $"the write is too large. It may return {KeyValueFormat.ResultBytesMax} bytes, read {MaxLoadedBytes} and put "
-        + $"{head.Limits.EntryBytes} bytes of values, and visit {TransactionRunner.MaxRangeKeys} keys besides "
+        + $"{head.Limits.EntryBytes} bytes of values, and visit {KeyValueFormat.MaxRangeKeys} keys besides "
         + "those of its deletes and its longest read. Delete without prev_kv, or use smaller ranges.";
 
     public void Run(in ApplyContext context, EtcdOperation operation, RevisionWriter writer, IBufferWriter<byte> result)
@@ -101,7 +101,7 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
     private void Visit(bool isFree)
     {
         _rangeKeys += isFree && Head.Has(Feature.LargeDeletes) ? 0 : 1;
-        RefuseAbove(TransactionRunner.MaxRangeKeys, _rangeKeys);
+        RefuseAbove(KeyValueFormat.MaxRangeKeys, _rangeKeys);
     }
 
     private KeyValueItem? Load(in ListedKey key, long revision, bool withValue)

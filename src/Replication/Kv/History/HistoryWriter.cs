@@ -2,6 +2,7 @@ using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Kv.Leases;
+using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
@@ -14,8 +15,6 @@ namespace Replication.Kv.History;
 /// </remarks>
 internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, LeaseTable leases)
 {
-    public const int MaxHolds = 1024;
-
     private HistoryMark _writing;
     private long _entryOffset = head.EndOffset;
     private long _entryStartRevision;
@@ -144,8 +143,11 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
         HistoryHold[] holds = Array.FindAll(head.Holds, hold => hold.Id != id);
         if (milliseconds > 0)
         {
-            holds = head.Has(Feature.LongHolds) && holds.Length >= MaxHolds ? ScanHolds.MakeRoom(holds, now) : holds;
-            StoreError error = holds.Length < MaxHolds ? CheckRetained(revision) : StoreError.TooManyHolds;
+            holds = head.Has(Feature.LongHolds) && holds.Length >= KeyValueFormat.MaxHolds
+                ? MakeRoom(holds, now)
+                : holds;
+            StoreError error =
+                holds.Length < KeyValueFormat.MaxHolds ? CheckRetained(revision) : StoreError.TooManyHolds;
             if (error != StoreError.None)
             {
                 return error;
@@ -275,5 +277,14 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
                 (head.Tail, _tailBytes) = (GC.AllocateUninitializedArray<byte>(head.ChunkBytes), 0);
             }
         }
+    }
+
+    /// <summary>Drops the hold of the scan that finished first, if any, so that frequent scans cannot crowd out links
+    /// and backups.</summary>
+    private static HistoryHold[] MakeRoom(HistoryHold[] holds, HybridTimestamp now)
+    {
+        long limit = now.UnixMilliseconds + (long)ScanHolds.Linger.TotalMilliseconds;
+        IEnumerable<HistoryHold> finished = holds.Where(hold => ScanHolds.IsScan(hold.Id) && hold.Until <= limit);
+        return [.. holds.Except(finished.OrderBy(hold => hold.Until).Take(1))];
     }
 }

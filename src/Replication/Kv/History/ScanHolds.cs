@@ -14,12 +14,5 @@ internal static class ScanHolds
 
     public static long IdOf(long random) => (Tag << TagShift) | (random >>> (64 - TagShift));
 
-    /// <summary>Drops the hold of the scan that finished first, if any, so that frequent scans cannot crowd out links
-    /// and backups.</summary>
-    public static HistoryHold[] MakeRoom(HistoryHold[] holds, HybridTimestamp now)
-    {
-        long limit = now.UnixMilliseconds + (long)Linger.TotalMilliseconds;
-        IEnumerable<HistoryHold> finished = holds.Where(hold => hold.Id >> TagShift == Tag && hold.Until <= limit);
-        return [.. holds.Except(finished.OrderBy(hold => hold.Until).Take(1))];
-    }
+    public static bool IsScan(long id) => id >> TagShift == Tag;
 }

@@ -106,6 +106,7 @@ internal sealed record StoreHead : GroupHead
 
     public int TailBytes => (int)(EndOffset % ChunkBytes);
 
+    /// <remarks><see cref="Backup.Format.StoredOrigin"/> reads the first fields too.</remarks>
     public static StoreHead Decode(ReadOnlyMemory<byte> bytes)
     {
         StrictReader reader = new(bytes);
@@ -125,7 +126,7 @@ internal sealed record StoreHead : GroupHead
             LeaseBytes = Next(),
             TentativeOutcomes = Next(),
             TentativeFloor = Next(),
-            Epochs = [.. NumberList.Read(ref reader).Chunk(3).Select(at => new HistoryEpoch(at[0], at[1], new(at[2])))],
+            Epochs = HistoryEpoch.FromNumbers(NumberList.Read(ref reader)),
             Holds = [.. NumberList.Read(ref reader).Chunk(3).Select(at => new HistoryHold(at[0], at[1], at[2]))],
             Tail = reader.ReadBytesArray(),
         };

@@ -71,14 +71,14 @@ internal readonly record struct ImportRequest(ImportStep Step, long Id, long Sou
             : null;
     }
 
-    public StoreCommand ToCommand()
+    public ReadOnlyMemory<byte> Encode()
     {
         ArrayBufferWriter<byte> body = new(Page.Length + 64);
         StrictWriter writer = new(body);
         NumberList.Write(ref writer, (long)Step, Id, SourceId, SourceRevision);
         writer.Flush();
         body.Write(Page.Span);
-        return new(StoreCommandKind.Import, body.WrittenMemory);
+        return body.WrittenMemory;
     }
 
     private static bool IsLease(in ShippedChange item) =>

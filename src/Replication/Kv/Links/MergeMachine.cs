@@ -164,7 +164,7 @@ internal sealed class MergeMachine(IRevisionEngine engine, StoreHead head, Revis
         }
 
         writer.Commit(context, CollectionsMarshal.AsSpan(changes), isMerged: true);
-        Progress = Progress.With(batch.Advance(peer, through));
+        Progress = Progress.With(peer.Advance(batch, through));
         return true;
     }
 

@@ -3,20 +3,6 @@ using Replication.Geo.Merging;
 
 namespace Replication.Kv.Links;
 
-/// <summary>The detail of <see cref="StoreError.NotMergeable"/>. The numbers are part of the format.</summary>
-internal enum MergeRefusal
-{
-    None = 0,
-    Condition = 1,
-    Lease = 2,
-    Read = 3,
-    RegisterWrite = 4,
-    CounterWrite = 5,
-    SetWrite = 6,
-    EtcdMode = 7,
-    UniqueIndex = 8,
-}
-
 /// <summary>Finds the requests whose meaning would not hold across the clusters of an active-active link.</summary>
 internal static class MergeRefusals
 {
@@ -36,19 +22,6 @@ internal static class MergeRefusals
             ? MergeRefusal.CounterWrite
         : transaction.Operations.Select(operation => Of(mesh, operation))
             .FirstOrDefault(refusal => refusal != MergeRefusal.None);
-
-    public static string Explain(MergeRefusal refusal) => "an active-active link merges these keys. " + refusal switch
-    {
-        MergeRefusal.Condition => "A condition cannot hold across clusters. Use a key outside the merged prefixes.",
-        MergeRefusal.Lease => "They cannot have a lease or a time to live. Use a key outside the merged prefixes.",
-        MergeRefusal.Read => "They cannot be read linearizably, with bounded staleness or within a write. Read at the "
-            + "level 'session' or 'prefix', or set DefaultConsistency to 'linearizable,prefix'.",
-        MergeRefusal.EtcdMode => "The store cannot also be in etcd mode. Delete the link, or serve another store.",
-        MergeRefusal.UniqueIndex => "A unique index cannot hold across clusters. Use an index that is not unique.",
-        MergeRefusal.RegisterWrite => "A register allows only put and delete.",
-        MergeRefusal.CounterWrite => "A counter allows only increment and delete, in separate requests.",
-        _ => "A member of a set allows only delete, and put with an empty value.",
-    };
 
     private static MergeRefusal Of(Mesh mesh, TxnOperation operation) => operation.Kind switch
     {

@@ -21,7 +21,6 @@ namespace Replication.Kv.Machine;
 internal sealed class RevisionMachine
 {
     public const long MaxHoldMilliseconds = 24 * 3600 * 1000;
-    public const long MaxUpgradedHoldMilliseconds = 30 * MaxHoldMilliseconds;
 
     private readonly IRevisionEngine _engine;
     private readonly HistoryWriter _history;
@@ -265,7 +264,9 @@ internal sealed class RevisionMachine
             case (StoreCommandKind.Compact, [long revision]):
                 return WithAvailableRevision(_history.Compact(revision));
             case (StoreCommandKind.Hold, [long id, long revision, >= 0 and long duration])
-                when duration <= (Head.Has(Feature.LongHolds) ? MaxUpgradedHoldMilliseconds : MaxHoldMilliseconds):
+                when duration <= (Head.Has(Feature.LongHolds)
+                    ? KeyValueFormat.MaxUpgradedHoldMilliseconds
+                    : MaxHoldMilliseconds):
                 return WithAvailableRevision(_history.Hold(id, revision, duration, context.Timestamp));
             case (StoreCommandKind.Retain, [> 0 and long maxAge, .. var rest]) when LimitsOf(rest) is { } limits:
                 Head.Limits = limits;

@@ -2,6 +2,7 @@ using System.Buffers;
 using MessagePack;
 using Replication.Cluster.Levels;
 using Replication.Codecs;
+using Replication.Kv.Importing;
 using Replication.Kv.Transactions;
 using Replication.Primitives;
 using Replication.StateMachines;
@@ -130,6 +131,8 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
     public bool NeedsUpgrade => StoreCommandTraits.Of(Kind).NeedsUpgrade;
 
     public bool MayTakeLong => HasRanges || StoreCommandTraits.Of(Kind).MayTakeLong;
+
+    public static StoreCommand Of(ImportRequest step) => new(StoreCommandKind.Import, step.Encode());
 
     /// <summary>Tells whether a command of any format changes keys or leases on behalf of this cluster.</summary>
     public static bool NeedsPrimary(ReadOnlyMemory<byte> command) => command.Span is [KeyValueFormat.Version, ..]

@@ -1,6 +1,7 @@
 using System.Buffers;
 using Replication.Codecs;
 using Replication.Kv.History;
+using Replication.Kv.Indexes;
 using Replication.StateMachines;
 
 namespace Replication.Kv.Machine;
@@ -50,5 +51,16 @@ internal static class StoreResult
     {
         StrictReader reader = new(result.Body[1..]);
         return NumberList.Read(ref reader);
+    }
+
+    /// <summary>Throws if the state machine refused a command.</summary>
+    public static void ThrowIfRefused(string store, in CommandResult result, string subject = "the session token")
+    {
+        if (result.Body.Span is [(byte)KeyValueStatus.Refused, ..])
+        {
+            long[] numbers = ReadNumbers(result);
+            throw IndexRefusal.Read(numbers)?.ToException(store, PositionOf(result, storeId: 0))
+                ?? StoreErrors.Of(store, (StoreError)numbers[0], numbers[1], subject);
+        }
     }
 }

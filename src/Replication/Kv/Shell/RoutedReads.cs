@@ -11,7 +11,7 @@ internal static class RoutedReads
         ArgumentNullException.ThrowIfNull(keys);
         for (int i = 0; i < keys.Count; i++)
         {
-            KeyValueChecks.CheckKey(keys[i], limits, position: i);
+            KeyChecks.CheckKey(keys[i], limits, position: i);
         }
 
         if (keys.Count == 0)

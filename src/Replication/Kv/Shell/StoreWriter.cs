@@ -190,7 +190,7 @@ internal sealed class StoreWriter(LocalReplica replica)
             return null;
         }
 
-        StoreErrors.ThrowIfRefused(replica.Name, result, subject);
+        StoreResult.ThrowIfRefused(replica.Name, result, subject);
         return result.Body.Span is [(byte)KeyValueStatus.Done, ..] ? result : throw new ReplicationException(
             $"The store could not read the command of entry {completion.Id} and did not execute it.");
     }

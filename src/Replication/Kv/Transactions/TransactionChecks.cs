@@ -65,7 +65,7 @@ internal static class TransactionChecks
 
     private static int Check(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, KeyValueLimits limits)
     {
-        KeyValueChecks.CheckKey(key, limits, position: -1);
+        KeyChecks.CheckKey(key, limits, position: -1);
         return value.Length <= limits.ValueBytesMax ? key.Length + value.Length : throw new ArgumentException(
             $"The value has {value.Length} bytes; {SizeLimits.OfValue("value", value.Length, limits.ValueBytesMax)}");
     }

@@ -15,9 +15,6 @@ namespace Replication.Kv.Transactions;
 /// <summary>Executes transactions. Nothing reaches the engine until every operation has succeeded.</summary>
 internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, LeaseTable leases)
 {
-    /// <summary>The most keys that the range operations of a transaction visit. Part of the format.</summary>
-    public const int MaxRangeKeys = 100_000;
-
     private static readonly TxnOperationResult Nothing = new();
 
     private readonly TransactionState _state = new(engine, head);
@@ -211,7 +208,7 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
             }
 
             count += found is null ? 0 : 1;
-            if (++_rangeKeys > MaxRangeKeys)
+            if (++_rangeKeys > KeyValueFormat.MaxRangeKeys)
             {
                 return TooLarge();
             }
@@ -228,7 +225,7 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
         {
             bool exists = _state.Get(key, withValue: false) is not null;
             PendingChange delete = key.ToDelete();
-            if (_rangeKeys == MaxRangeKeys || (exists
+            if (_rangeKeys == KeyValueFormat.MaxRangeKeys || (exists
                 && (count == query.Limit || _state.HistoryBytes + delete.HistoryBytes > head.Limits.EntryBytes)))
             {
                 return query.Limit < int.MaxValue && count > 0 ? new() { Count = count, HasMore = true } : TooLarge();

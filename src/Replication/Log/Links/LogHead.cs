@@ -71,7 +71,7 @@ internal sealed record LogHead : GroupHead
             Bounds = new(reader.ReadInt64(), reader.ReadInt64(), reader.ReadInt64()),
             WrittenThrough = reader.ReadInt64(),
             Incarnation = reader.ReadInt64(),
-            Epochs = [.. NumberList.Read(ref reader).Chunk(3).Select(at => new HistoryEpoch(at[0], at[1], new(at[2])))],
+            Epochs = HistoryEpoch.FromNumbers(NumberList.Read(ref reader)),
         };
         head.Size = LogSize.Uncounted(head.Bounds);
         head.ReadLinks(ref reader);

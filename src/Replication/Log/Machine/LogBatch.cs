@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Errors;
+using Replication.Log;
 using Replication.StateMachines;
 
 namespace Replication.Log.Machine;
@@ -24,66 +25,13 @@ internal ref struct LogBatch
     public static bool IsOne(ReadOnlySpan<byte> command) =>
         command is [GroupFormat.Upgraded, (byte)LogCommandKind.Batch, ..];
 
-    /// <summary>Validates the size of a single record.</summary>
-    /// <exception cref="ArgumentException">It is empty or too large.</exception>
-    public static void CheckRecord(ReadOnlyMemory<byte> record, int maxRecordBytes)
-    {
-        if (FindSizeProblem(record.Length, maxRecordBytes) is { } problem)
-        {
-            throw new ArgumentException($"The record has {problem}", nameof(record));
-        }
-    }
-
-    /// <summary>Validates a caller's batch, and returns the size of its command.</summary>
-    /// <param name="records">The records.</param>
-    /// <param name="condition">The condition.</param>
-    /// <param name="maxRecordBytes">The node's limit; null if it is unknown, so that only the format's applies.</param>
-    /// <exception cref="ArgumentException">It exceeds a limit.</exception>
-    public static int Check(IReadOnlyList<LogMessage> records, LogAppendCondition condition, int? maxRecordBytes)
-    {
-        ArgumentNullException.ThrowIfNull(records);
-        if (condition is { ExpectedPosition: < 1 } or { ExpectedHistoryId: < 0 })
-        {
-            throw new ArgumentOutOfRangeException(
-                nameof(condition), condition, "Positions start at 1, and a history id is not negative.");
-        }
-
-        int count = records.Count;
-        if (count == 0 || count > LogLimits.MaxBatchRecords)
-        {
-            throw new ArgumentException(
-                $"The batch has {count} records; it must have 1 to {LogLimits.MaxBatchRecords}.", nameof(records));
-        }
-
-        (long bytes, int headerCount) = (0, 0);
-        for (int i = 0; i < count; i++)
-        {
-            (ReadOnlyMemory<byte> value, IReadOnlyDictionary<string, string>? headers) = records[i];
-            long textBytes = 0;
-            string? problem = FindSizeProblem(value.Length, maxRecordBytes)
-                ?? (headers is not null && HeaderCodec.Check(headers, out textBytes) is { } bad ? $"{bad}." : null);
-            if (problem is not null)
-            {
-                throw new ArgumentException(
-                    $"{(count == 1 ? "The record" : $"Record {i + 1} of the batch")} has {problem}", nameof(records));
-            }
-
-            bytes += value.Length + textBytes;
-            headerCount += headers?.Count ?? 0;
-        }
-
-        return count == 1 || bytes <= LogLimits.MaxBatchBytes
-            ? PrefixBytes + (count * SizesBytes) + (headerCount * HeaderCodec.BytesPerHeader) + (int)bytes
-            : throw new ArgumentException(
-                $"The batch has {bytes} bytes; the limit is {LogLimits.MaxBatchBytes}. Split it.", nameof(records));
-    }
-
-    /// <inheritdoc cref="Check" path="/exception"/>
+    /// <inheritdoc cref="LogArguments.CheckBatch" path="/exception"/>
     public static byte[] ToPayload(
         in CommandEnvelope envelope, IReadOnlyList<LogMessage> records, LogAppendCondition condition,
         int maxRecordBytes, ExactBufferWriter buffer)
     {
-        int size = Check(records, condition, maxRecordBytes);
+        (int bytes, int headerCount) = LogArguments.CheckBatch(records, condition, maxRecordBytes);
+        int size = PrefixBytes + (records.Count * SizesBytes) + (headerCount * HeaderCodec.BytesPerHeader) + bytes;
         buffer.Begin(envelope.SizeBytes() + size);
         StrictWriter writer = new(buffer);
         envelope.Write(ref writer);
@@ -150,7 +98,7 @@ internal ref struct LogBatch
 
     /// <summary>Tells whether bytes are headers of a given size, followed by a value.</summary>
     public static bool IsRecord(ReadOnlySpan<byte> record, long headerBytes) =>
-        headerBytes >= 0 && record.Length - headerBytes is >= 1 and <= LogCommandCodec.RecordBytesMax
+        headerBytes >= 0 && record.Length - headerBytes is >= 1 and <= LogArguments.RecordBytesMax
         && (headerBytes == 0 || HeaderCodec.IsValid(record[..(int)headerBytes]));
 
     /// <summary>Takes the next record as it is stored: its headers, then its value.</summary>
@@ -174,11 +122,4 @@ internal ref struct LogBatch
         _rest = _rest[(int)end..];
         return true;
     }
-
-    private static string? FindSizeProblem(int bytes, int? limit) =>
-        bytes > (limit ?? LogCommandCodec.RecordBytesMax)
-            ? $"{bytes} bytes; {SizeLimits.OfValue("record", bytes, limit)}"
-        : bytes > 0 ? null
-        : limit is null ? "0 bytes; it must have at least 1."
-        : $"0 bytes; it must have 1 to {limit}.";
 }

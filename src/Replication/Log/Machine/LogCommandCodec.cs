@@ -80,9 +80,6 @@ internal static class LogCommandCodec
     /// <summary>The first byte of a command.</summary>
     public const byte Version = 1;
 
-    /// <summary>The largest record there can be.</summary>
-    public const int RecordBytesMax = 2 << 20;
-
     private const int HeadBytes = 2;
 
     public static byte[] AppendPayload(in CommandEnvelope envelope, ReadOnlySpan<byte> record, ExactBufferWriter buffer)
@@ -143,7 +140,7 @@ internal static class LogCommandCodec
         record = command[HeadBytes..];
         return kind switch
         {
-            LogCommandKind.Append => record.Length <= RecordBytesMax,
+            LogCommandKind.Append => record.Length <= LogArguments.RecordBytesMax,
             LogCommandKind.Trim => TryReadPosition(record, out before) && before >= 1,
             _ => false,
         };

@@ -11,11 +11,6 @@ namespace Replication.Log.Machine;
 /// methods show which fields a kind uses, and validate a caller's arguments.</summary>
 internal sealed record LogControl(LogCommandKind Kind)
 {
-    private const int MaxNameLength = 128;
-    private const int MaxInstanceLength = 256;
-    private const long MinTimeout = 1000;
-    private const long MaxTimeout = TimeSpan.MillisecondsPerDay;
-
     private enum StartKind
     {
         Beginning = 0,
@@ -46,19 +41,8 @@ internal sealed record LogControl(LogCommandKind Kind)
     public static bool IsOne(ReadOnlySpan<byte> command) =>
         command is [GroupFormat.Upgraded, >= (byte)LogCommandKind.SetRetention and <= (byte)LogCommandKind.Delete, ..];
 
-    public static LogControl SetRetention(LogRetention retention) => retention switch
-    {
-        { MaxAge.Ticks: <= 0 } or { MaxBytes: <= 0 } =>
-            throw new ArgumentOutOfRangeException(
-                nameof(retention), retention, "A retention limit must be positive. Leave it unset for no limit."),
-        { WaitUpToBytes: < 0 } => throw new ArgumentOutOfRangeException(
-            nameof(retention), retention, "WaitUpToBytes must not be negative. Give 0 to wait for nobody."),
-        { MaxAge: null, WaitUpToBytes: > 0 } when retention.WaitUpToBytes < retention.MaxBytes =>
-            throw new ArgumentException(
-                $"WaitUpToBytes ({retention.WaitUpToBytes}) is below MaxBytes ({retention.MaxBytes}), so the log would "
-                + "never wait. Give the total size up to which it may grow, or 0 for no wait.", nameof(retention)),
-        _ => new(LogCommandKind.SetRetention) { Retention = retention },
-    };
+    public static LogControl SetRetention(LogRetention retention) =>
+        new(LogCommandKind.SetRetention) { Retention = LogArguments.CheckRetention(retention) };
 
     /// <summary>Applies the policy.</summary>
     /// <param name="maxStep">The limit for <see cref="RetentionClock.Advance"/>.</param>
@@ -74,43 +58,27 @@ internal sealed record LogControl(LogCommandKind Kind)
     public static LogControl Claim(string name, string instance, TimeSpan timeout, LogStart start) =>
         new(LogCommandKind.Claim)
         {
-            Name = CheckName(name),
-            Instance = IsInstance(instance) ? instance : throw new ArgumentException(
-                $"The instance name must have 1 to {MaxInstanceLength} printable characters.", nameof(instance)),
-            TimeoutMilliseconds = timeout.TotalMilliseconds is >= MinTimeout and <= MaxTimeout
-                ? (long)timeout.TotalMilliseconds
-                : throw new ArgumentOutOfRangeException(
-                    nameof(timeout), timeout, "A claim's timeout must be from 1 second to 1 day."),
+            Name = LogArguments.CheckName(name),
+            Instance = LogArguments.CheckInstance(instance),
+            TimeoutMilliseconds = LogArguments.CheckTimeout(timeout),
             Start = start,
         };
 
     public static LogControl Commit(LogConsumerClaim claim, LogCursor cursor, bool release)
     {
-        ArgumentNullException.ThrowIfNull(claim);
-        _ = LogCursor.PositionAfter(cursor);
+        LogArguments.CheckCommit(claim, cursor);
         return new(release ? LogCommandKind.Release : LogCommandKind.Commit)
         {
-            Name = CheckName(claim.Name),
+            Name = claim.Name,
             ClaimId = (claim.HistoryId, claim.Generation),
             Cursor = cursor,
         };
     }
 
     public static LogControl Reset(string name, LogStart start) =>
-        new(LogCommandKind.Reset) { Name = CheckName(name), Start = start };
+        new(LogCommandKind.Reset) { Name = LogArguments.CheckName(name), Start = start };
 
-    public static LogControl Delete(string name) => new(LogCommandKind.Delete) { Name = CheckName(name) };
-
-    public static bool IsName(string name) => name is { Length: >= 1 and <= MaxNameLength }
-        && name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.');
-
-    public static string CheckName(string name)
-    {
-        ArgumentNullException.ThrowIfNull(name);
-        return IsName(name) ? name : throw new ArgumentException(
-            $"The consumer name '{name[..Math.Min(name.Length, 2 * MaxNameLength)]}' must have 1 to {MaxNameLength} "
-            + "ASCII letters, digits, '-', '_' or '.'.", nameof(name));
-    }
+    public static LogControl Delete(string name) => new(LogCommandKind.Delete) { Name = LogArguments.CheckName(name) };
 
     /// <summary>Decodes a command for which <see cref="IsOne"/> holds; null if it is malformed.</summary>
     public static LogControl? TryRead(ReadOnlySpan<byte> command)
@@ -122,7 +90,7 @@ internal sealed record LogControl(LogCommandKind Kind)
             {
                 Name = reader.ReadString() ?? "",
                 Instance = reader.ReadString() ?? "",
-                TimeoutMilliseconds = reader.ReadInRange(0, MaxTimeout),
+                TimeoutMilliseconds = reader.ReadInRange(0, LogArguments.MaxTimeout),
                 Start = ReadStart(ref reader),
                 ClaimId = (reader.ReadInt64(), reader.ReadInt64()),
                 Cursor = LogSettings.ReadCursor(ref reader),
@@ -130,7 +98,8 @@ internal sealed record LogControl(LogCommandKind Kind)
                 Standby = new(reader.ReadInt64(), reader.ReadInRange(0, long.MaxValue - 1)),
             };
             return reader.End
-                && (control.Kind != LogCommandKind.Claim || (IsName(control.Name) && IsInstance(control.Instance)))
+                && (control.Kind != LogCommandKind.Claim
+                    || (LogArguments.IsName(control.Name) && LogArguments.IsInstance(control.Instance)))
                 ? control
                 : null;
         }
@@ -157,10 +126,6 @@ internal sealed record LogControl(LogCommandKind Kind)
         writer.Flush();
         return [.. CommandEnvelope.Plain, GroupFormat.Upgraded, (byte)Kind, .. buffer.WrittenSpan];
     }
-
-    // Unpaired surrogates would make different names equal once they are encoded.
-    private static bool IsInstance(string instance) => instance is { Length: >= 1 and <= MaxInstanceLength }
-        && !instance.EnumerateRunes().Any(rune => Rune.IsControl(rune) || rune == Rune.ReplacementChar);
 
     private static LogStart ReadStart(ref StrictReader reader) =>
         (StartKind)reader.ReadInRange(0, (long)StartKind.Time) switch

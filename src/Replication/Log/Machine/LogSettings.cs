@@ -1,6 +1,7 @@
 using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
+using Replication.Log;
 
 namespace Replication.Log.Machine;
 
@@ -56,7 +57,7 @@ internal sealed record LogSettings(LogRetention Retention, StoredConsumer[] Cons
                     return reader.End ? settings : null;
                 }
 
-                if (!LogControl.IsName(name) || consumers.Count == LogLimits.MaxConsumers
+                if (!LogArguments.IsName(name) || consumers.Count == LogLimits.MaxConsumers
                     || string.CompareOrdinal(consumers.LastOrDefault()?.Name, name) >= 0)
                 {
                     return null;

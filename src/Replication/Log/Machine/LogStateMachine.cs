@@ -5,6 +5,7 @@ using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo.State;
 using Replication.Hosting;
+using Replication.Log;
 using Replication.Log.Links;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -378,7 +379,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
 
         if (_record.Length < record.Length)
         {
-            _record = new byte[Math.Max(record.Length, Math.Min(2 * _record.Length, LogCommandCodec.RecordBytesMax))];
+            _record = new byte[Math.Max(record.Length, Math.Min(2 * _record.Length, LogArguments.RecordBytesMax))];
         }
 
         record.CopyTo(_record);

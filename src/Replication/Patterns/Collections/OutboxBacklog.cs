@@ -2,10 +2,11 @@ using System.Text;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Shell;
+using Replication.Patterns.Collections;
 using Replication.Primitives;
 using Replication.Storage.Engine.Snapshots;
 
-namespace Replication.Patterns.Collections;
+namespace Replication.Runtime;
 
 /// <summary>The events in one replica of a store that no relay has sent to a log yet.</summary>
 /// <param name="Log">The log, escaped as in the keys.</param>

@@ -1,5 +1,4 @@
 using Replication.Log;
-using Replication.Log.Machine;
 using Replication.Patterns.Partitioning;
 
 namespace Replication;
@@ -16,7 +15,7 @@ public sealed class PartitionedConsumer
     internal PartitionedConsumer(PartitionedLog log, string name, LogConsumerOptions options)
     {
         log.CheckStart(options.Start);
-        (_log, Name, _options) = (log, LogControl.CheckName(name), options.ValidatedCopy());
+        (_log, Name, _options) = (log, LogArguments.CheckName(name), options.ValidatedCopy());
     }
 
     /// <summary>Gets the consumer's name.</summary>

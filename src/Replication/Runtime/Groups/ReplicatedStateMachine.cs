@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Primitives;
@@ -15,7 +16,7 @@ public sealed class ReplicatedStateMachine<TMachine>
 {
     /// <summary>The largest command: as for the values of a key-value store, so that an entry fits into one
     /// message.</summary>
-    public const int CommandBytesMax = 2 << 20;
+    public const int CommandBytesMax = SizeLimits.CommandBytesMax;
 
     private readonly GroupClient _group;
     private readonly TMachine _machine;
@@ -74,7 +75,7 @@ public sealed class ReplicatedStateMachine<TMachine>
     public ValueTask<StateMachineResult> TryProposeAsync(
         ReadOnlyMemory<byte> command, RequestId request = default, CancellationToken cancellationToken = default)
     {
-        CheckCommand(command);
+        SizeLimits.CheckCommand(command);
         try
         {
             (_machine as IValidatingStateMachine)?.ValidateCommand(command.Span);
@@ -139,16 +140,6 @@ public sealed class ReplicatedStateMachine<TMachine>
     {
         ArgumentNullException.ThrowIfNull(session);
         return GroupSessions.CloseAsync(_group, session, cancellationToken);
-    }
-
-    internal static void CheckCommand(ReadOnlyMemory<byte> command)
-    {
-        if (command.Length > CommandBytesMax)
-        {
-            throw new ArgumentException(
-                $"The command has {command.Length} bytes; CommandBytesMax is {CommandBytesMax}. Split the command.",
-                nameof(command));
-        }
     }
 
     private async ValueTask<TResult> RunQueryAsync<TResult>(

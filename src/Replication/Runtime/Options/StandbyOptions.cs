@@ -67,7 +67,7 @@ public sealed class StandbyOptions
 
         try
         {
-            Cluster.Standby.StandbyChecks.Validate(DefinitionFor(Primary!));
+            Cluster.Standby.StandbyArguments.Validate(DefinitionFor(Primary!));
             return [];
         }
         catch (LinkException error)

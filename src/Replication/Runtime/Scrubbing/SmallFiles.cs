@@ -13,7 +13,7 @@ namespace Replication.Runtime.Scrubbing;
 /// <remarks>Their owners replace these files only by a rename, which <see cref="NodeFiles"/> passes here.</remarks>
 internal sealed class SmallFiles
 {
-    private const string CopyEnding = ".scrub" + AtomicFile.TemporaryEnding;
+    private const string CopyEnding = ".scrub" + FilePath.TemporaryEnding;
     private const int MinFreeBytes = 1 << 20;
 
     private readonly ConcurrentDictionary<string, byte[]> _copies = new();

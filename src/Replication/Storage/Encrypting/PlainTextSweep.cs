@@ -12,7 +12,7 @@ namespace Replication.Storage.Encrypting;
 /// behind it. Files tell themselves whether they are encrypted, so a crash leaves no progress to recover.</remarks>
 internal sealed class PlainTextSweep(EncryptedFileSystem files, long reserveBytes, int stepBytes = 1 << 20)
 {
-    private const string CopyEnding = ".encrypting" + AtomicFile.TemporaryEnding;
+    private const string CopyEnding = ".encrypting" + FilePath.TemporaryEnding;
     private const int StepsPerSync = 16;
     private const int MinFreeBytes = 1 << 20;
 

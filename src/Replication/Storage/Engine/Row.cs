@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Replication.Codecs;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Tables;

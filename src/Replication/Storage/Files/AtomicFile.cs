@@ -11,9 +11,6 @@ namespace Replication.Storage.Files;
 /// </remarks>
 internal static class AtomicFile
 {
-    /// <summary>Ending of the name under which a file is written first; leftovers of a crash have it.</summary>
-    public const string TemporaryEnding = ".tmp";
-
     private const int HeaderBytes = 12;
 
     public static void Write(IFileSystem files, string path, int formatVersion, ReadOnlySpan<byte> content)
@@ -29,7 +26,7 @@ internal static class AtomicFile
     /// <summary>Writes a file for others to read, without the frame that <c>Read</c> expects.</summary>
     public static void Replace(IFileSystem files, string path, ReadOnlySpan<byte> bytes)
     {
-        string temporary = path + TemporaryEnding;
+        string temporary = path + FilePath.TemporaryEnding;
         files.Delete(temporary);
         using (IFile file = files.Open(temporary, FileOpenMode.New))
         {

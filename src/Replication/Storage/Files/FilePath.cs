@@ -5,6 +5,9 @@ namespace Replication.Storage.Files;
 /// <summary>Paths relative to the root of a file system, with '/' between parts; the root itself is empty.</summary>
 internal static class FilePath
 {
+    /// <summary>Ending of the name under which a file is written first; leftovers of a crash have it.</summary>
+    public const string TemporaryEnding = ".tmp";
+
     public static string Combine(string directory, string name) => directory.Length == 0 ? name : $"{directory}/{name}";
 
     /// <summary>Gets the directory that holds a path; empty for the root.</summary>

@@ -295,9 +295,9 @@ public sealed class PhysicalFileSystem : IFileSystem
         try
         {
             FileOwners.Inherit(full);
-            if (KeepsPermissions && full.EndsWith(AtomicFile.TemporaryEnding, StringComparison.Ordinal))
+            if (KeepsPermissions && full.EndsWith(FilePath.TemporaryEnding, StringComparison.Ordinal))
             {
-                _ = FileOwners.Copy(full[..^AtomicFile.TemporaryEnding.Length], stream.SafeFileHandle);
+                _ = FileOwners.Copy(full[..^FilePath.TemporaryEnding.Length], stream.SafeFileHandle);
             }
 
             return new(full, stream.SafeFileHandle, stream);

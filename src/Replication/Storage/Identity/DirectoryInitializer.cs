@@ -42,7 +42,7 @@ internal static class DirectoryInitializer
     {
         // A lock file and a temporary file are what an initialization that crashed leaves.
         string[] found = [.. files.List(string.Empty).Where(name => !VolumeEntries.Contains(name)
-            && name is not (DirectoryLayout.Lock or IdentityFile.Name + AtomicFile.TemporaryEnding))];
+            && name is not (DirectoryLayout.Lock or IdentityFile.Name + FilePath.TemporaryEnding))];
         if (found.Contains(IdentityFile.Name))
         {
             throw new DataDirectoryException("The data directory is initialized already. Start the node without "

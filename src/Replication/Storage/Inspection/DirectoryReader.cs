@@ -102,7 +102,7 @@ internal sealed class DirectoryReader(IFileSystem files)
     {
         foreach (string name in files.List(directory))
         {
-            if (name.EndsWith(AtomicFile.TemporaryEnding, StringComparison.Ordinal)
+            if (name.EndsWith(FilePath.TemporaryEnding, StringComparison.Ordinal)
                 || SnapshotFileFormat.IsUnfinished(name))
             {
                 _findings.Add(new FileFinding(

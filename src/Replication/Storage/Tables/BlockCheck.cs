@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Replication.Codecs;
 
 namespace Replication.Storage.Tables;
 

@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 
-namespace Replication.Storage.Tables;
+namespace Replication.Codecs;
 
 /// <summary>LEB128 integers. Both methods advance their span.</summary>
 internal static class Varint

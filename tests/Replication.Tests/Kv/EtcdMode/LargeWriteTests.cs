@@ -34,7 +34,7 @@ public sealed class LargeWriteTests : IDisposable
     [Fact]
     public void A_transaction_checks_and_deletes_any_number_of_keys_or_fails_whole()
     {
-        const int Keys = TransactionRunner.MaxRangeKeys + 1;
+        const int Keys = KeyValueFormat.MaxRangeKeys + 1;
         Fill(Keys, valueBytes: 0);
         long revision = Head.Revision;
         EtcdPut marker = new(TestReplica.Bytes("marker"), TestReplica.Bytes("done"));

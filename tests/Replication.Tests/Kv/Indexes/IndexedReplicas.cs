@@ -36,7 +36,7 @@ internal sealed class IndexedReplicas : IDisposable
 
     /// <summary>Gets the exception that a client would get for a result; null if it was not refused.</summary>
     public static KeyValueStoreException? RefusalOf(ReadOnlyMemory<byte> result) =>
-        (KeyValueStoreException?)Record.Exception(() => StoreErrors.ThrowIfRefused("kv", Read(result)));
+        (KeyValueStoreException?)Record.Exception(() => StoreResult.ThrowIfRefused("kv", Read(result)));
 
     public static CommandResult Read(ReadOnlyMemory<byte> result) =>
         CommandResult.Read(new ProposalCompletion { Outcome = WriteOutcome.Committed, Result = result });

@@ -146,10 +146,10 @@ public sealed class SpilledCommandTests : IDisposable
         ImportRequest import = new(ImportStep.Begin, 1, 1, 5);
         ReadOnlyMemory<byte> page =
             ShippedChange.Encode([.. LeasedKeys().Select(key => key with { Key = default }), .. LeasedKeys()]);
-        Apply(import.ToCommand().ToPayload());
-        Apply((import with { Step = ImportStep.Stage, Page = page }).ToCommand().ToPayload());
+        Apply(StoreCommand.Of(import).ToPayload());
+        Apply(StoreCommand.Of(import with { Step = ImportStep.Stage, Page = page }).ToPayload());
 
-        Spill((import with { Step = commits ? ImportStep.Commit : ImportStep.Abandon }).ToCommand().ToPayload());
+        Spill(StoreCommand.Of(import with { Step = commits ? ImportStep.Commit : ImportStep.Abandon }).ToPayload());
         Assert.Equal(commits ? Keys : 0, Head.Leases);
     }
 

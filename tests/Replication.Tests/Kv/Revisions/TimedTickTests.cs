@@ -1,3 +1,4 @@
+using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;

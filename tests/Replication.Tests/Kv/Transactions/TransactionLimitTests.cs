@@ -57,7 +57,7 @@ public sealed class TransactionLimitTests
         using TransactionStore store = new();
         store.Run([.. Enumerable.Range(0, Keys).Select(key => Put($"{key}", ""))]);
         TxnOperation[] counts =
-            [.. Enumerable.Repeat(GetRange(AllKeys with { CountOnly = true }), TransactionRunner.MaxRangeKeys / Keys)];
+            [.. Enumerable.Repeat(GetRange(AllKeys with { CountOnly = true }), KeyValueFormat.MaxRangeKeys / Keys)];
         TxnOperation one = GetRange(new(KeyRange.Key("0"u8.ToArray())));
 
         Assert.Equal(Keys, store.Run(counts).Count);

@@ -21,21 +21,10 @@ internal sealed class ReplicaCounts(
 {
     private ReplicaHostOptions Options => host.Definition.Options;
 
-    /// <exception cref="ArgumentException">An argument is invalid.</exception>
-    public static void Check(string name, int? replicas)
-    {
-        CatalogCalls.CheckLength(name);
-        if (replicas is < 1 or > StoreLayout.MaxReplicas)
-        {
-            throw new ArgumentException(
-                $"The replica count is {replicas}; it must be 1 to {StoreLayout.MaxReplicas}.", nameof(replicas));
-        }
-    }
-
     /// <summary>Returns when a count is recorded or, without one, when the group is on every node.</summary>
     public Task SetAsync(string name, int? replicas, CancellationToken cancellationToken)
     {
-        Check(name, replicas);
+        CatalogArguments.CheckReplicas(name, replicas);
         return client.RunAsync(
             async token =>
             {

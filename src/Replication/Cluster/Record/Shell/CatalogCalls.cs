@@ -25,38 +25,6 @@ internal sealed class CatalogCalls(
 
     private CatalogState Applied => host.Groups.CatalogMachine.State;
 
-    /// <summary>Checks the arguments of a creation.</summary>
-    /// <exception cref="ArgumentException">One is invalid.</exception>
-    public static void Check(string name, GroupKind kind)
-    {
-        CheckLength(name);
-        if (!char.IsLetterOrDigit(name[0]) || !name.All(c => char.IsLetterOrDigit(c) || c is '.' or '_' or '-' or '/'))
-        {
-            throw new ArgumentException(
-                $"The name '{string.Concat(name.Select(c => char.IsControl(c) || char.IsSurrogate(c) ? '?' : c))}' is "
-                    + "invalid. Start with a letter or digit, and use only letters, digits, '.', '_', '-' and '/'.",
-                nameof(name));
-        }
-
-        if (kind is not (GroupKind.KeyValueStore or GroupKind.ReplicatedLog))
-        {
-            throw new ArgumentException(
-                $"The catalog holds stores and logs, but the kind is {kind}. Create a state machine on each node with "
-                    + "CreateGroupAsync.",
-                nameof(kind));
-        }
-    }
-
-    /// <exception cref="ArgumentException">No group can have this name.</exception>
-    public static void CheckLength(string name)
-    {
-        ArgumentNullException.ThrowIfNull(name);
-        if (name.Length is 0 or > 128)
-        {
-            throw new ArgumentException($"The name has {name.Length} characters; it must have 1 to 128.", nameof(name));
-        }
-    }
-
     public static string ExplainPartitionDeletion(string group) =>
         $"'{group}' is one partition, and cannot be deleted alone. Delete '{PartitionName.StoreOf(group)}' to delete "
         + "all its partitions.";
@@ -71,14 +39,14 @@ internal sealed class CatalogCalls(
     public Task<StoreInfo> CreateAsync(
         string name, GroupKind kind, Func<Membership, Task>? approve, CancellationToken cancellationToken)
     {
-        Check(name, kind);
+        CatalogArguments.Check(name, kind);
         return client.RunAsync(token => CreateCheckedAsync(name, kind, new(), approve, token), cancellationToken);
     }
 
     public Task<StoreInfo> CreateWithLayoutAsync(
         string name, GroupKind kind, StoreLayout layout, CancellationToken cancellationToken)
     {
-        Check(name, kind);
+        CatalogArguments.Check(name, kind);
         StoreLayout.Check(name, layout);
         return layout.IsPlaced
             ? client.RunAsync(token => placed.CreateAsync(name, kind, layout, token), cancellationToken)
@@ -116,7 +84,7 @@ internal sealed class CatalogCalls(
 
     public Task<bool> DeleteAsync(string name, GroupId id, CancellationToken cancellationToken)
     {
-        CheckLength(name);
+        CatalogArguments.CheckLength(name);
         return client.RunAsync(token => DeleteCheckedAsync(name, id, token), cancellationToken);
     }
 

@@ -1,3 +1,4 @@
+using Replication.Backup.Creating;
 using Replication.Primitives;
 using Replication.Storage.Identity;
 
@@ -23,4 +24,16 @@ public sealed record StoreInfo(string Name, GroupKind Kind, GroupId Id, bool IsI
 
     /// <summary>Gets what it is a restored copy of.</summary>
     internal RestoreOrigin? Origin { get; init; }
+
+    /// <summary>Lists the groups of those stores and logs that are in the catalog.</summary>
+    internal static ListedGroup[] GroupsOf(IEnumerable<StoreInfo> stores) =>
+    [
+        .. stores.Where(store => store.IsInCatalog).SelectMany(
+            store => store.Partitions is int count ? PartitionName.GroupsOf(store.Name, count) : [store.Name],
+            (store, group) => new ListedGroup(group, IsPlaced: store.Replicas is not null)
+            {
+                IsStore = store.Kind == GroupKind.KeyValueStore,
+                IsRestoredCopy = store.Origin is not null,
+            }),
+    ];
 }

@@ -13,18 +13,6 @@ internal static class StoreListing
         .Where(change => !KeptName.IsKept(change.Group.Name))
         .Select(InfoOf);
 
-    /// <summary>Lists the groups of those stores and logs that are in the catalog.</summary>
-    public static ListedGroup[] GroupsOf(IEnumerable<StoreInfo> stores) =>
-    [
-        .. stores.Where(store => store.IsInCatalog).SelectMany(
-            store => store.Partitions is int count ? PartitionName.GroupsOf(store.Name, count) : [store.Name],
-            (store, group) => new ListedGroup(group, IsPlaced: store.Replicas is not null)
-            {
-                IsStore = store.Kind == GroupKind.KeyValueStore,
-                IsRestoredCopy = store.Origin is not null,
-            }),
-    ];
-
     /// <summary>Describes a store by the creation of its first group.</summary>
     public static StoreInfo InfoOf(CatalogChange first) =>
         new(PartitionName.StoreOf(first.Group.Name), first.Group.Kind!.Value, first.Group.Id, IsInCatalog: true)

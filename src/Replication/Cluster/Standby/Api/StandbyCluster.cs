@@ -26,7 +26,7 @@ public sealed class StandbyCluster
         StandbyDefinition standby, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(standby);
-        StandbyChecks.Validate(standby);
+        StandbyArguments.Validate(standby);
         StandbyMessage request = new(StandbyCall.Create) { Definition = standby };
         return (await FinishAsync(request, cancellationToken).ConfigureAwait(false)).Reports ?? [];
     }
@@ -49,7 +49,7 @@ public sealed class StandbyCluster
         StandbyStatus status = await GetStatusAsync(cancellationToken).ConfigureAwait(false);
         if (status.Peer is null)
         {
-            throw StandbyChecks.NoPeer();
+            throw StandbyArguments.NoPeer();
         }
 
         // A cluster hears of a finished copy only with the next report of the other one.
@@ -74,7 +74,7 @@ public sealed class StandbyCluster
     public Task UpdateAsync(StandbyUpdate update, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(update);
-        StandbyChecks.Validate(update);
+        StandbyArguments.Validate(update);
         return FinishAsync(new(StandbyCall.Update) { Update = update }, cancellationToken);
     }
 
@@ -123,7 +123,7 @@ public sealed class StandbyCluster
     {
         ArgumentNullException.ThrowIfNull(keptCopy);
         ArgumentNullException.ThrowIfNull(name);
-        StandbyChecks.ValidateNames([keptCopy, name]);
+        StandbyArguments.ValidateNames([keptCopy, name]);
         return FinishAsync(new(StandbyCall.Restore) { Names = [keptCopy, name] }, cancellationToken);
     }
 

@@ -59,8 +59,9 @@ internal sealed class GroupInspector(StandbyContext context)
            let head = replica?.Head
            where head is { Epochs.Length: > 0 }
            let leads = replica!.IsLeader
+           let position = new LinkPosition(head!.Epochs, head.Revision, Closed: 0) { Segments = head.Segments }
            select new InspectedGroup(
-               name, leads, head!.Revision, DeletedHistory.Of(head, leads, groups.Length),
+               name, leads, head.Revision, DeletedHistory.Of(position, leads, groups.Length),
                Array.Find(head.Geo.Reports, report => report.Id == head.Geo.FailbackReportId)),
     ];
 

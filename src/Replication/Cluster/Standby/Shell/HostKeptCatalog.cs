@@ -61,7 +61,7 @@ internal sealed class HostKeptCatalog(
             : throw StandbyChecks.Changed();
         try
         {
-            CatalogCalls.Check(name, copy.Copy.Kind);
+            CatalogArguments.Check(name, copy.Copy.Kind);
             StoreLayout.Check(name, new() { Partitions = StoreListing.InfoOf(groups[0]).Partitions });
         }
         catch (ArgumentException error)

@@ -87,7 +87,7 @@ internal sealed class HostStandbyNode(
     {
         get
         {
-            Uri[] current = [.. DataNodes.Take(LinkChecks.MaxEndpoints).Select(member => new Uri(member.Address))];
+            Uri[] current = [.. DataNodes.Take(LinkArguments.MaxEndpoints).Select(member => new Uri(member.Address))];
             return new(current, [.. Environment.EarlierNodes().Except(current).TakeLast(NodeList.MaxFormer)]);
         }
     }

@@ -10,7 +10,7 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
     /// <summary>On the future standby: checks everything, joins the source, and takes its role.</summary>
     public async Task CreateAsync(StandbyDefinition definition, CancellationToken cancellationToken)
     {
-        StandbyChecks.Validate(definition);
+        StandbyArguments.Validate(definition);
         PeerView source = await contact.InspectAsync(definition.Source, cancellationToken).ConfigureAwait(false);
         (Guid id, StandbyRecord record) = (source.Reply.From!.Value, context.Record);
         LinkChecks.RequireCompatible(
@@ -87,7 +87,7 @@ internal sealed class Pairing(StandbyContext context, GroupSurvey survey, PeerCo
             throw new LinkException(LinkError.Invalid, "The request to join does not name its sender.");
         }
 
-        StandbyChecks.Validate(definition);
+        StandbyArguments.Validate(definition);
         StandbyRecord record = context.Record;
         if (record.Role != GeoRole.Primary || (record.Pair == 0 && context.Settings is { IsPrimary: false }))
         {

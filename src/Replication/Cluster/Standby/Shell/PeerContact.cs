@@ -109,7 +109,7 @@ internal sealed class PeerContact(StandbyContext context, GroupSurvey survey, bo
 
         try
         {
-            PeerView view = await InspectAsync(record.Peer ?? throw StandbyChecks.NoPeer(), cancellationToken)
+            PeerView view = await InspectAsync(record.Peer ?? throw StandbyArguments.NoPeer(), cancellationToken)
                 .ConfigureAwait(false);
             RequirePaired(context.Record, view.Reply);
             PeerView? old = Keep(view);

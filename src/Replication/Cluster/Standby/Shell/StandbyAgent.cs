@@ -254,7 +254,7 @@ internal sealed class StandbyAgent
             case { Call: StandbyCall.Create or StandbyCall.Update or StandbyCall.Restore }:
                 throw new LinkException(LinkError.Invalid, $"The standby call {request.Call} is incomplete.");
             case var _ when !record.IsPaired:
-                throw StandbyChecks.NoPeer();
+                throw StandbyArguments.NoPeer();
             case { Call: StandbyCall.Switchover }:
                 long attempt = record.Role == GeoRole.Primary
                     ? record.Promotion?.Attempt ?? 0

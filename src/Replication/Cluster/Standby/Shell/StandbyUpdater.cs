@@ -8,11 +8,11 @@ internal sealed class StandbyUpdater(
 {
     public async Task UpdateAsync(StandbyRecord record, StandbyUpdate update, CancellationToken cancellationToken)
     {
-        StandbyChecks.Validate(update);
+        StandbyArguments.Validate(update);
         bool changesTerms = update is { Arbiter: not null } or { RemovesArbiter: true };
         if (!record.IsPaired && (changesTerms || update.Peer is not null))
         {
-            throw StandbyChecks.NoPeer();
+            throw StandbyArguments.NoPeer();
         }
 
         // The standby must drop the old arbiter before the primary does.
@@ -65,7 +65,7 @@ internal sealed class StandbyUpdater(
     {
         if (!record.IsPaired)
         {
-            return record.IsDeleted ? null : throw StandbyChecks.NoPeer();
+            return record.IsDeleted ? null : throw StandbyArguments.NoPeer();
         }
 
         string? failure = record.IsFollower || record.IsStranger ? null

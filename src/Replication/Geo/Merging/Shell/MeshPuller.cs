@@ -178,7 +178,7 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
         }
 
         LinkCommand command = new(LinkStep.Merge, head.Geo.Version) { Batch = batch, Payload = payload };
-        return batch.Advance(peer, batch.Through) == peer
+        return peer.Advance(batch, batch.Through) == peer
             || replica.TookEffect(await replica.ProposeAsync(command).ConfigureAwait(false));
     }
 

@@ -63,7 +63,8 @@ internal sealed class MeshSetup(LinkedReplica replica, LinkContacts contacts, Me
     public async Task<LinkMessage> AdmitAsync(LinkMessage request, Mesh wanted, CancellationToken cancellationToken)
     {
         ClusterAddress joining = wanted.Peers[^1].Address;
-        MeshChecks.Validate(new(wanted.Name, joining, wanted.Rules) { MaxAbsence = wanted.MaxAbsence });
+        LinkArguments.Validate(
+            new ActiveActiveLink(wanted.Name, joining, wanted.Rules) { MaxAbsence = wanted.MaxAbsence });
         await PrepareAsync(cancellationToken).ConfigureAwait(false);
         if (request.Call == LinkCall.CheckJoin)
         {
@@ -157,7 +158,7 @@ internal sealed class MeshSetup(LinkedReplica replica, LinkContacts contacts, Me
     private async Task<(Mesh Mesh, bool IsNew, ClusterAddress? KnownAs)> ResolveAsync(
         ActiveActiveLink link, CancellationToken cancellationToken)
     {
-        MeshChecks.Validate(link);
+        LinkArguments.Validate(link);
         Guid own = replica.Environment.ClusterId;
         if (link.Target?.ClusterId is { } expected && expected != Guid.Empty && expected != own)
         {

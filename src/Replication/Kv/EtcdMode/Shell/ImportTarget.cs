@@ -50,7 +50,7 @@ internal sealed class ImportTarget(KeyValueStore store)
         }
 
         long result = await new StoreWriter(_replica)
-            .ExecuteAsync(request.ToCommand(), "the import", cancellationToken).ConfigureAwait(false);
+            .ExecuteAsync(StoreCommand.Of(request), "the import", cancellationToken).ConfigureAwait(false);
         return result < 0 ? Refuse((ImportRefusal)result) : new(result);
     }
 

@@ -1,6 +1,5 @@
 using Replication.Kv;
 using Replication.Log;
-using Replication.Log.Machine;
 using Replication.Patterns.Collections;
 using Replication.Patterns.Coordination;
 
@@ -38,7 +37,7 @@ public sealed class Inbox
     internal Inbox(
         string storeName, Func<CancellationToken, ValueTask<PartitionedStore>> open, string consumer,
         TimeSpan? retention) =>
-        (_storeName, _open, Consumer, _leases) = (storeName, open, LogControl.CheckName(consumer), new(retention));
+        (_storeName, _open, Consumer, _leases) = (storeName, open, LogArguments.CheckName(consumer), new(retention));
 
     private Inbox(Inbox inbox, LockGuards locks) =>
         (_storeName, _open, Consumer, _leases, _locks) =

@@ -79,7 +79,7 @@ internal sealed class DeclaredIndex
 
     /// <exception cref="ArgumentException">It is unique, and its keys are spread over the partitions.</exception>
     public void CheckLayout(string store, int partitions) =>
-        KeyValueChecks.CheckIndex(Definition, new(store, 0, partitions));
+        KeyChecks.CheckIndex(Definition, new(store, 0, partitions));
 
     /// <summary>Tells whether a query has a range that its index would order by the names of an enum.</summary>
     public bool IsAlphabetical(IndexQuery query) => (query.From ?? query.To) is not null
