@@ -8,8 +8,8 @@ public sealed partial class ReflectionTests
     // These check and read back an application's own types, and fill its collections through their public methods.
     private static readonly string[] Serializers =
     [
-        "src/Replication/Values/MessagePackKeys.cs", "src/Replication/Values/PrivateState.cs",
-        "src/Replication/Values/Sequences.cs",
+        "src/Replication.Core/Values/MessagePackKeys.cs", "src/Replication.Core/Values/PrivateState.cs",
+        "src/Replication.Core/Values/Sequences.cs",
     ];
 
     private static readonly Dictionary<string, string> Sources = Repository.CSharpFiles
