@@ -3,26 +3,27 @@ using Replication.Access.Filtering;
 using Replication.Access.Rules;
 using Replication.Kv;
 using Replication.Sessions;
+using static Replication.StoreRequest;
 
 namespace Replication.Access;
 
 /// <summary>A store as one principal may use it under the current policy. Cheap to create, and thread-safe.</summary>
 /// <remarks>Ranges omit hidden keys, and values omit masked fields. Any other request that exceeds the principal's
-/// rights throws <see cref="AccessDeniedException"/> before it has an effect. This class implements the interface
-/// itself, so that a new member cannot be forwarded without a check.</remarks>
-/// <param name="store">The store, which is not owned. Leases and retry sessions are denied unless it is a
-/// <see cref="KeyValueStore"/> with a replica on this node, because no other store can check their owners.</param>
+/// rights throws <see cref="AccessDeniedException"/> before it has an effect. Creating an index needs the admin
+/// right on its prefix, unless it exists already.</remarks>
+/// <param name="store">The store, which is not owned. Leases and retry sessions are denied unless it comes from
+/// <c>ReplicaHost.KeyValueStore</c>, because only a replica can check their owners.</param>
 /// <param name="access">Supplies the policy.</param>
 /// <param name="principal">The caller.</param>
-public sealed class AuthorizedStore(IKeyValueStore store, AccessController access, Principal principal)
-    : IKeyValueStore, IDurableHandle
+public sealed class AuthorizedStore(IKeyValueStore store, AccessController access, Principal principal) : IKeyValueStore
 {
+    // This class is not a DelegatingKeyValueStore, so that a new member cannot be forwarded without a check.
     private const AccessRights ReadOrWrite = AccessRights.Read | AccessRights.Write;
 
     /// <inheritdoc/>
     public string Name => store.Name;
 
-    WriteDurability IDurableHandle.DefaultDurability => DurabilityBarrier.LevelOf(store);
+    HandleTraits IKeyValueStore.Traits => new() { Durability = store.Traits.Durability };
 
     /// <inheritdoc/>
     public ValueTask<KeyValueReadResult> GetAsync(
@@ -31,6 +32,14 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
         Check("Get").Key(AccessRights.Read, key.Span).Mask is { } mask
             ? MaskAsync(store.GetAsync(key, consistency, cancellationToken), mask)
             : store.GetAsync(key, consistency, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<IReadOnlyList<KeyValueReadResult>> ReadKeysAsync(
+        KeysQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(query);
+        return KeysAccess.ReadAsync(Check("Get"), store, query, consistency, cancellationToken);
+    }
 
     /// <inheritdoc/>
     public ValueTask<KeyValuePage> ScanPageAsync(
@@ -75,46 +84,19 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
     }
 
     /// <inheritdoc/>
-    public ValueTask HoldHistoryAsync(
-        long holdId, long revision, TimeSpan duration, CancellationToken cancellationToken = default) =>
-        Demand(AccessRights.Read | AccessRights.Admin, "HoldHistory")
-            .HoldHistoryAsync(holdId, revision, duration, cancellationToken);
-
-    /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> TryPutAsync(
-        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request = default,
-        CancellationToken cancellationToken = default) =>
-        BatchFilter.Check(Check("Put"), new KeyValueOperation(KeyValueOperationKind.Put, key))
-            .ApplyAsync(store.TryPutAsync(key, value, principal.Translate(request), cancellationToken));
-
-    /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> TryDeleteAsync(
-        ReadOnlyMemory<byte> key, RequestId request = default, CancellationToken cancellationToken = default) =>
-        BatchFilter.Check(Check("Delete"), new KeyValueOperation(KeyValueOperationKind.Delete, key))
-            .ApplyAsync(store.TryDeleteAsync(key, principal.Translate(request), cancellationToken));
-
-    /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> TryCompareAndSetAsync(
-        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value,
-        RequestId request = default, CancellationToken cancellationToken = default) =>
-        TryWriteAsync(new KeyValueBatch(2).RequireValue(key, expected).Put(key, value), request, cancellationToken);
-
-    /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> TryAppendAsync(
-        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request = default,
-        CancellationToken cancellationToken = default) =>
-        BatchFilter.Check(Check("Append"), new KeyValueOperation(KeyValueOperationKind.Append, key))
-            .ApplyAsync(store.TryAppendAsync(key, suffix, principal.Translate(request), cancellationToken));
-
-    /// <inheritdoc/>
     public ValueTask<KeyValueWriteResult> TryWriteAsync(
-        KeyValueBatch batch, RequestId request = default, CancellationToken cancellationToken = default) =>
-        CheckBatch(batch).ApplyAsync(store.TryWriteAsync(batch, InSession(request), cancellationToken));
-
-    /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> TryCommitBatchAsync(
-        KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken = default) =>
-        CheckBatch(batch).ApplyAsync(store.TryCommitBatchAsync(batch, InSession(options), cancellationToken));
+        KeyValueWrite write, CommitOptions options, CancellationToken cancellationToken = default)
+    {
+        string operation = (write.IsBatch ? [] : write.Operations) switch
+        {
+            [{ Kind: KeyValueOperationKind.Put }] => "Put",
+            [{ Kind: KeyValueOperationKind.Delete }] => "Delete",
+            [{ Kind: KeyValueOperationKind.Append }] => "Append",
+            _ => "Write",
+        };
+        return BatchFilter.Check(Check(operation), write.Operations)
+            .ApplyAsync(store.TryWriteAsync(write, InSession(options), cancellationToken));
+    }
 
     /// <inheritdoc/>
     public ValueTask<TransactionResult> TryCommitAsync(
@@ -125,68 +107,51 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
             : store.TryCommitAsync(transaction, InSession(options), cancellationToken);
 
     /// <inheritdoc/>
-    public ValueTask<TentativeWrite> WriteTentativeAsync(
-        KeyValueTransaction transaction, CancellationToken cancellationToken = default) =>
-        TransactionFilter.Check(Check("TentativeTxn"), transaction) is { } filter
-            ? filter.WriteTentativeAsync(store, cancellationToken)
-            : store.WriteTentativeAsync(transaction, cancellationToken);
-
-    /// <inheritdoc/>
-    public ValueTask<TentativeOutcome> GetOutcomeAsync(
-        TentativeWrite write, CancellationToken cancellationToken = default) =>
-        Demand(AccessRights.Write, "GetOutcome").GetOutcomeAsync(write, cancellationToken);
-
-    /// <inheritdoc/>
-    public ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default)
+    public ValueTask<T> ExecuteAsync<T>(StoreRequest<T> request, CancellationToken cancellationToken = default)
     {
-        Check("Compact").All(AccessRights.Admin, KeyRange.All);
-        return store.CompactAsync(revision, cancellationToken);
+        switch (request)
+        {
+            case GrantLease r:
+                Demand(AccessRights.Write, "GrantLease");
+                return r.Return<T>(LeaseBinding.GrantAsync(Check("GrantLease"), store, r, cancellationToken));
+            case KeepAlive r:
+                return r.Return<T>(ChangeLeaseAsync(r, r.LeaseId, revokes: false, cancellationToken));
+            case RevokeLease r:
+                return r.Return<T>(ChangeLeaseAsync(r, r.LeaseId, revokes: true, cancellationToken));
+            case GetLease r:
+                return r.Return<T>(GetLeaseAsync(r, cancellationToken));
+            case StoreRequest.OpenSession r:
+                return r.Return<T>(OpenSessionAsync(r, cancellationToken));
+            case CloseSession r:
+                Demand(AccessRights.Write, "CloseSession");
+                return r.Return<T>(
+                    store.ExecuteAsync(r with { Session = principal.Translate(r.Session) }, cancellationToken));
+            case CreateIndex r:
+                return r.Return<T>(IndexAccess.CreateAsync(Check("CreateIndex", r.Index), store, r, cancellationToken));
+            case DropIndex r:
+                return r.Return<T>(IndexAccess.DropAsync(Check("DropIndex", r.Index), store, r, cancellationToken));
+            case WriteTentative r:
+                return TransactionFilter.Check(Check("TentativeTxn"), r.Transaction) is { } filter
+                    ? r.Return<T>(filter.WriteTentativeAsync(store, cancellationToken))
+                    : store.ExecuteAsync(request, cancellationToken);
+            case ListLeases:
+                Check("ListLeases").All(AccessRights.Read, KeyRange.All);
+                break;
+            case Compact:
+                Check("Compact").All(AccessRights.Admin, KeyRange.All);
+                break;
+            case HoldHistory:
+                Demand(AccessRights.Read | AccessRights.Admin, "HoldHistory");
+                break;
+            case GetOutcome:
+                Demand(AccessRights.Write, "GetOutcome");
+                break;
+            default:
+                throw Unknown(request);
+        }
+
+        return store.ExecuteAsync(request, cancellationToken);
     }
-
-    /// <inheritdoc/>
-    public ValueTask<IReadOnlyList<LeaseSummary>> ListLeasesAsync(
-        long afterId = 0, CancellationToken cancellationToken = default)
-    {
-        Check("ListLeases").All(AccessRights.Read, KeyRange.All);
-        return store.ListLeasesAsync(afterId, cancellationToken);
-    }
-
-    /// <inheritdoc/>
-    public ValueTask<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken = default) =>
-        LeaseBinding.GrantAsync(Check("GrantLease"), Demand(AccessRights.Write, "GrantLease"), ttl, cancellationToken);
-
-    /// <inheritdoc/>
-    public async ValueTask<LeaseInfo?> KeepAliveAsync(long leaseId, CancellationToken cancellationToken = default)
-    {
-        return await DemandLeaseAsync(leaseId, revokes: false, cancellationToken).ConfigureAwait(false)
-            ? await store.KeepAliveAsync(leaseId, cancellationToken).ConfigureAwait(false)
-            : null;
-    }
-
-    /// <inheritdoc/>
-    public async ValueTask<bool> RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken = default)
-    {
-        return await DemandLeaseAsync(leaseId, revokes: true, cancellationToken).ConfigureAwait(false)
-            && await store.RevokeLeaseAsync(leaseId, cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <inheritdoc/>
-    public async ValueTask<LeaseInfo?> GetLeaseAsync(long leaseId, CancellationToken cancellationToken = default)
-    {
-        await LeaseCheck.DemandAsync(Check("GetLease"), ReadOrWrite, store, [leaseId], cancellationToken)
-            .ConfigureAwait(false);
-        return await store.GetLeaseAsync(leaseId, cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <inheritdoc/>
-    /// <remarks>It needs the admin right on the prefix. For an index that exists, the read right is enough.</remarks>
-    public ValueTask<IndexInfo> CreateIndexAsync(
-        IndexDefinition index, CancellationToken cancellationToken = default) =>
-        IndexAccess.CreateAsync(Check("CreateIndex", index), store, index, cancellationToken);
-
-    /// <inheritdoc/>
-    public ValueTask<bool> DropIndexAsync(IndexDefinition index, CancellationToken cancellationToken = default) =>
-        IndexAccess.DropAsync(Check("DropIndex", index), store, index, cancellationToken);
 
     /// <inheritdoc/>
     /// <remarks>It omits indexes on prefixes that the principal may neither read nor administer.</remarks>
@@ -206,21 +171,6 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
         ArgumentNullException.ThrowIfNull(query);
         return IndexAccess.ReadAsync(Check("ReadIndex", query.Index), store, query, consistency, cancellationToken);
     }
-
-    /// <inheritdoc/>
-    public ValueTask<ClientSession> OpenSessionAsync(
-        TimeSpan? timeout = null, CancellationToken cancellationToken = default)
-    {
-        AccessCheck check = Check("OpenSession");
-        check.Any(AccessRights.Write, KeyRange.All);
-        return !check.Binds ? store.OpenSessionAsync(timeout, cancellationToken)
-            : store is not KeyValueStore { Routed: null } local ? throw Owners.NeedsNode(check, "a session")
-            : SessionBinding.OpenAsync(check, local.OpenBoundSessionAsync, timeout, cancellationToken);
-    }
-
-    /// <inheritdoc/>
-    public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default) =>
-        Demand(AccessRights.Write, "CloseSession").CloseSessionAsync(principal.Translate(session), cancellationToken);
 
     /// <summary>Checks a put that the caller submits itself, and returns the request id to use.</summary>
     internal RequestId AuthorizePut(KeyValueOperation put, RequestId request)
@@ -244,9 +194,6 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
         return Check($"{operation} {index.Name}");
     }
 
-    private BatchFilter CheckBatch(KeyValueBatch batch) =>
-        BatchFilter.Check(Check("Write"), (batch ?? throw new ArgumentNullException(nameof(batch))).AsSpan());
-
     private StoreRights DemandRead(KeyRange range, string operation) =>
         access.DemandAny(principal, AccessRights.Read, Name, range, operation);
 
@@ -263,18 +210,33 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
 
     private CommitOptions InSession(CommitOptions options) => options with { Request = InSession(options.Request) };
 
-    private IKeyValueStore Demand(AccessRights anyOf, string operation)
+    private void Demand(AccessRights anyOf, string operation) => Check(operation).Any(anyOf, KeyRange.All);
+
+    private ValueTask<ClientSession> OpenSessionAsync(StoreRequest.OpenSession request, CancellationToken token)
     {
-        Check(operation).Any(anyOf, KeyRange.All);
-        return store;
+        AccessCheck check = Check("OpenSession");
+        check.Any(AccessRights.Write, KeyRange.All);
+        IKeyValueStore opener =
+            check.Binds ? store.Traits.Leases?.Store ?? throw Owners.NeedsNode(check, "a session") : store;
+        return SessionBinding.OpenAsync(check, request, (open, end) => opener.ExecuteAsync(open, end), token);
     }
 
-    // Returns false if the lease is known not to exist.
-    private async ValueTask<bool> DemandLeaseAsync(long leaseId, bool revokes, CancellationToken token)
+    private async ValueTask<LeaseInfo?> GetLeaseAsync(GetLease request, CancellationToken token)
+    {
+        await LeaseCheck.DemandAsync(Check("GetLease"), ReadOrWrite, store, [request.LeaseId], token)
+            .ConfigureAwait(false);
+        return await store.ExecuteAsync(request, token).ConfigureAwait(false);
+    }
+
+    // For a lease that is known not to exist, the result is null or false.
+    private async ValueTask<T> ChangeLeaseAsync<T>(
+        StoreRequest<T> request, long leaseId, bool revokes, CancellationToken token)
     {
         AccessCheck check = Check(revokes ? "RevokeLease" : "KeepAlive");
         LeaseCheck.ThrowIfRejected(
             await LeaseCheck.BeforeWriteAsync(check, store, [leaseId], token, revokes).ConfigureAwait(false));
-        return LeaseCheck.Admit(check, store, leaseId, revokes);
+        return LeaseCheck.Admit(check, store, leaseId, revokes)
+            ? await store.ExecuteAsync(request, token).ConfigureAwait(false)
+            : default!;
     }
 }

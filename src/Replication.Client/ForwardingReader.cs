@@ -7,7 +7,7 @@ using Replication.Kv;
 namespace Replication;
 
 /// <summary>Reads a remote store with the rights of a gateway's caller. Thread-safe.</summary>
-/// <remarks>Changes, watches and holds throw <see cref="NotSupportedException"/>.</remarks>
+/// <remarks>Changes and watches throw <see cref="NotSupportedException"/>.</remarks>
 public sealed class ForwardingReader : IKeyValueHistory
 {
     private readonly string _name;
@@ -46,9 +46,6 @@ public sealed class ForwardingReader : IKeyValueHistory
 
     IAsyncEnumerable<ChangeBatch> IKeyValueHistory.WatchAsync(ChangeQuery query, CancellationToken cancellationToken) =>
         throw NotForwarded();
-
-    ValueTask IKeyValueHistory.HoldHistoryAsync(
-        long holdId, long revision, TimeSpan duration, CancellationToken cancellationToken) => throw NotForwarded();
 
     private static NotSupportedException NotForwarded() => new("Only gets and scans can carry a forwarded identity.");
 }

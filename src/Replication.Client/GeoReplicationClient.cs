@@ -15,6 +15,8 @@ namespace Replication;
 public sealed class GeoReplicationClient : IDisposable
 {
     private readonly Lock _lock = new();
+    private readonly HandleCache<IKeyValueStore> _stores;
+    private readonly HandleCache<IReplicatedLog> _logs;
     private readonly Dictionary<string, PrimaryTracker> _trackers = new(StringComparer.Ordinal);
     private readonly ReplicationClientOptions _options;
     private readonly TimeProvider _time;
@@ -34,6 +36,12 @@ public sealed class GeoReplicationClient : IDisposable
         ArgumentNullException.ThrowIfNull(second);
         (_options, _time) = (first.Copy(), time ?? TimeProvider.System);
         Clusters = [new(first, loggers, time), new(second, loggers, time)];
+
+        // The view sends single writes as batches, whose results list their operations.
+        _stores = new(group => new ConfiguredStore(
+            new InvokedStore(group, CallerOf<IKeyValueStore>(group, cluster => cluster.KeyValueStore(group)))));
+        _logs = new(group => new InvokedLog(
+            group, CallerOf<IReplicatedLog>(group, cluster => cluster.ReplicatedLog(group)), Clusters[0].Producers));
     }
 
     /// <summary>Gets the clients of both clusters, for their links and for reads from a standby. They are disposed
@@ -41,17 +49,10 @@ public sealed class GeoReplicationClient : IDisposable
     public IReadOnlyList<ReplicationClient> Clusters { get; }
 
     /// <summary>Gets a store by name, without contacting a cluster.</summary>
-    public IKeyValueStore KeyValueStore(string group)
-    {
-        PrimaryCaller<IKeyValueStore> caller = CallerOf<IKeyValueStore>(group, cluster => cluster.KeyValueStore(group));
-
-        // The view sends single writes as batches, whose results list their operations.
-        return new ConfiguredStore(new InvokedStore(group, caller));
-    }
+    public IKeyValueStore KeyValueStore(string group) => _stores[group];
 
     /// <summary>Gets a log by name, without contacting a cluster.</summary>
-    public IReplicatedLog ReplicatedLog(string group) => new InvokedLog(
-        group, CallerOf<IReplicatedLog>(group, cluster => cluster.ReplicatedLog(group)), Clusters[0].Producers);
+    public IReplicatedLog ReplicatedLog(string group) => _logs[group];
 
     /// <summary>Opens a partitioned store through either cluster. Each partition follows its own primary.</summary>
     /// <exception cref="ArgumentException">Neither cluster has a partitioned group of this name.</exception>
@@ -128,6 +129,7 @@ public sealed class GeoReplicationClient : IDisposable
     }
 
     private PrimaryCaller<THandle> CallerOf<THandle>(string group, Func<ReplicationClient, THandle> open)
+        where THandle : class
     {
         PrimaryTracker tracker = TrackerOf(group);
         THandle[] handles = [.. Clusters.Select(open)];

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Backup;
@@ -10,6 +9,7 @@ using Replication.Grpc.Remote;
 using Replication.Grpc.Surveys;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
+using Replication.Invoking;
 using Replication.Log.Producing.Shell;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -22,9 +22,8 @@ namespace Replication.Grpc;
 /// policy's admin right replaces the operator's certificate.</remarks>
 public sealed class ReplicationClient : IDisposable
 {
-    private const int MaxSharedStores = 4096;
-
-    private readonly ConcurrentDictionary<string, RemoteKeyValueStore> _stores = [];
+    private readonly HandleCache<RemoteKeyValueStore> _stores;
+    private readonly HandleCache<RemoteReplicatedLog> _logs;
     private readonly EndpointSet _endpoints;
     private readonly EndpointSelector _selector;
     private readonly RemoteCaller _caller;
@@ -70,20 +69,14 @@ public sealed class ReplicationClient : IDisposable
         _callTimeout = options.CallTimeout;
         _time = clock;
         Producers = new(logger);
+        _stores = new(group => new(group, _caller));
+        _logs = new(group => new(group, _caller, Producers));
     }
 
     /// <summary>Gets a key-value store of the cluster. Nothing is asked of the cluster.</summary>
     /// <param name="group">The name it was defined with.</param>
     /// <returns>The store.</returns>
-    public RemoteKeyValueStore KeyValueStore(string group)
-    {
-        ArgumentException.ThrowIfNullOrEmpty(group);
-
-        // Callers of one store object share its limits on lease grants and on lock contenders.
-        return _stores.TryGetValue(group, out RemoteKeyValueStore? known) ? known
-            : _stores.Count < MaxSharedStores ? _stores.GetOrAdd(group, new RemoteKeyValueStore(group, _caller))
-            : new RemoteKeyValueStore(group, _caller);
-    }
+    public RemoteKeyValueStore KeyValueStore(string group) => _stores[group];
 
     /// <summary>Gets the store of a gateway, for reads with coverage. <see cref="KeyValueStore"/> works too.</summary>
     public RemoteGateway Gateway(string store)
@@ -93,11 +86,7 @@ public sealed class ReplicationClient : IDisposable
     }
 
     /// <summary>Gets a replicated log by name, without contacting the cluster.</summary>
-    public RemoteReplicatedLog ReplicatedLog(string group)
-    {
-        ArgumentException.ThrowIfNullOrEmpty(group);
-        return new RemoteReplicatedLog(group, _caller, Producers);
-    }
+    public RemoteReplicatedLog ReplicatedLog(string group) => _logs[group];
 
     /// <summary>Gets the links of a store or log to other clusters, without contacting the cluster.</summary>
     /// <remarks>Over TLS, everything but the status needs an operator's or a member's certificate. Once it has reached

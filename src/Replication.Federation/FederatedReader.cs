@@ -124,7 +124,7 @@ public sealed class FederatedReader : IAsyncDisposable
         {
             for (bool isFirst = true; isFirst || resumeToken is not null; isFirst = false)
             {
-                ScanScope.Current = isFirst ? null : scope;
+                options = options with { Consistency = options.Consistency.Within(isFirst ? null : scope) };
                 FederatedPage page =
                     await ScanPageAsync(query, options, resumeToken, cancellationToken).ConfigureAwait(false);
                 resumeToken = page.ResumeToken;

@@ -156,7 +156,7 @@ internal sealed class NodeServices : IAsyncDisposable
 
         _host = host;
         _keyValue.Host = host;
-        Memory.FindStore = group => host.FindStore(group)?.Inner;
+        Memory.FindStore = group => host.FindStore(group)?.Replica;
         Membership.Host = host;
         Health.IsServing = true;
         _faultWatch = faulted.UnsafeRegister(static health => ((HealthState)health!).IsServing = false, Health);

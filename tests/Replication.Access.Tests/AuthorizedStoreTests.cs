@@ -27,15 +27,22 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
     public async Task Every_method_denies_a_caller_without_credentials()
     {
         IndexDefinition index = new("own/", "name", [new("name", IndexMemberType.String)]);
+        AuthorizedStore store = new(Real, Access, Principal.Anonymous);
         object[] samples =
         [
             new KeyValueBatch(), new KeyValueTransaction(), new RangeQuery(default), new ChangeQuery(default), index,
-            new IndexQuery(index),
+            new IndexQuery(index), new KeysQuery([]), new ClientSession(1, TimeSpan.Zero), store,
         ];
-        AuthorizedStore store = new(Real, Access, Principal.Anonymous);
+        MethodInfo[] requests = typeof(StoreRequestExtensions).GetMethods(BindingFlags.Public | BindingFlags.Static);
         MethodInfo[] methods =
-            [.. store.GetType().GetMethods().Where(m => m.Name.EndsWith("Async", StringComparison.Ordinal))];
-        Assert.NotEmpty(methods);
+        [
+            .. store.GetType().GetMethods()
+                .Where(m => m.Name.EndsWith("Async", StringComparison.Ordinal) && !m.IsGenericMethod),
+            .. requests,
+        ];
+        Assert.Equal(
+            typeof(StoreRequest).GetNestedTypes().Select(kind => kind.Name + "Async").Order(),
+            requests.Select(method => method.Name).Order());
         await Assert.AllAsync(methods, method => Assert.ThrowsAsync<AccessDeniedException>(async () =>
         {
             object result = method.Invoke(
@@ -46,6 +53,35 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
                 ? watch.AnyAsync().AsTask()
                 : (Task)result.GetType().GetMethod("AsTask")!.Invoke(result, null)!);
         }));
+    }
+
+    [Fact]
+    public async Task A_read_of_several_keys_is_masked_and_denied_as_each_get_is()
+    {
+        await Real.PutAsync("masked/1", """{"name":"a","pin":1234}""");
+        await Real.PutAsync("own/1", "mine");
+
+        IReadOnlyList<KeyValueReadResult> reads = await Store.MultiGetAsync([Bytes("own/1"), Bytes("masked/1")]);
+
+        Assert.Equal(Bytes("mine").ToArray(), reads[0].Value.ToArray());
+        Assert.Equal((await Store.GetAsync(Bytes("masked/1"))).Value.ToArray(), reads[1].Value.ToArray());
+        Assert.Equal(-1, reads[1].Value.Span.IndexOf("1234"u8));
+        var denial = await Assert.ThrowsAsync<AccessDeniedException>(
+            async () => await Store.MultiGetAsync([Bytes("own/1"), Bytes("drop/1")]));
+        Assert.Contains("drop/1", denial.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_filtered_page_is_never_encoded()
+    {
+        await Real.PutAsync("masked/1", """{"name":"a","pin":1234}""");
+        RangeQuery query = new(KeyRange.Prefix("masked/")) { Layout = new(1, 2, 3, 4, 5, 6, 7, 8) };
+        Assert.NotNull((await Real.ReadRangeAsync(query)).Encoded);
+
+        KeyValuePage page = await Store.ReadRangeAsync(query);
+
+        Assert.Null(page.Encoded);
+        Assert.Equal(-1, Assert.Single(page.Items).Value.Span.IndexOf("1234"u8));
     }
 
     [Fact]

@@ -47,18 +47,16 @@ internal sealed class InterceptedStore(IKeyValueStore store) : DelegatingKeyValu
         }
     }
 
-    public override async ValueTask HoldHistoryAsync(
-        long holdId, long revision, TimeSpan duration, CancellationToken cancellationToken)
+    public override async ValueTask<T> ExecuteAsync<T>(StoreRequest<T> request, CancellationToken cancellationToken)
     {
-        await HoldGate;
-        await base.HoldHistoryAsync(holdId, revision, duration, cancellationToken);
-        Holds.Enqueue(duration);
-    }
+        await (request is StoreRequest.HoldHistory ? HoldGate : Task.CompletedTask);
+        T result = await base.ExecuteAsync(request, cancellationToken);
+        if (request is StoreRequest.HoldHistory hold)
+        {
+            Holds.Enqueue(hold.Duration);
+        }
 
-    public override async ValueTask<LeaseInfo?> KeepAliveAsync(long leaseId, CancellationToken cancellationToken)
-    {
-        LeaseInfo? lease = await base.KeepAliveAsync(leaseId, cancellationToken);
-        await AfterKeepAlive(cancellationToken);
-        return lease;
+        await (request is StoreRequest.KeepAlive ? AfterKeepAlive(cancellationToken) : Task.CompletedTask);
+        return result;
     }
 }

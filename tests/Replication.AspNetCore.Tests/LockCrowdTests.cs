@@ -80,11 +80,15 @@ public sealed class LockCrowdTests(SharedCluster.Nodes cluster)
 
         public int Grants => _grants;
 
-        public override async ValueTask<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken)
+        public override async ValueTask<T> ExecuteAsync<T>(StoreRequest<T> request, CancellationToken cancellationToken)
         {
-            Interlocked.Increment(ref _grants);
-            await Gate.Task;
-            return await base.GrantLeaseAsync(ttl, cancellationToken);
+            if (request is StoreRequest.GrantLease)
+            {
+                Interlocked.Increment(ref _grants);
+                await Gate.Task;
+            }
+
+            return await base.ExecuteAsync(request, cancellationToken);
         }
     }
 }

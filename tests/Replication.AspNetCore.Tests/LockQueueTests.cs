@@ -157,19 +157,28 @@ public sealed class LockQueueTests(SharedCluster.Nodes cluster)
     {
         public bool IsOver { get; set; }
 
-        public override async ValueTask<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken) =>
-            await base.GrantLeaseAsync(Hour, cancellationToken) with { Ttl = ttl };
+        public override ValueTask<T> ExecuteAsync<T>(StoreRequest<T> request, CancellationToken cancellationToken) =>
+            request switch
+            {
+                StoreRequest.GrantLease grant => grant.Return<T>(GrantAsync(grant, cancellationToken)),
+                StoreRequest.KeepAlive when !IsOver =>
+                    throw new WriteFailedException(WriteOutcome.Rejected, RejectReason.NoQuorum),
+                _ => base.ExecuteAsync(request, cancellationToken),
+            };
 
-        public override ValueTask<LeaseInfo?> KeepAliveAsync(long leaseId, CancellationToken cancellationToken) =>
-            IsOver
-                ? base.KeepAliveAsync(leaseId, cancellationToken)
-                : throw new WriteFailedException(WriteOutcome.Rejected, RejectReason.NoQuorum);
+        private async ValueTask<LeaseInfo> GrantAsync(StoreRequest.GrantLease grant, CancellationToken token) =>
+            await base.ExecuteAsync(grant with { Ttl = Hour }, token) with { Ttl = grant.Ttl };
     }
 
     private sealed class SilentStore(IKeyValueStore store, bool grants) : DelegatingKeyValueStore(store)
     {
-        public override ValueTask<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken) =>
-            grants ? base.GrantLeaseAsync(ttl, cancellationToken) : HangAsync<LeaseInfo>(cancellationToken);
+        public override ValueTask<T> ExecuteAsync<T>(StoreRequest<T> request, CancellationToken cancellationToken) =>
+            request switch
+            {
+                StoreRequest.GrantLease when !grants => HangAsync<T>(cancellationToken),
+                StoreRequest.RevokeLease => HangAsync<T>(CancellationToken.None),
+                _ => base.ExecuteAsync(request, cancellationToken),
+            };
 
         public override ValueTask<KeyValuePage> ReadRangeAsync(
             RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken) =>
@@ -178,9 +187,6 @@ public sealed class LockQueueTests(SharedCluster.Nodes cluster)
         public override ValueTask<TransactionResult> TryCommitAsync(
             KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken) =>
             HangAsync<TransactionResult>(cancellationToken);
-
-        public override ValueTask<bool> RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken) =>
-            HangAsync<bool>(CancellationToken.None);
 
         private static ValueTask<T> HangAsync<T>(CancellationToken token) =>
             new(new TaskCompletionSource<T>().Task.WaitAsync(token));

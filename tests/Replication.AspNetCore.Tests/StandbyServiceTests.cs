@@ -274,10 +274,10 @@ public sealed class StandbyServiceTests : Applications
     {
         public int Revokes { get; private set; }
 
-        public override ValueTask<bool> RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken = default)
+        public override ValueTask<T> ExecuteAsync<T>(StoreRequest<T> request, CancellationToken cancellationToken)
         {
-            Revokes++;
-            return base.RevokeLeaseAsync(leaseId, cancellationToken);
+            Revokes += request is StoreRequest.RevokeLease ? 1 : 0;
+            return base.ExecuteAsync(request, cancellationToken);
         }
     }
 

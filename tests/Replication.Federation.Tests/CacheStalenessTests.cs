@@ -174,9 +174,6 @@ public sealed class CacheStalenessTests : IAsyncLifetime
             }
         }
 
-        public ValueTask HoldHistoryAsync(long id, long revision, TimeSpan duration, CancellationToken token) =>
-            default;
-
         public ValueTask<KeyValueReadResult> GetAsync(
             ReadOnlyMemory<byte> key, ReadConsistency level, CancellationToken token) =>
             throw new NotSupportedException();

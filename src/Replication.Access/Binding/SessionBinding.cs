@@ -18,12 +18,17 @@ internal static class SessionBinding
     private const long MinId = 15L << 44;
 
     public static async ValueTask<ClientSession> OpenAsync(
-        AccessCheck check, Func<long, TimeSpan?, CancellationToken, ValueTask<TimeSpan>> open, TimeSpan? timeout,
-        CancellationToken cancellationToken)
+        AccessCheck check, StoreRequest.OpenSession request,
+        Func<StoreRequest.OpenSession, CancellationToken, ValueTask<ClientSession>> open, CancellationToken token)
     {
+        if (!check.Binds)
+        {
+            return await open(request, token).ConfigureAwait(false);
+        }
+
         long id = MinId | (BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & RandomBits);
-        long stored = StoredId(Owners.Require(check, "a session"), id);
-        return new ClientSession(id, await open(stored, timeout, cancellationToken).ConfigureAwait(false));
+        request = request with { BoundId = StoredId(Owners.Require(check, "a session"), id) };
+        return new ClientSession(id, (await open(request, token).ConfigureAwait(false)).Timeout);
     }
 
     public static RequestId Translate(this Principal principal, RequestId request) => request with

@@ -11,7 +11,9 @@ internal sealed class FilteredScan(IKeyValueHistory store, StoreRights rights, R
 
     public static IEnumerable<RangeQuery> PartsOf(StoreRights rights, RangeQuery query)
     {
-        IEnumerable<RangeQuery> parts = rights.ReadableParts(query.Range).Select(part => query with { Range = part });
+        // Encoded items could not be masked.
+        IEnumerable<RangeQuery> parts =
+            rights.ReadableParts(query.Range).Select(part => query with { Range = part, Layout = null });
         return query.Reverse ? parts.Reverse() : parts;
     }
 
@@ -58,7 +60,7 @@ internal sealed class FilteredScan(IKeyValueHistory store, StoreRights rights, R
         async ValueTask<KeyValuePage> ReadPartAsync(RangeQuery part)
         {
             ReadConsistency level = first is { Revision: > 0 }
-                ? ReadConsistency.Snapshot(first.Revision, first.Position.HistoryId)
+                ? ReadConsistency.Snapshot(first.Revision, first.Position.HistoryId).Within(consistency.Scan)
                 : consistency;
             KeyValuePage page = await store.ReadRangeAsync(part, level, cancellationToken).ConfigureAwait(false);
             first ??= page with { IsFiltered = true };

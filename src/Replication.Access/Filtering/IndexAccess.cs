@@ -7,9 +7,10 @@ namespace Replication.Access.Filtering;
 internal static class IndexAccess
 {
     public static async ValueTask<IndexInfo> CreateAsync(
-        AccessCheck check, IKeyValueStore store, IndexDefinition index, CancellationToken token)
+        AccessCheck check, IKeyValueStore store, StoreRequest.CreateIndex request, CancellationToken token)
     {
         // A service declares its indexes at each start. That needs no admin right once they exist.
+        IndexDefinition index = request.Index;
         KeyRange keys = KeysOf(index);
         if (!check.Rights.AllowsAll(AccessRights.Admin, keys) && check.Rights.AllowsAny(AccessRights.Read, keys))
         {
@@ -22,14 +23,14 @@ internal static class IndexAccess
         }
 
         check.All(AccessRights.Admin, keys);
-        return await store.CreateIndexAsync(index, token).ConfigureAwait(false);
+        return await store.ExecuteAsync(request, token).ConfigureAwait(false);
     }
 
     public static ValueTask<bool> DropAsync(
-        AccessCheck check, IKeyValueStore store, IndexDefinition index, CancellationToken token)
+        AccessCheck check, IKeyValueStore store, StoreRequest.DropIndex request, CancellationToken token)
     {
-        check.All(AccessRights.Admin, KeysOf(index));
-        return store.DropIndexAsync(index, token);
+        check.All(AccessRights.Admin, KeysOf(request.Index));
+        return store.ExecuteAsync(request, token);
     }
 
     public static async ValueTask<IndexListing> ListAsync(

@@ -2,10 +2,7 @@ using Replication.Access.Binding;
 using Replication.Access.Rules;
 using Replication.Errors;
 using Replication.Kv;
-using Replication.Kv.History;
 using Replication.Primitives;
-using Replication.Storage.Engine;
-using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Access.Filtering;
 
@@ -22,23 +19,22 @@ internal static class LeaseCheck
         // The check of the owner and the audit, which follow, also need a replica that has caught up.
         bool readsLater = check.Binds || (revokes && AuditedRanges(check).Count > 0);
         bool hasAllKeys = (check.Rights.Common(KeyRange.All) & rights) != 0;
-        if (leases is [] || (hasAllKeys && !(readsLater && store is KeyValueStore { Routed: null })))
+        ILocalLeases? replica = store.Traits.Leases;
+        if (leases is [] || (hasAllKeys && !(readsLater && replica is not null)))
         {
             return;
         }
 
         check.Any(rights, KeyRange.All);
-        if (store is not KeyValueStore { Routed: null, Replica: var replica })
+        if (replica is null)
         {
             throw check.Deny($"lease {leases[0]}", "only a node of the store can check the keys of a lease");
         }
 
-        await replica.CatchUpLocallyAsync(token).ConfigureAwait(false);
-        await replica.RequireHeadAsync(token).ConfigureAwait(false);
-        await replica.Group.LeaveStepAsync();
+        await replica.CatchUpAsync(token).ConfigureAwait(false);
         foreach (long lease in leases.Where(id => !hasAllKeys && id is > 0 and < long.MaxValue))
         {
-            if (replica.Read(lease, (state, id) => HasForbiddenKey((EngineSnapshot)state, id, check.Rights, rights)))
+            if (HasForbiddenKey(replica, lease, check.Rights, rights))
             {
                 throw check.Deny($"lease {lease}", "the lease has keys outside the caller's rights");
             }
@@ -96,31 +92,22 @@ internal static class LeaseCheck
     // Names the range if the keys are unknown here, or would flood the audit trail.
     private static string[] DescribeKeys(IKeyValueStore store, long lease, KeyRange range)
     {
-        string[]? keys = store is KeyValueStore { Routed: null, Replica: var replica }
-            ? replica.Read(lease, (state, id) => KeysIn((EngineSnapshot)state, id, range).Take(MaxAuditedKeys + 1)
-                .Select(key => $"key '{DisplayText.OfKey(key.Span)}'").ToArray())
-            : null;
+        string[]? keys = store.Traits.Leases?.KeysOf(lease, range, MaxAuditedKeys + 1)
+            .Select(key => $"key '{DisplayText.OfKey(key.Span)}'").ToArray();
         return keys is { Length: <= MaxAuditedKeys } ? keys : [$"{DisplayText.Of(range)} with lease {lease}"];
     }
 
     // The keys of a lease are sorted, so one seek for each forbidden range is enough, however many keys there are.
-    private static bool HasForbiddenKey(EngineSnapshot state, long lease, StoreRights granted, AccessRights rights)
+    private static bool HasForbiddenKey(ILocalLeases replica, long lease, StoreRights granted, AccessRights rights)
     {
         foreach (Segment segment in granted.Within(KeyRange.All))
         {
-            if ((segment.Rights & rights) == 0 && KeysIn(state, lease, segment.Range).Any())
+            if ((segment.Rights & rights) == 0 && replica.KeysOf(lease, segment.Range, limit: 1) is not [])
             {
                 return true;
             }
         }
 
         return false;
-    }
-
-    private static IEnumerable<ReadOnlyMemory<byte>> KeysIn(EngineSnapshot state, long lease, KeyRange range)
-    {
-        byte[] from = SystemRows.KeyOf(SystemTable.LeasedKeys, lease, range.From.Span);
-        byte[] to = SystemRows.KeyOf(SystemTable.LeasedKeys, range.To.IsEmpty ? lease + 1 : lease, range.To.Span);
-        return state.Rows(KeySpace.System, from, to).Select(row => row.Key[SystemRows.PrefixBytes..]);
     }
 }

@@ -37,6 +37,10 @@ internal sealed class ForwardingStore : DelegatingKeyValueStore
         ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
         ReadAsync(consistency, (at, level) => at.GetAsync(key, level, cancellationToken));
 
+    public override ValueTask<IReadOnlyList<KeyValueReadResult>> ReadKeysAsync(
+        KeysQuery query, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        ReadAsync(consistency, (at, level) => at.ReadKeysAsync(query, level, cancellationToken));
+
     public override ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency,
         CancellationToken cancellationToken) =>
@@ -64,9 +68,8 @@ internal sealed class ForwardingStore : DelegatingKeyValueStore
         _local.WatchAsync(query, cancellationToken);
 
     // Each cluster compacts by itself, and the snapshot reads that need a hold are local.
-    public override ValueTask HoldHistoryAsync(
-        long holdId, long revision, TimeSpan duration, CancellationToken cancellationToken) =>
-        _local.HoldHistoryAsync(holdId, revision, duration, cancellationToken);
+    public override ValueTask<T> ExecuteAsync<T>(StoreRequest<T> request, CancellationToken cancellationToken) =>
+        (request is StoreRequest.HoldHistory ? _local : _forwarded).ExecuteAsync(request, cancellationToken);
 
     private static bool NeedsPrimary(ReadConsistency level) =>
         level.Level is ReadLevel.Linearizable or ReadLevel.LeaseLinearizable;

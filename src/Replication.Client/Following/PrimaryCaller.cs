@@ -12,6 +12,7 @@ namespace Replication.Grpc.Following;
 /// attempt was refused. It never throws the exceptions that are retried here.</remarks>
 internal sealed class PrimaryCaller<THandle>(IPrimaryTracker tracker, Func<Primary, THandle> handleOf)
     : Invoker<THandle>
+    where THandle : class
 {
     public override ValueTask<T> CallAsync<T>(
         Func<THandle, CancellationToken, ValueTask<T>> call, CancellationToken token) =>
@@ -62,17 +63,17 @@ internal sealed class PrimaryCaller<THandle>(IPrimaryTracker tracker, Func<Prima
             (at, end) => at.Owns(session.Id) ? close(handleOf(at), at.Untag(session), end) : new(false), token);
     }
 
-    public override void Validate(KeyValueBatch batch)
+    public override void Validate(in KeyValueWrite write)
     {
-        ArgumentNullException.ThrowIfNull(batch);
-
-        // The highest version matches in neither cluster. An import uses it to test a size limit.
-        if (batch.Operations.Any(
-            operation => operation is { Kind: KeyValueOperationKind.RequireVersion, Version.Value: < long.MaxValue }))
+        foreach (KeyValueOperation operation in write.Operations)
         {
-            throw new ArgumentException(
-                "A Version is a log index of one cluster, so a store that follows the primary cannot compare it. Use "
-                + "RequireValue, or TxnCondition.ModRevision with the read's session token.", nameof(batch));
+            // The highest version matches in neither cluster. An import uses it to test a size limit.
+            if (operation is { Kind: KeyValueOperationKind.RequireVersion, Version.Value: < long.MaxValue })
+            {
+                throw new ArgumentException(
+                    "A Version is a log index of one cluster, so a store that follows the primary cannot compare it. "
+                    + "Use RequireValue, or TxnCondition.ModRevision with the read's session token.", nameof(write));
+            }
         }
     }
 

@@ -3,21 +3,11 @@ using Replication.Primitives;
 
 namespace Replication;
 
-/// <summary>A store handle that may give its writes another durability than Quorum.</summary>
-internal interface IDurableHandle
-{
-    /// <summary>Gets the level of the writes that name none.</summary>
-    WriteDurability DefaultDurability { get; }
-}
-
 /// <summary>Makes a result that rests only on reads as durable as a write.</summary>
 /// <remarks>A read sees a write once a majority has it. So a retry can find its own first attempt, which ended as
 /// Indeterminate because the further copies were missing.</remarks>
 internal static class DurabilityBarrier
 {
-    public static WriteDurability LevelOf(IKeyValueStore store) =>
-        (store as IDurableHandle)?.DefaultDurability ?? WriteDurability.Quorum;
-
     /// <summary>Waits until all earlier writes have a level. For Quorum it sends nothing.</summary>
     /// <param name="store">The store that was read linearizably.</param>
     /// <param name="level">The level.</param>

@@ -7,7 +7,7 @@ namespace Replication;
 /// <remarks>A hold is a write, but a scan must also work without a quorum or the permission to write. So the scan
 /// neither waits for the hold nor sees its errors. Only progress renews it, so that of an abandoned scan expires.
 /// </remarks>
-internal sealed class HistoryHold(IKeyValueHistory store, long revision)
+internal sealed class HistoryHold(IKeyValueStore store, long revision)
 {
     private static readonly TimeSpan Duration = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan RenewInterval = TimeSpan.FromSeconds(2);

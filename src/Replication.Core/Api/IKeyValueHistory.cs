@@ -20,14 +20,4 @@ public interface IKeyValueHistory : IKeyValueReader
     /// <remarks>The watch starts with the enumeration. Its first batch has no changes and gives the starting position.
     /// A watcher that falls behind the retained history fails with <see cref="StoreError.Compacted"/>.</remarks>
     IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken cancellationToken = default);
-
-    /// <summary>Keeps a revision and the changes after it from automatic compaction, up to MaxHeldHistoryBytes.
-    /// </summary>
-    /// <param name="holdId">A random number that the caller picks. Using it again replaces the hold.</param>
-    /// <param name="revision">The revision.</param>
-    /// <param name="duration">How long, at most 30 days. Zero releases the hold.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="WriteFailedException">The hold may not be committed. Retrying is harmless.</exception>
-    ValueTask HoldHistoryAsync(
-        long holdId, long revision, TimeSpan duration, CancellationToken cancellationToken = default);
 }

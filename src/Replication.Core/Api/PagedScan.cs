@@ -45,11 +45,11 @@ internal sealed class PagedScan(IKeyValueReader reader, bool precedesWatch)
             while (await ReadPageAsync(query, consistency, scope, cancellationToken).ConfigureAwait(false) is { } page)
             {
                 if (pinned == default && page.Revision > 0 && (page.HasMore || precedesWatch)
-                    && reader is IKeyValueHistory history)
+                    && reader is IKeyValueHistory)
                 {
                     pinned = page.Position;
                     consistency = ReadConsistency.Snapshot(pinned.Revision, pinned.HistoryId);
-                    hold = IsHeldByCaller ? null : new HistoryHold(history, pinned.Revision);
+                    hold = !IsHeldByCaller && reader is IKeyValueStore store ? new(store, pinned.Revision) : null;
                 }
                 else if (pinned != default && page.Position.HistoryId != pinned.HistoryId)
                 {
@@ -97,7 +97,7 @@ internal sealed class PagedScan(IKeyValueReader reader, bool precedesWatch)
     private async ValueTask<KeyValuePage?> ReadPageAsync(
         RangeQuery query, ReadConsistency consistency, ScanScope? scope, CancellationToken cancellationToken)
     {
-        ScanScope.Current = scope;
+        consistency = consistency.Within(scope);
         KeyValuePage? page = query.Reverse || query.KeysOnly
             ? await TryReadRangeAsync(reader, query, consistency, cancellationToken).ConfigureAwait(false)
             : null;

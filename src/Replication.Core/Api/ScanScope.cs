@@ -1,14 +1,12 @@
 namespace Replication;
 
 /// <summary>Lets remote stores read ahead for one enumeration, and owns what they read. Thread-safe.</summary>
-/// <remarks>Each page remains a call through all wrappers, which may filter, change or route it. Their released
-/// interfaces cannot carry the scope, so it flows with the call.</remarks>
+/// <remarks>Each page remains a call through all wrappers, which may filter, change or route it. The scope
+/// travels with the read level (<c>ReadConsistency.Scan</c>), because every kind of read takes one.</remarks>
 internal sealed class ScanScope(int maxBytes = ScanScope.DefaultMaxBytes) : IAsyncDisposable
 {
     public const int DefaultMaxBytes = 8 << 20;
     private const int MaxRanges = 8;
-
-    private static readonly AsyncLocal<ScanScope?> Ambient = new();
 
     private readonly Lock _lock = new();
     private readonly Dictionary<object, object> _ranges = [];
@@ -17,9 +15,6 @@ internal sealed class ScanScope(int maxBytes = ScanScope.DefaultMaxBytes) : IAsy
     // Has no timer or link, so it needs no disposal.
     private readonly CancellationTokenSource _ended = new();
     private bool _isDisposed;
-
-    /// <summary>Gets or sets the scope of the calls that the current async method makes from now on.</summary>
-    public static ScanScope? Current { get => Ambient.Value; set => Ambient.Value = value; }
 
     /// <summary>Gets how far to read ahead in one range.</summary>
     public int MaxBytes => maxBytes;

@@ -1,24 +1,39 @@
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Primitives;
-using Replication.Sessions;
 
 namespace Replication.Invoking;
 
 /// <summary>Applies a default read level, a durability level or a session to the calls on a store.</summary>
 internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValueStore(store)
 {
-    public IKeyValueStore Inner { get; } = store;
+    private readonly IKeyValueStore _inner = store;
+
+    /// <summary>Gets the level of the writes that name none. Setting Quorum keeps that of the inner store.</summary>
+    public WriteDurability Durability { get; init => field = value == default ? field : value; } =
+        store.Traits.Durability;
 
     public ReadConsistency Consistency { get; init; }
 
     /// <summary>Gets the function that finds the session of a call, if it has one.</summary>
     public Func<StoreSession?> Session { get; init; } = () => null;
 
+    private protected override HandleTraits Traits => new()
+    {
+        Durability = Durability,
+        Root = _inner.Traits.Root ?? _inner,
+        Sessions = [Session, .. _inner.Traits.Sessions],
+    };
+
     public override ValueTask<KeyValueReadResult> GetAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
         ReadAsync(
             consistency, level => base.GetAsync(key, level, cancellationToken), read => (read.Level, read.Position));
+
+    public override ValueTask<IReadOnlyList<KeyValueReadResult>> ReadKeysAsync(
+        KeysQuery query, ReadConsistency consistency, CancellationToken cancellationToken) => ReadAsync(
+            consistency, level => base.ReadKeysAsync(query, level, cancellationToken),
+            reads => reads is [var first, ..] ? (first.Level, first.Position) : default);
 
     public override ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency,
@@ -44,47 +59,33 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
     public override IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken cancellationToken) =>
         base.WatchAsync(query, cancellationToken).Select(Observe);
 
-    public override ValueTask<KeyValueWriteResult> TryPutAsync(
-        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request, CancellationToken cancellationToken) =>
-        TryWriteAsync(new KeyValueBatch(1).Put(key, value), request, cancellationToken);
-
-    public override ValueTask<KeyValueWriteResult> TryDeleteAsync(
-        ReadOnlyMemory<byte> key, RequestId request, CancellationToken cancellationToken) =>
-        TryWriteAsync(new KeyValueBatch(1).Delete(key), request, cancellationToken);
-
-    public override ValueTask<KeyValueWriteResult> TryCompareAndSetAsync(
-        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value, RequestId request,
-        CancellationToken cancellationToken) =>
-        TryWriteAsync(new KeyValueBatch(2).RequireValue(key, expected).Put(key, value), request, cancellationToken);
-
-    public override ValueTask<KeyValueWriteResult> TryAppendAsync(
-        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request,
-        CancellationToken cancellationToken) =>
-        TryWriteAsync(new KeyValueBatch(1).Append(key, suffix), request, cancellationToken);
-
     public override ValueTask<KeyValueWriteResult> TryWriteAsync(
-        KeyValueBatch batch, RequestId request, CancellationToken cancellationToken) =>
-        TryCommitBatchAsync(batch, new CommitOptions { Request = request }, cancellationToken);
-
-    public override ValueTask<KeyValueWriteResult> TryCommitBatchAsync(
-        KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken) =>
-        SendAsync(options, all => base.TryCommitBatchAsync(batch, all, cancellationToken), result => result.Position);
+        KeyValueWrite write, CommitOptions options, CancellationToken cancellationToken) => SendAsync(
+            options, all => base.TryWriteAsync(write with { IsBatch = true }, all, cancellationToken),
+            result => result.Position);
 
     public override ValueTask<TransactionResult> TryCommitAsync(
         KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken) =>
         SendAsync(options, all => base.TryCommitAsync(transaction, all, cancellationToken), result => result.Position);
 
-    public override async ValueTask<TentativeOutcome> GetOutcomeAsync(
-        TentativeWrite write, CancellationToken cancellationToken)
+    public override ValueTask<T> ExecuteAsync<T>(StoreRequest<T> request, CancellationToken cancellationToken) =>
+        request switch
+        {
+            StoreRequest.GetOutcome read => read.Return<T>(GetOutcomeAsync(read, cancellationToken)),
+            StoreRequest.RevokeLease revoke => revoke.Return<T>(RevokeAsync(revoke, cancellationToken)),
+            _ => base.ExecuteAsync(request, cancellationToken),
+        };
+
+    private async ValueTask<TentativeOutcome> GetOutcomeAsync(StoreRequest.GetOutcome read, CancellationToken token)
     {
-        TentativeOutcome outcome = await base.GetOutcomeAsync(write, cancellationToken).ConfigureAwait(false);
+        TentativeOutcome outcome = await base.ExecuteAsync(read, token).ConfigureAwait(false);
         Session()?.Observe(outcome.Position, isWrite: true);
         return outcome;
     }
 
-    public override async ValueTask<bool> RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken)
+    private async ValueTask<bool> RevokeAsync(StoreRequest.RevokeLease revoke, CancellationToken cancellationToken)
     {
-        bool existed = await base.RevokeLeaseAsync(leaseId, cancellationToken).ConfigureAwait(false);
+        bool existed = await base.ExecuteAsync(revoke, cancellationToken).ConfigureAwait(false);
         try
         {
             StoreSession? session = Session();
@@ -139,7 +140,7 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
         ReadConsistency level, Func<ReadConsistency, ValueTask<T>> read,
         Func<T, (ReadLevel Level, StorePosition Position)> describe)
     {
-        level = level.IsSpecified ? level : Consistency;
+        level = level.IsSpecified ? level : Consistency.Within(level.Scan);
         if (Session() is not { } session)
         {
             return await read(level).ConfigureAwait(false);

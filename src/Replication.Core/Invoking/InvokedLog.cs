@@ -23,18 +23,16 @@ internal sealed class InvokedLog(
         new InvokedLog(group, invoker, producers, durability) { WeakReads = WeakReads };
 
     public ValueTask<LogAppendResult> TryAppendAsync(
-        ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken) => invoker.SendAsync(
-            (log: this, record: invoker.Keep(record)),
-            static (at, args, id, end) => args.log.Durable(at).TryAppendAsync(args.record, id, end),
-            request, OutcomeShape.Append, cancellationToken);
+        ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken) =>
+        invoker.Direct is { } log
+            ? Durable(log).TryAppendAsync(record, request, cancellationToken)
+            : InvokeAppendAsync(record.ToArray(), request, cancellationToken);
 
     public ValueTask<LogAppendResult> TryAppendBatchAsync(
         IReadOnlyList<LogMessage> records, LogAppendCondition condition, RequestId request,
-        CancellationToken cancellationToken) => invoker.SendAsync(
-            (log: this, records: invoker.Direct is null ? Copy(records) : records, condition),
-            static (at, args, id, end) =>
-                args.log.Durable(at).TryAppendBatchAsync(args.records, args.condition, id, end),
-            request, OutcomeShape.Append, cancellationToken);
+        CancellationToken cancellationToken) => invoker.Direct is { } log
+            ? Durable(log).TryAppendBatchAsync(records, condition, request, cancellationToken)
+            : InvokeAppendAsync(Copy(records), condition, request, cancellationToken);
 
     public ValueTask<LogAppendResult> TryTrimAsync(
         long before, RequestId request, CancellationToken cancellationToken) =>
@@ -94,6 +92,17 @@ internal sealed class InvokedLog(
         return [.. records.Select(record => new LogMessage(record.Value.ToArray(), record.Headers?.ToDictionary()))];
     }
 
+    // These two are methods of their own, so that a direct call allocates no closure.
+    private ValueTask<LogAppendResult> InvokeAppendAsync(byte[] record, RequestId request, CancellationToken token) =>
+        invoker.WriteAsync(
+            (at, id, end) => Durable(at).TryAppendAsync(record, id, end), request, OutcomeShape.Append, token);
+
+    private ValueTask<LogAppendResult> InvokeAppendAsync(
+        LogMessage[] records, LogAppendCondition condition, RequestId request, CancellationToken token) =>
+        invoker.WriteAsync(
+            (at, id, end) => Durable(at).TryAppendBatchAsync(records, condition, id, end),
+            request, OutcomeShape.Append, token);
+
     private IReplicatedLog Durable(IReplicatedLog log) => level == default ? log : log.WithDurability(level);
 
     // A log serves a session read linearizably.
@@ -105,10 +114,8 @@ internal sealed class InvokedLog(
     private async IAsyncEnumerable<LogRecord> StreamAsync(
         ReaderPosition position, ReadConsistency? consistency, [EnumeratorCancellation] CancellationToken token)
     {
-        Invoker<IReplicatedLog> reader = ReaderOf(consistency);
-        IAsyncEnumerable<LogRecord> records = reader.Direct is { } direct
-            ? position.OpenAsync(direct(), consistency, token)
-            : reader.StreamAsync((at, end) => position.OpenAsync(at, consistency, end), consistency is null, token);
+        IAsyncEnumerable<LogRecord> records = ReaderOf(consistency)
+            .StreamAsync((at, end) => position.OpenAsync(at, consistency, end), waits: consistency is null, token);
         await foreach (LogRecord record in records.ConfigureAwait(false))
         {
             position = position.Advance(1, record.Cursor);

@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Sessions;
 
 namespace Replication.Invoking;
@@ -8,10 +7,14 @@ namespace Replication.Invoking;
 /// </remarks>
 /// <typeparam name="THandle">A store or a log.</typeparam>
 internal abstract class Invoker<THandle>
+    where THandle : class
 {
-    /// <summary>Gets what finds the handle if calls need neither a wait nor a retry, and thus no copies. Once it is
-    /// set, it stays set.</summary>
-    public virtual Func<THandle>? Direct => null;
+    /// <summary>Gets the handle if a call needs neither a wait nor a retry now, and thus no copies. This is a shortcut
+    /// for frequent calls: the methods below would use the same handle.</summary>
+    public virtual THandle? Direct => null;
+
+    /// <summary>Gets the replica on this node if the group cannot be anywhere else now.</summary>
+    public virtual THandle? OwnReplica => null;
 
     /// <summary>Runs a call that throws if it fails.</summary>
     public abstract ValueTask<T> CallAsync<T>(
@@ -41,8 +44,8 @@ internal abstract class Invoker<THandle>
         Func<THandle, ClientSession, CancellationToken, ValueTask<bool>> close, ClientSession session,
         CancellationToken token) => CallAsync((at, end) => close(at, session, end), token);
 
-    /// <summary>Throws if a batch would not mean the same on each handle.</summary>
-    public virtual void Validate(KeyValueBatch batch)
+    /// <summary>Throws if a write would not mean the same on each handle.</summary>
+    public virtual void Validate(in KeyValueWrite write)
     {
     }
 
@@ -55,39 +58,4 @@ internal abstract class Invoker<THandle>
                 return true;
             },
             token).ConfigureAwait(false);
-
-    /// <summary>Copies bytes that may be sent after the caller has reused their buffer.</summary>
-    public ReadOnlyMemory<byte> Keep(ReadOnlyMemory<byte> bytes) => Direct is null ? bytes.ToArray() : bytes;
-
-    /// <summary>Runs a frequent read. A direct one allocates no closure.</summary>
-    public ValueTask<T> ReadAsync<TArgs, T>(
-        TArgs args, Func<THandle, TArgs, CancellationToken, ValueTask<T>> read, CancellationToken token)
-    {
-        return Direct is { } direct ? NowAsync(direct, args, read, token) : CallAsync(Bind(args, read), token);
-
-        static async ValueTask<T> NowAsync(
-            Func<THandle> direct, TArgs args, Func<THandle, TArgs, CancellationToken, ValueTask<T>> read,
-            CancellationToken token) => await read(direct(), args, token).ConfigureAwait(false);
-
-        static Func<THandle, CancellationToken, ValueTask<T>> Bind(
-            TArgs args, Func<THandle, TArgs, CancellationToken, ValueTask<T>> read) => (at, end) => read(at, args, end);
-    }
-
-    /// <summary>Runs a write that returns its outcome. A direct one allocates no closure.</summary>
-    public ValueTask<T> SendAsync<TArgs, T>(
-        TArgs args, Func<THandle, TArgs, RequestId, CancellationToken, ValueTask<T>> write, RequestId request,
-        OutcomeShape<T> shape, CancellationToken token)
-    {
-        return Direct is { } direct
-            ? NowAsync(direct, args, write, request, token)
-            : WriteAsync(Bind(args, write), request, shape, token);
-
-        static async ValueTask<T> NowAsync(
-            Func<THandle> direct, TArgs args, Func<THandle, TArgs, RequestId, CancellationToken, ValueTask<T>> write,
-            RequestId id, CancellationToken token) => await write(direct(), args, id, token).ConfigureAwait(false);
-
-        static Func<THandle, RequestId, CancellationToken, ValueTask<T>> Bind(
-            TArgs args, Func<THandle, TArgs, RequestId, CancellationToken, ValueTask<T>> write) =>
-            (at, id, end) => write(at, args, id, end);
-    }
 }

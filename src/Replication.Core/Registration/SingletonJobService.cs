@@ -89,7 +89,7 @@ internal sealed class SingletonJobService(
         {
             (IKeyValueStore partition, byte[] key) = (whole.PartitionFor(DoneKey), ValueFormats.Encode(DoneKey));
             var read = await partition.GetAsync(key, ReadConsistency.Linearizable, token).ConfigureAwait(false);
-            WriteDurability level = read.Found ? DurabilityBarrier.LevelOf(partition) : default;
+            WriteDurability level = read.Found ? partition.Traits.Durability : default;
             await DurabilityBarrier.WaitAsync(partition, level, key, read.Position, token).ConfigureAwait(false);
             return read.Found;
         }

@@ -23,19 +23,9 @@ internal sealed record WriteStamp(long Writer, long Sequence, WriteBasis Basis)
     /// again is useless. The outcome is Rejected only if no attempt can have executed.</summary>
     public const RejectReason Refused = (RejectReason)110;
 
-    private static readonly AsyncLocal<WriteStamp?> Current = new();
-
     /// <summary>Gets the marker for a caller that has no stamp but can try another node. The group stamps its write,
     /// and waits only briefly for a leader.</summary>
     public static WriteStamp Unstamped { get; } = new(0, 0, default);
-
-    /// <summary>Gets or sets the stamp for a write whose method takes no <see cref="RequestId"/>. Set it in an async
-    /// method that makes only that call.</summary>
-    public static WriteStamp? Ambient
-    {
-        get => Current.Value;
-        set => Current.Value = value;
-    }
 
     /// <summary>Gets whether an earlier attempt may have executed, or may still execute.</summary>
     public bool IsResent { get; init; }

@@ -136,7 +136,8 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
     private static Task<Attempt> SendAsync(
         MountRead read, Candidate candidate, ReadConsistency level, CancellationToken cancellationToken) =>
         read.Mount.Sources[candidate.Index].ReadAsync(
-            read.Request, level.At(LevelOf(candidate.Capabilities, level.Level)), cancellationToken);
+            read.Request, level.At(LevelOf(candidate.Capabilities, level.Level)).Within(read.Options.Consistency.Scan),
+            cancellationToken);
 
     private static CoverageEntry Served(
         MountRead read, Attempt attempt, in KeyValueReadResult header, string? staleReason) => new()

@@ -28,7 +28,8 @@ internal sealed class PageScan(Router router, RangeQuery query, FederatedReadOpt
         ScanScope own = new();
         await using (own.ConfigureAwait(false))
         {
-            ScanScope.Current ??= query.CountOnly || query.Limit > 4 * MaxSourceItems ? own : null;
+            ScanScope? scope = query.CountOnly || query.Limit > 4 * MaxSourceItems ? own : null;
+            options = options with { Consistency = options.Consistency.Within(options.Consistency.Scan ?? scope) };
             return await BuildAsync(mounts, resumeToken, cancellationToken).ConfigureAwait(false);
         }
     }

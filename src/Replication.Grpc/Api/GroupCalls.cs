@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Replication.Access;
 using Replication.Groups.Shell;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
@@ -18,7 +19,7 @@ using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 /// <summary>The steps that calls to stores, logs and state machines have in common.</summary>
 internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors errors, Func<IServedHost?> host)
 {
-    private GuardedStore? _guarded;
+    private Tuple<IKeyValueStore, AuthorizedStore>? _lastAuthorized;
 
     public IServedHost? Host => host();
 
@@ -33,8 +34,8 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
         find(host() ?? throw errors.Starting(group, outcome))
         ?? throw errors.Of(group, RejectReason.UnknownGroup, outcome, $"Node {self} has no {kind} '{group}'.");
 
-    public IServedStore StoreOf(string group, WriteOutcome outcome = WriteOutcome.Unspecified) =>
-        Guard(group, (host() ?? throw errors.Starting(group, outcome)).FindStore(group))
+    public ServedStore StoreOf(string group, WriteOutcome outcome = WriteOutcome.Unspecified) =>
+        Authorize(group, (host() ?? throw errors.Starting(group, outcome)).FindStore(group))
         ?? throw errors.Of(group, RejectReason.UnknownGroup, outcome, $"Node {self} has no key-value store '{group}'.");
 
     /// <summary>Converts a request and writes to a store. Only an <see cref="ArgumentException"/> before the first wait
@@ -43,10 +44,9 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
     public async ValueTask<T> WriteStoreAsync<T>(string group, Func<IKeyValueStore, ValueTask<T>> write)
     {
         bool isSubmitted = false;
-        WriteStamp.Ambient ??= WriteStamp.Unstamped;
         try
         {
-            ValueTask<T> pending = write(StoreOf(group, WriteOutcome.Rejected).Inner);
+            ValueTask<T> pending = write(StoreOf(group, WriteOutcome.Rejected).Handle);
             isSubmitted = !pending.IsCompleted;
             return await pending.ConfigureAwait(false);
         }
@@ -59,6 +59,15 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
             throw explained;
         }
     }
+
+    /// <summary>Converts and executes a request that writes.</summary>
+    /// <param name="group">The store.</param>
+    /// <param name="convert">Creates the request.</param>
+    /// <param name="stamp">The caller's stamp; null if it has none.</param>
+    /// <param name="token">Ends the wait.</param>
+    public ValueTask<T> ExecuteAsync<T>(
+        string group, Func<StoreRequest<T>> convert, WriteStamp? stamp, CancellationToken token) => WriteStoreAsync(
+            group, store => store.ExecuteAsync(convert() with { Stamp = stamp ?? WriteStamp.Unstamped }, token));
 
     /// <summary>Rejects a GeoAcked write whose link does not exist. The write would notice that only after a wait,
     /// when its failure counts as indeterminate.</summary>
@@ -87,7 +96,7 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         try
         {
-            return await read(StoreOf(group).Inner).ConfigureAwait(false);
+            return await read(StoreOf(group).Handle).ConfigureAwait(false);
         }
         catch (Exception e) when (e is ArgumentException or FormatException)
         {
@@ -102,7 +111,6 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
     /// <summary>Runs an operation and turns the host's exceptions into statuses.</summary>
     public async Task<T> RunAsync<T>(string group, WriteOutcome outcome, Func<ValueTask<T>> operation)
     {
-        WriteStamp.Ambient ??= WriteStamp.Unstamped;
         try
         {
             return await operation().ConfigureAwait(false);
@@ -196,13 +204,14 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
     }
 
     public async Task<OpenSessionResponse> OpenSessionAsync(
-        OpenSessionRequest request, Func<TimeSpan?, CancellationToken, ValueTask<ClientSession>> open,
+        OpenSessionRequest request, Func<StoreRequest.OpenSession, CancellationToken, ValueTask<ClientSession>> open,
         CancellationToken cancellationToken)
     {
         TimeSpan? timeout = request.TimeoutMs == 0 ? null : errors.Validate(request.Group, WriteOutcome.Rejected,
             () => GroupSessions.CheckedTimeout(TimeSpan.FromMilliseconds(request.TimeoutMs)));
+        StoreRequest.OpenSession opening = new(timeout) { Stamp = WriteStamp.Unstamped };
         ClientSession session = await RunAsync(
-            request.Group, WriteOutcome.Rejected, () => open(timeout, cancellationToken)).ConfigureAwait(false);
+            request.Group, WriteOutcome.Rejected, () => open(opening, cancellationToken)).ConfigureAwait(false);
         return new OpenSessionResponse
         {
             Header = CurrentHeader(request.Group),
@@ -212,33 +221,41 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
     }
 
     public async Task<CloseSessionResponse> CloseSessionAsync(
-        CloseSessionRequest request, Func<ClientSession, CancellationToken, ValueTask<bool>> close,
+        CloseSessionRequest request, Func<StoreRequest.CloseSession, CancellationToken, ValueTask<bool>> close,
         CancellationToken cancellationToken)
     {
         // Only the id counts for closing.
         ClientSession session = errors.Validate(
             request.Group, WriteOutcome.Unspecified, () => new ClientSession(request.SessionId, TimeSpan.Zero));
+        StoreRequest.CloseSession closing = new(session) { Stamp = WriteStamp.Unstamped };
         bool isClosed = await RunAsync(
-            request.Group, WriteOutcome.Unspecified, () => close(session, cancellationToken)).ConfigureAwait(false);
+            request.Group, WriteOutcome.Unspecified, () => close(closing, cancellationToken)).ConfigureAwait(false);
         return new CloseSessionResponse { Header = CurrentHeader(request.Group), Closed = isClosed };
     }
 
-    private IServedStore? Guard(string group, IServedStore? store)
+    private ServedStore? Authorize(string group, ServedStore? found)
     {
         if (!HasPolicy)
         {
-            return store;
+            return found;
         }
 
-        if (_guarded is { } last && last.Unguarded == store)
+        if (_lastAuthorized is ({ } last, { } known) && last == found?.Unchecked)
         {
-            return last;
+            return found.Value with { Authorized = known };
         }
 
         // The denial is the same whether or not the store exists.
         Caller caller = Caller ?? throw new InvalidOperationException("A handler used a store without its caller.");
         caller.RequireVisible(group, "Open");
-        return store is null ? null : _guarded = new GuardedStore(store, group, caller);
+        if (found is not { } store)
+        {
+            return null;
+        }
+
+        AuthorizedStore authorized = new(store.Unchecked, caller.Access, caller.Principal);
+        _lastAuthorized = new(store.Unchecked, authorized);
+        return store with { Authorized = authorized };
     }
 
     private ResponseHeader CurrentHeader(string group) =>

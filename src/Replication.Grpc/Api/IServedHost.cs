@@ -5,13 +5,10 @@ using Replication.Cluster.Recovery.Shell;
 using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Kv.Shell;
 using Replication.Log;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Sessions;
 
 namespace Replication.Grpc.Api;
@@ -48,7 +45,7 @@ internal interface IServedHost
     WriteBasis? BasisOf(string group) => null;
 
     /// <summary>Finds a store; null if this host has none of that name.</summary>
-    IServedStore? FindStore(string group);
+    ServedStore? FindStore(string group);
 
     /// <summary>Finds a log; null if this host has none of that name.</summary>
     ReplicatedLog? FindLog(string group);
@@ -75,51 +72,4 @@ internal interface IServedHost
 
     /// <summary>As <see cref="ReplicaHost.ChangeMembershipAsync"/>.</summary>
     Task<Membership> ChangeMembershipAsync(string group, MembershipChange change, CancellationToken cancellationToken);
-}
-
-/// <summary>What the key-value service needs of a store; each member as in <see cref="KeyValueStore"/>.</summary>
-internal interface IServedStore
-{
-    KeyValueLimits Limits { get; }
-
-    ReadConsistency DefaultConsistency { get; }
-
-    bool MergesKeys => false;
-
-    /// <summary>Gets the store itself, for transactions, history and leases.</summary>
-    IKeyValueStore Inner { get; }
-
-    /// <summary>Gets the store without access checks, for probes whose values do not reach the caller.</summary>
-    IServedStore Unguarded => this;
-
-    /// <summary>Gets a key for probes. A standby that copies a prefix refuses all other keys.</summary>
-    byte[] ProbeKey => [0];
-
-    /// <summary>Gets what measures the gets that share a read.</summary>
-    RequestMeter Requests => RequestMeter.None;
-
-    ValueTask<KeyValueReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency,
-        CancellationToken cancellationToken);
-
-    ValueTask<IReadOnlyList<KeyValueReadResult>> MultiGetPageAsync(
-        IReadOnlyList<ReadOnlyMemory<byte>> keys, long maxBytes, ReadConsistency consistency,
-        CancellationToken cancellationToken);
-
-    /// <summary>Authorizes one read of a range, if nothing in it is hidden or masked. Otherwise returns null.</summary>
-    KeyValueStore? OpenUnfiltered(KeyRange range) => null;
-
-    ValueTask<KeyValuePage> ScanPageAsync(
-        ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency,
-            CancellationToken cancellationToken);
-
-    // The keys and values of the batch are lent until it ends.
-    ValueTask<KeyValueWriteResult> WriteAsync(
-        KeyValueBatch batch, RequestId request, CopyRule? acknowledgement, CancellationToken cancellationToken);
-
-    /// <summary>Opens a frame of puts; null if each needs its own <see cref="WriteAsync"/>.</summary>
-    PutFrame? OpenFrame(int capacity, int capacityBytes) => null;
-
-    ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken);
-
-    ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken);
 }

@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Replication.Backup.Creating;
 using Replication.Cluster.Nodes.Shell;
@@ -9,13 +8,10 @@ using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Grpc.Health;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Kv.Shell;
 using Replication.Log;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Sessions;
 
 namespace Replication.Grpc.Api;
@@ -23,9 +19,6 @@ namespace Replication.Grpc.Api;
 /// <summary>A real host, as the service sees it.</summary>
 internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILogger logger) : IServedHost
 {
-    // Kept as long as the host keeps the store: a group may be removed.
-    private readonly ConditionalWeakTable<KeyValueStore, IServedStore> _stores = [];
-
     private readonly ReadinessProbe _readiness =
         new(host.NodeId, () => OwnStatusesOf(host), group => host.ReadBarrierAsync(group), time, logger)
         {
@@ -66,10 +59,8 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
     public WriteBasis? BasisOf(string group) =>
         host.FindGroup(group)?.Client is { IsWitness: false } replica ? replica.WriteBasis : null;
 
-    public IServedStore? FindStore(string group) =>
-        Find(group, static (host, name) => host.KeyValueStore(name)) is { } found
-            ? _stores.GetValue(found, static store => new Store(store))
-            : null;
+    public ServedStore? FindStore(string group) =>
+        Find(group, static (host, name) => host.KeyValueStore(name)) is { } store ? new(store, store) : null;
 
     public ReplicatedLog? FindLog(string group) => Find(group, static (host, name) => host.ReplicatedLog(name));
 
@@ -109,54 +100,5 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
         {
             return null;
         }
-    }
-
-    private sealed class Store(KeyValueStore store) : IServedStore
-    {
-        public KeyValueLimits Limits => store.Limits;
-
-        public ReadConsistency DefaultConsistency => store.DefaultConsistency;
-
-        public bool MergesKeys => store.MergesKeys;
-
-        public byte[] ProbeKey => KeyOwnership.AnyKey(
-            store.Replica.Head?.Geo.Source?.Prefix is [_, ..] prefix ? prefix : [0], store.Limits.Partition);
-
-        public IKeyValueStore Inner => store;
-
-        public RequestMeter Requests => store.Requests;
-
-        public ValueTask<KeyValueReadResult> GetAsync(
-            ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
-            store.GetAsync(key, consistency, cancellationToken);
-
-        public ValueTask<IReadOnlyList<KeyValueReadResult>> MultiGetPageAsync(
-            IReadOnlyList<ReadOnlyMemory<byte>> keys, long maxBytes, ReadConsistency consistency,
-            CancellationToken cancellationToken) =>
-            store.MultiGetPageAsync(keys, maxBytes, consistency, cancellationToken);
-
-        public KeyValueStore? OpenUnfiltered(KeyRange range) => store;
-
-        public ValueTask<KeyValuePage> ScanPageAsync(
-            ReadOnlyMemory<byte> from,
-            ReadOnlyMemory<byte> to,
-            int limit,
-            ReadConsistency consistency,
-            CancellationToken cancellationToken) =>
-            store.ScanPageAsync(from, to, limit, consistency, cancellationToken);
-
-        public ValueTask<KeyValueWriteResult> WriteAsync(
-            KeyValueBatch batch, RequestId request, CopyRule? acknowledgement, CancellationToken cancellationToken) =>
-            (acknowledgement is null ? store : store.WithAcknowledgement(acknowledgement))
-                .TryWriteAsync(batch, request, cancellationToken);
-
-        public PutFrame? OpenFrame(int capacity, int capacityBytes) =>
-            store.Routed is null ? store.OpenFrame(capacity, capacityBytes) : null;
-
-        public ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
-            store.OpenSessionAsync(timeout, cancellationToken);
-
-        public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken) =>
-            store.CloseSessionAsync(session, cancellationToken);
     }
 }

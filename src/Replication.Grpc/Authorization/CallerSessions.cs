@@ -6,8 +6,8 @@ using Replication.Sessions;
 
 namespace Replication.Grpc.Authorization;
 
-/// <summary>Binds the retry sessions of logs and state machines, as <see cref="GuardedStore"/> does for stores.
-/// </summary>
+/// <summary>Binds the retry sessions of logs and state machines, as <see cref="Access.AuthorizedStore"/> does for
+/// stores.</summary>
 internal static class CallerSessions
 {
     public static RequestId RequestOf(this ServerCallContext context, Api.V1.RequestId? request) =>
@@ -15,17 +15,17 @@ internal static class CallerSessions
             ? caller.Principal.Translate(request.ToStore())
             : request.ToStore();
 
-    public static Func<TimeSpan?, CancellationToken, ValueTask<ClientSession>> Opener(
-        this ServerCallContext context, string group, Func<TimeSpan?, CancellationToken, ValueTask<ClientSession>> open,
-        Func<long, TimeSpan?, CancellationToken, ValueTask<TimeSpan>> openBound) =>
+    public static Func<StoreRequest.OpenSession, CancellationToken, ValueTask<ClientSession>> Opener(
+        this ServerCallContext context, string group,
+        Func<StoreRequest.OpenSession, CancellationToken, ValueTask<ClientSession>> open) =>
         Caller.Of(context) is { } caller
-        && new AccessCheck(caller.Access, caller.Principal, group, "OpenSession") is { Binds: true } check
-            ? (timeout, token) => SessionBinding.OpenAsync(check, openBound, timeout, token)
+            ? (request, token) => SessionBinding.OpenAsync(
+                new AccessCheck(caller.Access, caller.Principal, group, "OpenSession"), request, open, token)
             : open;
 
-    public static Func<ClientSession, CancellationToken, ValueTask<bool>> Closer(
-        this ServerCallContext context, Func<ClientSession, CancellationToken, ValueTask<bool>> close) =>
+    public static Func<StoreRequest.CloseSession, CancellationToken, ValueTask<bool>> Closer(
+        this ServerCallContext context, Func<StoreRequest.CloseSession, CancellationToken, ValueTask<bool>> close) =>
         Caller.Of(context) is { } caller
-            ? (session, token) => close(caller.Principal.Translate(session), token)
+            ? (request, token) => close(request with { Session = caller.Principal.Translate(request.Session) }, token)
             : close;
 }

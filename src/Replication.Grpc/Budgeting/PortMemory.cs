@@ -6,6 +6,7 @@ using Microsoft.Extensions.Logging;
 using Replication.Groups.Resources;
 using Replication.Grpc.Buffering;
 using Replication.Grpc.Wire;
+using Replication.Kv;
 using Replication.Runtime;
 
 namespace Replication.Grpc.Budgeting;
@@ -35,7 +36,7 @@ internal sealed partial class PortMemory(ILogger logger)
         MemoryBudget.RequestsFor(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
 
     /// <summary>Gets or sets what finds a local store, which tells how large a result will be.</summary>
-    public Func<string, IKeyValueStore?> FindStore { get; set; } = static _ => null;
+    public Func<string, KeyValueStore?> FindStore { get; set; } = static _ => null;
 
     public ConcurrentQueue<ConnectionMemory.Block> FreeBlocks { get; } = new();
 

@@ -33,7 +33,7 @@ internal static class WriteResults
             return MaxCost;
         }
 
-        if (port?.FindStore((request as TxnRequest)?.Group ?? BatchOf(request)!.Group) is not KeyValueStore store)
+        if (port?.FindStore((request as TxnRequest)?.Group ?? BatchOf(request)!.Group) is not { } store)
         {
             // The node that executes it bounds the results in flight. They only accumulate here for slow readers.
             return lane.UsedBytes > lane.LimitBytes ? MaxCost : MinCost;

@@ -3,6 +3,7 @@ using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Indexes;
 using Replication.Kv.Machine;
+using Replication.Kv.Shell;
 using Replication.Storage.Engine;
 
 namespace Replication;
@@ -15,49 +16,9 @@ public sealed partial class KeyValueStore
         [.. (_replica.Head?.Indexes ?? []).Where(index => index.IsLive).Select(IndexSet.Describe)];
 
     /// <inheritdoc/>
-    public async ValueTask<IndexInfo> CreateIndexAsync(
-        IndexDefinition index, CancellationToken cancellationToken = default)
-    {
-        KeyChecks.CheckIndex(index, _limits.Partition);
-        if (Routed is { } routed)
-        {
-            return await routed.CreateIndexAsync(index, cancellationToken).ConfigureAwait(false);
-        }
-
-        await RequireFormatAsync(index, cancellationToken).ConfigureAwait(false);
-        StoreCommand command = new(StoreCommandKind.CreateIndex, index.Encoded);
-        await ExecuteAsync("index", command, "the index", cancellationToken).ConfigureAwait(false);
-
-        // A follower can learn the result before it has applied the entry.
-        await _replica.CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
-        return _replica.Head!.FindIndex(index) is { } added
-            ? IndexSet.Describe(added) : new(index, IndexState.Building);
-    }
-
-    /// <inheritdoc/>
-    public async ValueTask<bool> DropIndexAsync(IndexDefinition index, CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(index);
-        if (Routed is { } routed)
-        {
-            return await routed.DropIndexAsync(index, cancellationToken).ConfigureAwait(false);
-        }
-
-        // A restored store can have an index of a format that it has not reached again.
-        if (_replica.Head?.FindIndex(index) is null)
-        {
-            await RequireFormatAsync(index, cancellationToken).ConfigureAwait(false);
-        }
-
-        StoreCommand command = new(StoreCommandKind.DropIndex, index.Encoded);
-        return await ExecuteAsync("index", command, "the index", cancellationToken).ConfigureAwait(false) > 0;
-    }
-
-    /// <inheritdoc/>
     public ValueTask<IndexListing> ListIndexesAsync(
         ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
-        Routed is { } routed ? routed.ListIndexesAsync(consistency, cancellationToken)
-        : ReadAsync(static view => view.ListIndexes(), consistency, cancellationToken);
+        ReadAsync(static view => view.ListIndexes(), consistency, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<KeyValuePage> ReadIndexAsync(
@@ -70,10 +31,39 @@ public sealed partial class KeyValueStore
             throw new ArgumentException("The problems of an index are known only for the current state.");
         }
 
-        Func<Kv.Shell.StoreView, KeyValuePage> read = view => view.Page(query, positions, cancellationToken);
-        return Routed is { } routed ? routed.ReadIndexAsync(query, consistency, cancellationToken) : Requests.Run(
+        Func<StoreView, KeyValuePage> read = view => view.Page(query, positions, cancellationToken);
+        return Requests.Run(
             "lookup", LevelTagOf(consistency), (store: this, read, consistency, cancellationToken),
             static call => call.store.ReadAsync(call.read, call.consistency, call.cancellationToken));
+    }
+
+    private async ValueTask<IndexInfo> RunAsync(StoreRequest.CreateIndex request, CancellationToken cancellationToken)
+    {
+        IndexDefinition index = request.Index;
+        KeyChecks.CheckIndex(index, _limits.Partition);
+        await RequireFormatAsync(index, cancellationToken).ConfigureAwait(false);
+        StoreCommand command = new(StoreCommandKind.CreateIndex, index.Encoded);
+        await CommitAsync("index", command, request.Stamp, "the index", cancellationToken).ConfigureAwait(false);
+
+        // A follower can learn the result before it has applied the entry.
+        await _replica.CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
+        return _replica.Head!.FindIndex(index) is { } added
+            ? IndexSet.Describe(added) : new(index, IndexState.Building);
+    }
+
+    private async ValueTask<bool> RunAsync(StoreRequest.DropIndex request, CancellationToken cancellationToken)
+    {
+        IndexDefinition index = request.Index;
+
+        // A restored store can have an index of a format that it has not reached again.
+        if (_replica.Head?.FindIndex(index) is null)
+        {
+            await RequireFormatAsync(index, cancellationToken).ConfigureAwait(false);
+        }
+
+        StoreCommand command = new(StoreCommandKind.DropIndex, index.Encoded);
+        return await CommitAsync("index", command, request.Stamp, "the index", cancellationToken)
+            .ConfigureAwait(false) > 0;
     }
 
     // A member of release 0.5 cannot read a definition of version 2, and would apply its command differently.

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Kv.Shell;
@@ -10,69 +9,26 @@ namespace Replication;
 /// <content>Reads: from one published state of this node's engine, once it is new enough.</content>
 public sealed partial class KeyValueStore
 {
-    /// <summary>Reads a key.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="consistency">How fresh the answer must be; linearizable by default.</param>
-    /// <param name="cancellationToken">Stops the wait, nothing else.</param>
-    /// <returns>The value and what was served.</returns>
-    /// <exception cref="Errors.ReplicationException">The level can't be met now: QuorumUnavailableException. Safe to
-    /// retry.</exception>
+    /// <inheritdoc/>
     public ValueTask<KeyValueReadResult> GetAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
         KeyChecks.CheckKey(key, _limits, position: -1);
         cancellationToken.ThrowIfCancellationRequested();
-        if (Routed is { } routed)
-        {
-            return routed.GetAsync(key, consistency, cancellationToken);
-        }
-
         consistency = _barrier.Resolve(consistency);
         return !Requests.IsEnabled ? GetResolvedAsync(key, consistency, cancellationToken) : Requests.Run(
             "get", RequestTags.Of(consistency.Level), (store: this, key, consistency, cancellationToken),
             static call => call.store.GetResolvedAsync(call.key, call.consistency, call.cancellationToken));
     }
 
-    /// <summary>Reads several keys, all from one state, for the wait of one read.</summary>
-    /// <param name="keys">The keys, in any order, also the same one twice; unchanged until the call ends. All their
-    /// values are held in memory.</param>
-    /// <param name="consistency">How fresh the answers must be; linearizable by default.</param>
-    /// <param name="cancellationToken">Stops the wait, nothing else.</param>
-    /// <returns>For each key, in the same order, the value and what was served.</returns>
-    /// <exception cref="ArgumentException">A key is empty or too long; none was read.</exception>
-    /// <exception cref="Errors.ReplicationException">The level can't be met now: QuorumUnavailableException. Safe to
-    /// retry.</exception>
-    public ValueTask<IReadOnlyList<KeyValueReadResult>> MultiGetAsync(
-        IReadOnlyList<ReadOnlyMemory<byte>> keys,
-        ReadConsistency consistency = default,
-        CancellationToken cancellationToken = default) =>
-        Routed is { } routed ? RoutedReads.MultiGetAsync(routed, keys, _limits, consistency, cancellationToken)
-        : Requests.Run(
-            "multi_get", LevelTagOf(consistency), (store: this, keys, consistency, cancellationToken),
-            static call =>
-                call.store.MultiGetPageAsync(call.keys, long.MaxValue, call.consistency, call.cancellationToken));
-
-    /// <summary>As <see cref="MultiGetAsync"/>, but stops after the key with which the values reach
-    /// <paramref name="maxBytes"/>. The caller measures it.</summary>
-    internal async ValueTask<IReadOnlyList<KeyValueReadResult>> MultiGetPageAsync(
-        IReadOnlyList<ReadOnlyMemory<byte>> keys,
-        long maxBytes,
-        ReadConsistency consistency,
-        CancellationToken cancellationToken)
+    /// <inheritdoc/>
+    public ValueTask<IReadOnlyList<KeyValueReadResult>> ReadKeysAsync(
+        KeysQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
-        ArgumentNullException.ThrowIfNull(keys);
-        for (int i = 0; i < keys.Count; i++)
-        {
-            KeyChecks.CheckKey(keys[i], _limits, position: i);
-        }
-
-        cancellationToken.ThrowIfCancellationRequested();
-        Func<StoreView, KeyValueReadResult[]> read = view => view.Get(keys, maxBytes);
-        await StepLoop.LeaveAsync();
-        return BeginLeaseRead(_barrier.Resolve(consistency)) is { } lease && Read(read, lease) is var results
-            && _group.EndLeaseRead(lease.Applied.Term)
-                ? results
-                : await ReadAsync(read, consistency, cancellationToken).ConfigureAwait(false);
+        ArgumentNullException.ThrowIfNull(query);
+        return query.IsShared ? GetManyAsync(query, consistency, cancellationToken) : Requests.Run(
+            "multi_get", LevelTagOf(consistency), (store: this, query, consistency, cancellationToken),
+            static call => call.store.GetManyAsync(call.query, call.consistency, call.cancellationToken));
     }
 
     /// <summary>Reads the keys of a range in order, all from one state.</summary>
@@ -81,7 +37,7 @@ public sealed partial class KeyValueStore
     /// <param name="limit">The most keys to return, at least 1; all are held in memory.
     /// <see cref="ScanPageAsync"/> also limits the bytes.</param>
     /// <param name="consistency">How fresh the answer must be; linearizable by default.</param>
-    /// <param name="cancellationToken">Stops the wait, nothing else.</param>
+    /// <param name="cancellationToken">Cancels the read.</param>
     /// <returns>The keys with their values, in order of unsigned bytes.</returns>
     public ValueTask<IReadOnlyList<KeyValueItem>> ScanAsync(
         ReadOnlyMemory<byte> from,
@@ -89,28 +45,18 @@ public sealed partial class KeyValueStore
         int limit,
         ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
-        Routed is { } routed ? RoutedReads.ScanAsync(routed, from, to, limit, consistency, cancellationToken)
-        : ScanAsync<IReadOnlyList<KeyValueItem>>(
+        ScanAsync<IReadOnlyList<KeyValueItem>>(
             new KeyRange { From = from, To = to }, limit,
             (view, query) => view.Scan(query, cancellationToken).Take(limit).ToList(), consistency, cancellationToken);
 
-    /// <summary>Reads one page of a range: at most <paramref name="limit"/> keys and 3 MiB, from one state.</summary>
-    /// <param name="from">The first key, included; empty for the first of all. Pass
-    /// <see cref="KeyValuePage.NextFrom"/> to continue a scan. Each page reads its own state.</param>
-    /// <param name="to">The end, excluded; empty for no end.</param>
-    /// <param name="limit">The most keys to return, at least 1.</param>
-    /// <param name="consistency">How fresh the page must be; linearizable by default.</param>
-    /// <param name="cancellationToken">Cancels the read.</param>
-    /// <returns>The page, which says whether the range continues.</returns>
-    /// <exception cref="QuorumUnavailableException">The level cannot be met now. Safe to retry.</exception>
+    /// <inheritdoc/>
     public ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from,
         ReadOnlyMemory<byte> to,
         int limit,
         ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
-        Routed is { } routed ? routed.ScanPageAsync(from, to, limit, consistency, cancellationToken)
-        : ScanAsync(
+        ScanAsync(
             new KeyRange { From = from, To = to }, limit, (view, query) => view.Page(query, cancellationToken),
             consistency, cancellationToken);
 
@@ -119,18 +65,40 @@ public sealed partial class KeyValueStore
         RangeQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(query);
-        query.Validate();
-        return Routed is { } routed
-            ? routed.ReadRangeAsync(query, consistency, cancellationToken)
-            : ReadScanAsync(view => view.Page(query, cancellationToken), consistency, cancellationToken);
+        if (query.Layout is not { } layout)
+        {
+            query.Validate();
+            return ReadScanAsync(view => view.Page(query, cancellationToken), consistency, cancellationToken);
+        }
+
+        // The server has validated the query by the rules of its call.
+        return ReadScanAsync(view => view.Page(query, layout, cancellationToken), consistency, cancellationToken);
     }
 
-    /// <summary>Reads a page for a server to send. Its items may be in <see cref="KeyValuePage.Encoded"/>.</summary>
-    internal ValueTask<KeyValuePage> EncodeRangeAsync(
-        RangeQuery query, ItemLayout layout, ReadConsistency consistency, CancellationToken cancellationToken) =>
-        Routed is { } routed
-            ? routed.ReadRangeAsync(query, consistency, cancellationToken)
-            : ReadScanAsync(view => view.Page(query, layout, cancellationToken), consistency, cancellationToken);
+    /// <inheritdoc/>
+    public ValueTask<ChangeBatch> ReadChangesAsync(ChangeQuery query, CancellationToken cancellationToken = default) =>
+        _feed.ReadAsync(ChangeQuery.Validated(query), cancellationToken);
+
+    /// <inheritdoc/>
+    public IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken cancellationToken = default) =>
+        _watches.WatchAsync(ChangeQuery.Validated(query), cancellationToken);
+
+    private async ValueTask<IReadOnlyList<KeyValueReadResult>> GetManyAsync(
+        KeysQuery query, ReadConsistency consistency, CancellationToken cancellationToken)
+    {
+        for (int i = 0; i < query.Keys.Count; i++)
+        {
+            KeyChecks.CheckKey(query.Keys[i], _limits, position: i);
+        }
+
+        cancellationToken.ThrowIfCancellationRequested();
+        Func<StoreView, KeyValueReadResult[]> read = view => view.Get(query.Keys, query.MaxBytes);
+        await StepLoop.LeaveAsync();
+        return BeginLeaseRead(_barrier.Resolve(consistency)) is { } lease && Read(read, lease) is var results
+            && _group.EndLeaseRead(lease.Applied.Term)
+                ? results
+                : await ReadAsync(read, consistency, cancellationToken).ConfigureAwait(false);
+    }
 
     private ValueTask<KeyValueReadResult> GetResolvedAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken)

@@ -1,5 +1,6 @@
 using System.Buffers;
 using Replication.Codecs;
+using Replication.Geo.Shell;
 using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Kv;
@@ -7,7 +8,9 @@ using Replication.Kv.Duties;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
+using Replication.Kv.Transactions;
 using Replication.Kv.Watching;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Sessions;
@@ -16,16 +19,13 @@ using Replication.Storage.Engine;
 
 namespace Replication;
 
-/// <summary>A replicated, ordered key-value store: one group, from any of its nodes.</summary>
-/// <remarks>
-/// Callable from any thread. Keys: 1 byte to <see cref="KeyValueLimits.KeyBytesMax"/>; values: 0 to
-/// <see cref="KeyValueLimits.ValueBytesMax"/>. A key, value or batch beyond its limit is an ArgumentException before
-/// anything
-/// happened. Keys and values are copied before a call returns. Cancelling a write does not undo it: before it was
-/// queued the call
-/// throws OperationCanceledException, after that it ends as Indeterminate.
-/// </remarks>
-public sealed partial class KeyValueStore : IKeyValueStore, IDurableHandle
+/// <summary>This node's replica of a key-value store. Thread-safe.</summary>
+/// <remarks>It stops working if the replica moves to another node; the handle from <c>ReplicaHost.OpenStore</c> follows
+/// it. A key has 1 to <see cref="KeyValueLimits.KeyBytesMax"/> bytes, and a value at most
+/// <see cref="KeyValueLimits.ValueBytesMax"/>. A larger one causes an <see cref="ArgumentException"/> before any
+/// effect. Keys and values are copied before a write returns. A write that is canceled before it is queued throws
+/// <see cref="OperationCanceledException"/>. Later it ends as Indeterminate, and may still commit.</remarks>
+public sealed partial class KeyValueStore : IKeyValueStore
 {
     [ThreadStatic]
     private static ArrayBufferWriter<byte>? _buffer;
@@ -37,12 +37,12 @@ public sealed partial class KeyValueStore : IKeyValueStore, IDurableHandle
     private readonly StoreWriter _writer;
     private readonly ChangeFeed _feed;
     private readonly StoreWatches _watches;
+    private readonly LocalLeases _leases;
     private readonly TimeSpan _sessionTimeout;
     private CopyRule? _acknowledgement;
-    private IKeyValueStore? _routed;
     private CompletionReader<KeyValueWriteResult> _resultOf;
 
-    /// <summary>Opens the awaitable face of a store.</summary>
+    /// <summary>Creates the handle of a replica.</summary>
     /// <param name="group">Its group, whose state machine is a <see cref="KvStateMachine"/> with client sessions before
     /// it.</param>
     /// <param name="engine">That machine's engine.</param>
@@ -62,15 +62,16 @@ public sealed partial class KeyValueStore : IKeyValueStore, IDurableHandle
         _barrier = new ReadBarrier(_replica, _writer);
         _feed = new ChangeFeed(_replica);
         _watches = new StoreWatches(_replica);
+        _leases = new LocalLeases(this, _replica);
         _resultOf = (in completion) => _writer.BatchResultOf(completion, WriteDurability.Quorum);
         duties?.Machine.Published += _watches.Signal;
         _sessionTimeout = GroupSessions.CheckedTimeout(sessionTimeout);
     }
 
-    /// <summary>Gets the name of the group.</summary>
+    /// <inheritdoc/>
     public string Name => _group.Name;
 
-    WriteDurability IDurableHandle.DefaultDurability => new(_acknowledgement);
+    HandleTraits IKeyValueStore.Traits => new() { Durability = new(_acknowledgement), Leases = _leases };
 
     /// <inheritdoc cref="GroupClient.WriteBasis"/>
     internal WriteBasis WriteBasis => _group.WriteBasis;
@@ -99,17 +100,10 @@ public sealed partial class KeyValueStore : IKeyValueStore, IDurableHandle
     /// <summary>Gets the level of reads that name none.</summary>
     internal ReadConsistency DefaultConsistency => _barrier.Resolve(default);
 
-    /// <summary>Gets where the calls go if this handle is <see cref="Following"/> a store that is placed by now.
-    /// </summary>
-    internal IKeyValueStore? Routed => _routed is null || _group.Presence is null ? null : _routed;
-
-    /// <summary>Gets this store with another moment at which its writes are acknowledged: when the entry is, besides on
-    /// a majority, wherever a rule asks for.</summary>
-    /// <param name="rule">The rule. If the members of the group can't fulfil it, a write is
-    /// Rejected(CopyRuleUnmet).</param>
-    /// <returns>The same store, for as many calls as wanted.</returns>
-    /// <remarks>The write is committed before: others may see it earlier, and if nobody can say within its time whether
-    /// it is everywhere, it ends as Indeterminate and stays.</remarks>
+    /// <summary>Gets a view whose writes are acknowledged once a majority and the copies of a rule have them.</summary>
+    /// <param name="rule">The rule. If the members cannot meet it, a write is rejected with CopyRuleUnmet.</param>
+    /// <remarks>A write is visible once a majority has it. If the further copies are not confirmed in time, it ends as
+    /// Indeterminate and stays in effect.</remarks>
     public KeyValueStore WithAcknowledgement(CopyRule rule)
     {
         ArgumentNullException.ThrowIfNull(rule);
@@ -119,116 +113,69 @@ public sealed partial class KeyValueStore : IKeyValueStore, IDurableHandle
         return other;
     }
 
-    /// <summary>Sets a key.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="value">Its new value.</param>
-    /// <param name="request">Makes a retry exactly-once; see <see cref="OpenSessionAsync"/>.</param>
-    /// <param name="cancellationToken">See the remarks of the type.</param>
-    /// <returns>How it ended.</returns>
-    public ValueTask<KeyValueWriteResult> TryPutAsync(
-        ReadOnlyMemory<byte> key,
-        ReadOnlyMemory<byte> value,
-        RequestId request = default,
-        CancellationToken cancellationToken = default) =>
-        WriteAsync([new KeyValueOperation(KeyValueOperationKind.Put, key) { Value = value }], request,
-            cancellationToken);
+    /// <inheritdoc/>
+    public ValueTask<KeyValueWriteResult> TryWriteAsync(
+        KeyValueWrite write, CommitOptions options, CancellationToken cancellationToken = default)
+    {
+        // Format 1 works without revisions and can be merged. A retry must have the same bytes on every node, though.
+        if (options.Durability.Link is null
+            && (options.Session is not { IsEmpty: false } token || (MayVary(write, options) && _writer.Follows(token))))
+        {
+            return (options.Durability.Rule is { } rule ? WithAcknowledgement(rule) : this)
+                .WriteAsync(write.Operations, options.Request, cancellationToken);
+        }
 
-    /// <summary>Removes a key.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="request">Makes a retry exactly-once.</param>
-    /// <param name="cancellationToken">See the remarks of the type.</param>
-    /// <returns>How it ended; committed also if the key was not there, which the result of the operation
-    /// says.</returns>
-    public ValueTask<KeyValueWriteResult> TryDeleteAsync(
-        ReadOnlyMemory<byte> key, RequestId request = default, CancellationToken cancellationToken = default) =>
-        WriteAsync([new KeyValueOperation(KeyValueOperationKind.Delete, key)], request, cancellationToken);
+        KeyValueChecks.Check(write.Operations, _limits);
+        byte[] plain = KeyValueCommandCodec.ToPayload(
+            CommandEnvelope.ForCommand(default), write.Operations, _limits.ValueBytesMax, new ExactBufferWriter());
+        StoreCommand command = new(StoreCommandKind.Batch, plain.AsMemory(CommandEnvelope.Plain.Length));
+        options = WithOwnRule(options);
+        return Requests.Run(
+            "write", RequestTags.Of(options.Durability),
+            (_replica, _writer, command, write, options, token: cancellationToken),
+            static call => call.options.Durability.Link is null
+                ? call._writer.CommitBatchAsync(call.command, call.options, call.token)
+                : new GeoAckedWriter(call._replica, call._writer)
+                    .CommitAsync(call.command, call.write.ToBatch(), call.options, call.token),
+            static result => RequestTags.Of(result.Outcome));
+    }
 
-    /// <summary>Sets a key if it holds a certain value.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="expected">The value it must hold; null demands that the key is not there.</param>
-    /// <param name="value">Its new value.</param>
-    /// <param name="request">Makes a retry exactly-once.</param>
-    /// <param name="cancellationToken">See the remarks of the type.</param>
-    /// <returns>How it ended.</returns>
-    public ValueTask<KeyValueWriteResult> TryCompareAndSetAsync(
-        ReadOnlyMemory<byte> key,
-        ReadOnlyMemory<byte>? expected,
-        ReadOnlyMemory<byte> value,
-        RequestId request = default,
+    /// <inheritdoc/>
+    public ValueTask<TransactionResult> TryCommitAsync(
+        KeyValueTransaction transaction, CommitOptions options = default,
         CancellationToken cancellationToken = default)
     {
-        KeyValueOperation condition = OptionalValue.Of(expected) is { } held
-            ? new KeyValueOperation(KeyValueOperationKind.RequireValue, key) { Value = held }
-            : new KeyValueOperation(KeyValueOperationKind.RequireAbsent, key);
-        var put = new KeyValueOperation(KeyValueOperationKind.Put, key) { Value = value };
-        return WriteAsync([condition, put], request, cancellationToken);
+        StoreCommand command = TransactionCodec.ToCommand(transaction, _limits);
+        options = WithOwnRule(options);
+        return Requests.Run(
+            "txn", RequestTags.Of(options.Durability),
+            (_replica, _writer, command, transaction, options, token: cancellationToken),
+            static call => call.options.Durability.Link is null
+                ? call._writer.CommitAsync(call.command, call.options, call.token)
+                : new GeoAckedWriter(call._replica, call._writer)
+                    .CommitAsync(call.command, call.transaction, call.options, call.token),
+            static result => result.Outcome == WriteOutcome.Committed && !result.Succeeded
+                ? RequestTags.ConditionFailed
+                : RequestTags.Of(result.Outcome));
     }
 
-    /// <summary>Adds bytes at the end of a value; an absent key counts as empty.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="suffix">The bytes.</param>
-    /// <param name="request">Makes a retry exactly-once.</param>
-    /// <param name="cancellationToken">See the remarks of the type.</param>
-    /// <returns>How it ended: ConditionFailed with <see cref="KeyValueFailure.ValueTooLarge"/> if the value would pass
-    /// its limit.</returns>
-    public ValueTask<KeyValueWriteResult> TryAppendAsync(
-        ReadOnlyMemory<byte> key,
-        ReadOnlyMemory<byte> suffix,
-        RequestId request = default,
-        CancellationToken cancellationToken = default) =>
-        WriteAsync([new KeyValueOperation(KeyValueOperationKind.Append, key) { Value = suffix }], request,
-            cancellationToken);
-
-    /// <summary>Executes a batch as one.</summary>
-    /// <param name="batch">The operations and conditions, at least one.</param>
-    /// <param name="request">Makes a retry exactly-once.</param>
-    /// <param name="cancellationToken">See the remarks of the type.</param>
-    /// <returns>How it ended, with what its operations saw.</returns>
-    public ValueTask<KeyValueWriteResult> TryWriteAsync(
-        KeyValueBatch batch, RequestId request = default, CancellationToken cancellationToken = default)
+    /// <summary>Connects the store to other clusters; null if its engine cannot have links. Called once.</summary>
+    internal LinkedGroup? AttachLinks(LinkEnvironment environment, CancellationToken stop)
     {
-        ArgumentNullException.ThrowIfNull(batch);
-        return WriteAsync(batch.AsSpan(), request, cancellationToken);
+        if (_replica.Duties?.Machine is { RevisionEngine: { } engine, Guard: { } guard } machine)
+        {
+            StoreLinkData data = new(this, _replica, _writer);
+            _replica.Links = new LinkedGroup(new LinkedReplica(_group, engine, data, guard, environment), stop);
+            machine.Published += _replica.Links.Published;
+        }
+
+        return _replica.Links;
     }
 
-    /// <summary>Opens a client session, with whose request ids a write can be retried and is executed once (thesis
-    /// §6.3).</summary>
-    /// <param name="timeout">After how much log time without a write it expires: 1 s to 365 days; null for the host's
-    /// default.</param>
-    /// <param name="cancellationToken">Stops the wait; the session may be opened nevertheless and expires by
-    /// itself.</param>
-    /// <returns>The session.</returns>
-    /// <exception cref="SessionRefusedException">The group has 10,000 sessions, or can't be reached. Safe to
-    /// retry.</exception>
-    public ValueTask<ClientSession> OpenSessionAsync(
-        TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        Routed is { } routed ? routed.OpenSessionAsync(timeout, cancellationToken)
-        : GroupSessions.OpenAsync(_group, GroupSessions.CheckedTimeout(timeout ?? _sessionTimeout), cancellationToken);
+    /// <summary>Ends all watches, because the host stops or the store was removed.</summary>
+    internal void EndWatches(Exception reason) => _watches.Dispatcher.End(reason);
 
-    /// <inheritdoc cref="GroupSessions.OpenBoundAsync"/>
-    internal ValueTask<TimeSpan> OpenBoundSessionAsync(long id, TimeSpan? timeout, CancellationToken token) =>
-        GroupSessions.OpenBoundAsync(_group, id, timeout ?? _sessionTimeout, token);
-
-    /// <summary>Closes a client session: later writes with its request ids are Rejected(SessionExpired).</summary>
-    /// <param name="session">The session.</param>
-    /// <param name="cancellationToken">Stops the wait; the session may be closed nevertheless.</param>
-    /// <returns>Whether this call closed it; false if it was gone already or nobody can say.</returns>
-    public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(session);
-        return Routed is { } routed
-            ? routed.CloseSessionAsync(session, cancellationToken)
-            : GroupSessions.CloseAsync(_group, session, cancellationToken);
-    }
-
-    /// <summary>Gets a handle that keeps serving if the store is placed and its replica leaves this node.</summary>
-    /// <param name="routed">Takes all calls once the store is placed, and watches from their start.</param>
-    internal KeyValueStore Following(IKeyValueStore routed)
-    {
-        KeyValueStore other = (KeyValueStore)MemberwiseClone();
-        other._routed = routed;
-        return other;
-    }
+    internal void WakeWatches() => _watches.Recheck();
 
     /// <summary>Opens a frame of puts to this node's replica, which need only a majority.</summary>
     internal PutFrame OpenFrame(int capacity, int capacityBytes) => new(this, _writer, new(capacity, capacityBytes));
@@ -242,18 +189,18 @@ public sealed partial class KeyValueStore : IKeyValueStore, IDurableHandle
         return buffer.WrittenMemory;
     }
 
+    private static bool MayVary(in KeyValueWrite write, in CommitOptions options) => options.Request.IsNone
+        && (options.Request.Stamp is not { Writer: not 0 }
+            || write.Operations is [{ Kind: KeyValueOperationKind.Put }]);
+
+    private CommitOptions WithOwnRule(CommitOptions options) => options.Durability.Link is not null
+        ? options
+        : options with { Durability = new WriteDurability(options.Durability.Rule ?? _acknowledgement) };
+
     private ValueTask<KeyValueWriteResult> WriteAsync(
         ReadOnlySpan<KeyValueOperation> operations, RequestId request, CancellationToken cancellationToken)
     {
         int commandBytes = KeyValueChecks.Check(operations, _limits);
-        if (Routed is { } routed)
-        {
-            KeyValueBatch batch = KeyValueBatch.Of(operations);
-            return _acknowledgement is null
-                ? routed.TryWriteAsync(batch, request, cancellationToken)
-                : routed.TryCommitBatchAsync(batch, WithOwnRule(new() { Request = request }), cancellationToken);
-        }
-
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         if (envelope.SizeBytes() + commandBytes > GroupClient.SmallPayloadBytesMax)
         {

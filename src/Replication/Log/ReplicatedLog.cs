@@ -13,8 +13,10 @@ using Replication.StateMachines;
 
 namespace Replication;
 
-/// <summary>A replicated log: one group whose records have dense positions from 1 on. Callable from any
-/// thread.</summary>
+/// <summary>This node's replica of a log. Thread-safe.</summary>
+/// <remarks>It stops working if the replica moves to another node; the handle from <c>ReplicaHost.OpenLog</c> follows
+/// it. A write that is canceled before it is queued throws <see cref="OperationCanceledException"/>. Later it ends as
+/// Indeterminate, and may still commit.</remarks>
 public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
 {
     [ThreadStatic]
@@ -29,9 +31,9 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     private readonly LogInspector _inspector;
     private readonly LinkedGroup? _links;
     private WriteDurability _durability;
-    private IReplicatedLog? _routed;
+    private WriteStamp? _controlStamp;
 
-    /// <summary>Opens the awaitable face of a log.</summary>
+    /// <summary>Creates the handle of a replica.</summary>
     /// <param name="group">Its group.</param>
     /// <param name="machine">The group's state machine, below its client sessions; its
     /// <see cref="LogStateMachine.Published"/> is taken.</param>
@@ -58,7 +60,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         machine.Published += links is null ? null : links.Published;
     }
 
-    /// <summary>Gets the name of the group.</summary>
+    /// <inheritdoc/>
     public string Name => _group.Name;
 
     /// <inheritdoc cref="GroupClient.WriteBasis"/>
@@ -79,16 +81,10 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
 
     private LogStreams Streams => field ??= new(this, _group, _pages, _published);
 
-    // Where the calls go if this handle follows a log that is placed by now.
-    private IReplicatedLog? Routed => _routed is null || _group.Presence is null ? null : _routed;
-
-    /// <summary>Gets this log with another moment at which its writes are acknowledged: when the entry is, besides on a
-    /// majority, wherever a rule asks for.</summary>
-    /// <param name="rule">The rule. If the members of the group can't fulfil it, a write is
-    /// Rejected(CopyRuleUnmet).</param>
-    /// <returns>The same log, for as many calls as wanted.</returns>
-    /// <remarks>The write is committed before: others may see it earlier, and if nobody can say within its time whether
-    /// it is everywhere, it ends as Indeterminate and stays.</remarks>
+    /// <summary>Gets a view whose writes are acknowledged once a majority and the copies of a rule have them.</summary>
+    /// <param name="rule">The rule. If the members cannot meet it, a write is rejected with CopyRuleUnmet.</param>
+    /// <remarks>A write is visible once a majority has it. If the further copies are not confirmed in time, it ends as
+    /// Indeterminate and stays in effect.</remarks>
     public ReplicatedLog WithAcknowledgement(CopyRule rule)
     {
         ArgumentNullException.ThrowIfNull(rule);
@@ -102,77 +98,35 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         other._durability = durability.Link is null || _links is not null
             ? durability
             : throw new ArgumentException($"Log '{Name}' has no links: they need the built-in engine.");
-        other._routed = _routed?.WithDurability(durability);
         return other;
     }
 
     IReplicatedLog IReplicatedLog.WithDurability(WriteDurability durability) => WithDurability(durability);
 
-    /// <inheritdoc cref="ReplicatedLogExtensions.AppendAsync"/>
-    public ValueTask<LogAppendResult> AppendAsync(
-        ReadOnlyMemory<byte> record, RequestId request = default, CancellationToken cancellationToken = default) =>
-        ReplicatedLogExtensions.AppendAsync(this, record, request, cancellationToken);
-
-    /// <inheritdoc cref="ReplicatedLogExtensions.AppendBatchAsync"/>
-    public ValueTask<LogAppendResult> AppendBatchAsync(
-        IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,
-        CancellationToken cancellationToken = default) =>
-        ReplicatedLogExtensions.AppendBatchAsync(this, records, condition, request, cancellationToken);
-
-    /// <inheritdoc cref="ReplicatedLogExtensions.TrimAsync"/>
-    public ValueTask<LogAppendResult> TrimAsync(
-        long before, RequestId request = default, CancellationToken cancellationToken = default) =>
-        ReplicatedLogExtensions.TrimAsync(this, before, request, cancellationToken);
-
-    /// <summary>Appends a record.</summary>
-    /// <param name="record">Its bytes, 1 to the largest value of a store; copied before the call returns.</param>
-    /// <param name="request">Makes a retry exactly-once.</param>
-    /// <param name="cancellationToken">Before the record was queued: OperationCanceledException; after that:
-    /// Indeterminate.</param>
-    /// <returns>How it ended, and the position if committed.</returns>
+    /// <inheritdoc/>
     public ValueTask<LogAppendResult> TryAppendAsync(
         ReadOnlyMemory<byte> record, RequestId request = default, CancellationToken cancellationToken = default)
     {
         CheckRecord(record);
-        if (Routed is { } routed)
-        {
-            return routed.TryAppendAsync(record, request, cancellationToken);
-        }
-
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         byte[] payload =
             LogCommandCodec.AppendPayload(envelope, record.Span, _buffer ??= new ExactBufferWriter());
         return WriteAsync("append", payload, request.Stamp, isBatch: false, cancellationToken);
     }
 
-    /// <summary>Reads records in order without gaps, up to the end of the log as it is when the read begins.</summary>
-    /// <param name="from">The first position; at least the first one kept. Beyond the end there is nothing to
-    /// read.</param>
-    /// <param name="consistency">How fresh the end must be; linearizable by default.</param>
-    /// <param name="cancellationToken">Stops the read.</param>
-    /// <returns>The records.</returns>
-    /// <exception cref="LogTrimmedException">A trim gave up the position, before the read or while it went
-    /// on.</exception>
-    /// <exception cref="QuorumUnavailableException">The level can't be met now. Safe to retry.</exception>
+    /// <inheritdoc/>
     public IAsyncEnumerable<LogRecord> ReadAsync(
         long from, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(from, 1);
-        return _routed?.ReadAsync(from, consistency, cancellationToken)
-            ?? Streams.ReadAsync(from, default, consistency, cancellationToken);
+        return Streams.ReadAsync(from, default, consistency, cancellationToken);
     }
 
-    /// <summary>Reads records in order without gaps and goes on with those that are appended later, as this node
-    /// applies them.</summary>
-    /// <param name="from">The first position; at least the first one kept. May lie beyond the end.</param>
-    /// <param name="cancellationToken">Ends the subscription.</param>
-    /// <returns>The records; ends only by the token or an error.</returns>
-    /// <exception cref="LogTrimmedException">A trim gave up the next record before the reader came to it.</exception>
+    /// <inheritdoc/>
     public IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(from, 1);
-        return _routed?.SubscribeAsync(from, cancellationToken)
-            ?? Streams.FollowAsync(from, default, cancellationToken);
+        return Streams.FollowAsync(from, default, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -180,8 +134,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         LogCursor cursor, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
         long from = LogCursor.PositionAfter(cursor);
-        return _routed?.ReadAfterAsync(cursor, consistency, cancellationToken)
-            ?? Streams.ReadAsync(from, cursor, consistency, cancellationToken);
+        return Streams.ReadAsync(from, cursor, consistency, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -189,25 +142,14 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         LogCursor cursor, CancellationToken cancellationToken = default)
     {
         long from = LogCursor.PositionAfter(cursor);
-        return _routed?.SubscribeAfterAsync(cursor, cancellationToken)
-            ?? Streams.FollowAsync(from, cursor, cancellationToken);
+        return Streams.FollowAsync(from, cursor, cancellationToken);
     }
 
-    /// <summary>Gives up all records before a position.</summary>
-    /// <param name="before">The first position that is kept; beyond the end all records are given up.</param>
-    /// <param name="request">Makes a retry exactly-once.</param>
-    /// <param name="cancellationToken">As for an append.</param>
-    /// <returns>How it ended, and the first position kept.</returns>
-    /// <remarks>Readers see it at once; the space returns bit by bit as later entries are applied.</remarks>
+    /// <inheritdoc/>
     public ValueTask<LogAppendResult> TryTrimAsync(
         long before, RequestId request = default, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(before, 1);
-        if (Routed is { } routed)
-        {
-            return routed.TryTrimAsync(before, request, cancellationToken);
-        }
-
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         byte[] payload = LogCommandCodec.TrimPayload(envelope, before, _buffer ??= new ExactBufferWriter());
         return WriteAsync("trim", payload, request.Stamp, isBatch: false, cancellationToken);
@@ -218,11 +160,6 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,
         CancellationToken cancellationToken = default)
     {
-        if (Routed is { } routed)
-        {
-            return routed.TryAppendBatchAsync(records, condition, request, cancellationToken);
-        }
-
         bool isChained = condition.IsChained && !request.IsNone;
         var envelope = GroupSessions.EnvelopeOf(request) with { IsChained = isChained };
         byte[] payload = LogBatch.ToPayload(envelope, records, condition, _recordBytesMax, _buffer ??= new());
@@ -235,11 +172,6 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     public async ValueTask<LogInfo> GetInfoAsync(
         ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
-        if (Routed is { } routed)
-        {
-            return await routed.GetInfoAsync(consistency, cancellationToken).ConfigureAwait(false);
-        }
-
         await GetEndAsync(consistency, needsData: true, cancellationToken).ConfigureAwait(false);
         return Inspect(() => _inspector.Read(cancellationToken));
     }
@@ -248,92 +180,60 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     public async ValueTask<LogCursor> SeekAsync(
         LogStart start, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
-        if (Routed is { } routed)
-        {
-            return await routed.SeekAsync(start, consistency, cancellationToken).ConfigureAwait(false);
-        }
-
         await GetEndAsync(consistency, needsData: true, cancellationToken).ConfigureAwait(false);
         return Inspect(() => _inspector.Seek(start));
     }
 
     /// <inheritdoc/>
-    public async ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken = default)
-    {
-        if (Routed is { } routed)
-        {
-            await routed.SetRetentionAsync(retention, cancellationToken).ConfigureAwait(false);
-            return;
-        }
-
+    public async ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken = default) =>
         await ExecuteAsync(LogControl.SetRetention(retention), cancellationToken).ConfigureAwait(false);
-    }
 
     /// <inheritdoc/>
     public async ValueTask<LogConsumerClaim?> ClaimConsumerAsync(
         string name, string instance, TimeSpan timeout, LogStart start = default,
         CancellationToken cancellationToken = default) =>
-        Routed is { } routed
-        ? await routed.ClaimConsumerAsync(name, instance, timeout, start, cancellationToken).ConfigureAwait(false)
-        : await ExecuteAsync(LogControl.Claim(name, instance, timeout, start), cancellationToken).ConfigureAwait(false)
+        await ExecuteAsync(LogControl.Claim(name, instance, timeout, start), cancellationToken).ConfigureAwait(false)
             is { } reply ? new(name, reply.Result.HistoryId, reply.Generation, reply.Cursor) : null;
 
     /// <inheritdoc/>
     public async ValueTask<bool> CommitConsumerAsync(
         LogConsumerClaim claim, LogCursor cursor, bool release = false,
         CancellationToken cancellationToken = default) =>
-        Routed is { } routed
-        ? await routed.CommitConsumerAsync(claim, cursor, release, cancellationToken).ConfigureAwait(false)
-        : await ExecuteAsync(LogControl.Commit(claim, cursor, release), cancellationToken).ConfigureAwait(false)
+        await ExecuteAsync(LogControl.Commit(claim, cursor, release), cancellationToken).ConfigureAwait(false)
             is not null;
 
     /// <inheritdoc/>
     public async ValueTask<bool> ResetConsumerAsync(
         string name, LogStart start, CancellationToken cancellationToken = default) =>
-        Routed is { } routed ? await routed.ResetConsumerAsync(name, start, cancellationToken).ConfigureAwait(false)
-        : await ExecuteAsync(LogControl.Reset(name, start), cancellationToken).ConfigureAwait(false) is not null;
+        await ExecuteAsync(LogControl.Reset(name, start), cancellationToken).ConfigureAwait(false) is not null;
 
     /// <inheritdoc/>
     public async ValueTask<bool> DeleteConsumerAsync(string name, CancellationToken cancellationToken = default) =>
-        Routed is { } routed ? await routed.DeleteConsumerAsync(name, cancellationToken).ConfigureAwait(false)
-        : await ExecuteAsync(LogControl.Delete(name), cancellationToken).ConfigureAwait(false) is not null;
+        await ExecuteAsync(LogControl.Delete(name), cancellationToken).ConfigureAwait(false) is not null;
 
-    /// <summary>Opens a client session, with whose request ids an append can be retried and is executed once (thesis
-    /// §6.3).</summary>
-    /// <param name="timeout">After how much log time without a write it expires: 1 s to 365 days; null for the host's
-    /// default.</param>
-    /// <param name="cancellationToken">Stops the wait; the session may be opened nevertheless and expires by
-    /// itself.</param>
-    /// <returns>The session.</returns>
-    /// <exception cref="SessionRefusedException">The group has 10,000 sessions, or can't be reached. Safe to
-    /// retry.</exception>
+    /// <inheritdoc/>
     public ValueTask<ClientSession> OpenSessionAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        Routed is { } routed ? routed.OpenSessionAsync(timeout, cancellationToken)
-        : GroupSessions.OpenAsync(_group, GroupSessions.CheckedTimeout(timeout ?? _sessionTimeout), cancellationToken);
+        OpenSessionAsync(new StoreRequest.OpenSession(timeout), cancellationToken);
 
-    /// <inheritdoc cref="GroupSessions.OpenBoundAsync"/>
-    internal ValueTask<TimeSpan> OpenBoundSessionAsync(long id, TimeSpan? timeout, CancellationToken token) =>
-        GroupSessions.OpenBoundAsync(_group, id, timeout ?? _sessionTimeout, token);
-
-    /// <summary>Closes a client session: later writes with its request ids are Rejected(SessionExpired).</summary>
-    /// <param name="session">The session.</param>
-    /// <param name="cancellationToken">Stops the wait; the session may be closed nevertheless.</param>
-    /// <returns>Whether this call closed it; false if it was gone already or nobody can say.</returns>
+    /// <inheritdoc/>
     public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(session);
-        return Routed is { } routed
-            ? routed.CloseSessionAsync(session, cancellationToken)
-            : GroupSessions.CloseAsync(_group, session, cancellationToken);
+        return CloseSessionAsync(new StoreRequest.CloseSession(session), cancellationToken);
     }
 
-    /// <summary>Gets a handle that keeps serving if the log is placed and its replica leaves this node.</summary>
-    /// <param name="routed">Takes all calls once the log is placed, and streams from their start.</param>
-    internal ReplicatedLog Following(IReplicatedLog routed)
+    internal ValueTask<ClientSession> OpenSessionAsync(StoreRequest.OpenSession request, CancellationToken token) =>
+        GroupSessions.OpenAsync(_group, request.Timeout ?? _sessionTimeout, request.BoundId, request.Stamp, token);
+
+    internal ValueTask<bool> CloseSessionAsync(StoreRequest.CloseSession request, CancellationToken token) =>
+        GroupSessions.CloseAsync(_group, request.Session, request.Stamp, token);
+
+    /// <summary>Gets a view for one change of the retention or of a consumer, which its sender may repeat.</summary>
+    internal ReplicatedLog WithStamp(WriteStamp stamp)
     {
         ReplicatedLog other = (ReplicatedLog)MemberwiseClone();
-        other._routed = routed;
+        other._controlStamp = stamp;
         return other;
     }
 
@@ -470,7 +370,8 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         LogReply reply = await Requests.Run(
             control.Kind == LogCommandKind.SetRetention ? "retention" : "consumer", RequestTags.Of(_durability),
             (log: this, control, token),
-            static call => call.log._writer.ExecuteAsync(call.control, call.log._durability, call.token),
+            static call =>
+                call.log._writer.ExecuteAsync(call.control, call.log._controlStamp, call.log._durability, call.token),
             static reply => RequestTags.Of(reply.Result.Outcome)).ConfigureAwait(false);
         return reply.Result.Outcome switch
         {

@@ -323,8 +323,7 @@ public sealed class IndexHostingTests : Applications
             ReadConsistency consistency, CancellationToken cancellationToken) =>
             current().ListIndexesAsync(consistency, cancellationToken);
 
-        public override ValueTask<IndexInfo> CreateIndexAsync(
-            IndexDefinition index, CancellationToken cancellationToken) =>
-            current().CreateIndexAsync(index, cancellationToken);
+        public override ValueTask<T> ExecuteAsync<T>(StoreRequest<T> request, CancellationToken cancellationToken) =>
+            current().ExecuteAsync(request, cancellationToken);
     }
 }

@@ -3,6 +3,7 @@ using Replication.Geo;
 using Replication.Grpc;
 using Replication.Invoking;
 using Replication.Kv;
+using Replication.TestSupport;
 
 namespace Replication.AspNetCore.Tests.Collections;
 

@@ -253,11 +253,15 @@ public sealed class StoreTransferTests : TransferTestBase
 
     private sealed class RevokingStore(IKeyValueStore store) : DelegatingKeyValueStore(store)
     {
-        public override async ValueTask<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken)
+        public override async ValueTask<T> ExecuteAsync<T>(StoreRequest<T> request, CancellationToken cancellationToken)
         {
-            LeaseInfo lease = await base.GrantLeaseAsync(ttl, cancellationToken);
-            await RevokeLeaseAsync(lease.Id, cancellationToken);
-            return lease;
+            T result = await base.ExecuteAsync(request, cancellationToken);
+            if (request is StoreRequest.GrantLease && result is LeaseInfo lease)
+            {
+                await this.RevokeLeaseAsync(lease.Id, cancellationToken);
+            }
+
+            return result;
         }
     }
 

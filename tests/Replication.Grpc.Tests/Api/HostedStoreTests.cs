@@ -80,7 +80,7 @@ public sealed class HostedStoreTests : IAsyncLifetime
         await Remote.GetAsync(Key);
         KeyValueReadResult[] reads = await Task.WhenAll(keys.Select(key => Remote.GetAsync(key).AsTask()));
 
-        Assert.Equal(3, (await Embedded.MultiGetPageAsync(keys, 1 << 20, default, default)).Count);
+        Assert.Equal(3, (await Embedded.ReadKeysAsync(new(keys) { MaxBytes = 1 << 20 })).Count);
         Assert.Equal(Enumerable.Range(400_000, 40), reads.Select(read => read.Value.Length));
         Assert.All(reads, read => Assert.Equal(ReadLevel.Linearizable, read.Level));
     }

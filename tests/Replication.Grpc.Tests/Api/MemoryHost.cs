@@ -13,7 +13,7 @@ using Replication.Sessions;
 namespace Replication.Grpc.Tests.Api;
 
 /// <summary>A host without replication: one store in memory that does what a test tells it.</summary>
-internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedStore
+internal sealed class MemoryHost(int node, int leader) : IServedHost, IKeyValueStore
 {
     public const string Group = "orders";
 
@@ -29,11 +29,7 @@ internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedSto
 
     public IReadOnlyList<string> Groups => [Group];
 
-    public KeyValueLimits Limits { get; } = new();
-
-    public ReadConsistency DefaultConsistency => ReadConsistency.Linearizable;
-
-    public IKeyValueStore Inner => throw new NotSupportedException("Test revisions on a real host.");
+    public string Name => Group;
 
     public Exception? Fault { get; set; }
 
@@ -91,7 +87,7 @@ internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedSto
 
     public Task<bool> IsReadyAsync() => Task.FromResult(IsReady);
 
-    public IServedStore? FindStore(string group) => group == Group ? this : null;
+    public ServedStore? FindStore(string group) => group == Group ? new(this, Replica: null) : null;
 
     public Replication.ReplicatedLog? FindLog(string group) => null;
 
@@ -140,12 +136,11 @@ internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedSto
         }
     }
 
-    public async ValueTask<IReadOnlyList<KeyValueReadResult>> MultiGetPageAsync(
-        IReadOnlyList<ReadOnlyMemory<byte>> keys, long maxBytes, ReadConsistency consistency,
-        CancellationToken cancellationToken)
+    public async ValueTask<IReadOnlyList<KeyValueReadResult>> ReadKeysAsync(
+        KeysQuery query, ReadConsistency consistency, CancellationToken cancellationToken)
     {
-        await BeforeMultiGet(keys.Count, cancellationToken);
-        return await Task.WhenAll(keys.Select(key => GetAsync(key, consistency, cancellationToken).AsTask()));
+        await BeforeMultiGet(query.Keys.Count, cancellationToken);
+        return await Task.WhenAll(query.Keys.Select(key => GetAsync(key, consistency, cancellationToken).AsTask()));
     }
 
     public ValueTask<KeyValuePage> ScanPageAsync(
@@ -170,22 +165,27 @@ internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedSto
         }
     }
 
-    public async ValueTask<KeyValueWriteResult> WriteAsync(
-        KeyValueBatch batch, RequestId request, CopyRule? acknowledgement, CancellationToken cancellationToken)
+    public ValueTask<KeyValuePage> ReadRangeAsync(
+        RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        ScanPageAsync(query.Range.From, query.Range.To, query.Limit, consistency, cancellationToken);
+
+    public async ValueTask<KeyValueWriteResult> TryWriteAsync(
+        KeyValueWrite write, CommitOptions options, CancellationToken cancellationToken)
     {
-        LastAcknowledgement = acknowledgement;
+        (KeyValueBatch batch, RequestId request) = (write.ToBatch(), options.Request);
+        LastAcknowledgement = options.Durability.Rule;
         foreach (KeyValueOperation operation in batch.Operations)
         {
             CheckKey(operation.Key);
             if (operation.Value.Length > 1 << 20)
             {
                 throw new ArgumentOutOfRangeException(
-                    nameof(batch), $"The value has {operation.Value.Length} bytes; ValueBytesMax is {1 << 20}.");
+                    nameof(write), $"The value has {operation.Value.Length} bytes; ValueBytesMax is {1 << 20}.");
             }
         }
 
         // This host remembers no stamps, so it cannot tell whether a resent write has executed.
-        if ((request.Stamp ?? WriteStamp.Ambient) is { IsResent: true })
+        if (request.Stamp is { IsResent: true })
         {
             return new() { Outcome = WriteOutcome.Rejected, Reason = WriteStamp.Refused };
         }
@@ -200,13 +200,32 @@ internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedSto
         return result;
     }
 
-    public ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
-        OnWrite() is { } answer
+    public ValueTask<T> ExecuteAsync<T>(StoreRequest<T> request, CancellationToken cancellationToken) => request switch
+    {
+        StoreRequest.OpenSession open => OnWrite() is { } answer
             ? throw new QuorumUnavailableException("No leader.", answer.Reason, answer.Leader)
-            : new(new ClientSession(42, timeout ?? TimeSpan.FromHours(1)));
+            : open.Return<T>(new(new ClientSession(42, open.Timeout ?? TimeSpan.FromHours(1)))),
+        StoreRequest.CloseSession close => close.Return<T>(new(close.Session.Id == 42)),
+        _ => throw NeedsRevisions(),
+    };
 
-    public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken) =>
-        new(session.Id == 42);
+    public ValueTask<TransactionResult> TryCommitAsync(
+        KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken) =>
+        throw NeedsRevisions();
+
+    public ValueTask<KeyValuePage> ReadIndexAsync(
+        IndexQuery query, ReadConsistency consistency, CancellationToken cancellationToken) => throw NeedsRevisions();
+
+    public ValueTask<IndexListing> ListIndexesAsync(ReadConsistency consistency, CancellationToken cancellationToken) =>
+        throw NeedsRevisions();
+
+    public ValueTask<ChangeBatch> ReadChangesAsync(ChangeQuery query, CancellationToken cancellationToken) =>
+        throw NeedsRevisions();
+
+    public IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken cancellationToken) =>
+        throw NeedsRevisions();
+
+    private static NotSupportedException NeedsRevisions() => new("Test revisions on a real host.");
 
     private static LogId Position(long index) => new(new Term(4), new LogIndex(index));
 

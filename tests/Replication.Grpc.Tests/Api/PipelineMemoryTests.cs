@@ -17,7 +17,7 @@ public sealed class PipelineMemoryTests
     [InlineData(2)]
     public async Task Large_values_are_not_buffered_for_a_client_that_does_not_read(uint getsPerRead)
     {
-        await _host.WriteAsync(new KeyValueBatch().Put(Key.Memory, new byte[MiB]), default, null, default);
+        await _host.WriteAsync(new KeyValueBatch().Put(Key.Memory, new byte[MiB]));
         InMemoryPipeline pipeline = new(unreadAnswers: 1);
         GetRequest get = new() { Group = MemoryHost.Group, Key = Key };
         await pipeline.Calls.WriteAsync([.. Enumerable.Range(0, 100).Select(id =>
@@ -26,7 +26,7 @@ public sealed class PipelineMemoryTests
         Task serving = pipeline.ServeAsync(_host);
 
         // Only the answers that the node has buffered by now still have the old value.
-        await _host.WriteAsync(new KeyValueBatch().Put(Key.Memory, new byte[MiB - 1]), default, null, default);
+        await _host.WriteAsync(new KeyValueBatch().Put(Key.Memory, new byte[MiB - 1]));
         List<PipelinedAnswer> answers =
             await pipeline.Answers.ReadAllAsync().ToListAsync().AsTask().WaitAsync(Patience);
 

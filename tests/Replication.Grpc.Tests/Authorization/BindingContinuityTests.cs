@@ -94,7 +94,8 @@ public sealed class BindingContinuityTests : IAsyncLifetime
         }.StartNodeAsync(1);
 
         var counter = host.StateMachine<Recipes.Counter>("counter");
-        Assert.Equal(Hour, await counter.OpenBoundSessionAsync(long.MaxValue, Hour, default));
+        StoreRequest.OpenSession bound = new(Hour) { BoundId = long.MaxValue };
+        Assert.Equal(Hour, (await counter.OpenSessionAsync(bound, default)).Timeout);
     }
 
     private static Task<ReplicaHost> StartAsync(InMemoryFileSystem disk) =>

@@ -224,7 +224,7 @@ public sealed class RestoredCopyTests : IDisposable
         await PlacedGroups.RetryAsync(async () =>
         {
             await new StoreWriter(store.Replica)
-                .ExecuteAsync(StoreCommand.Of(StoreCommandKind.EnableEtcd), "", default);
+                .ExecuteAsync(StoreCommand.Of(StoreCommandKind.EnableEtcd), stamp: null, "", default);
             (await store.PutAsync("a", Large)).EnsureCommitted();
             (await store.PutAsync("b", Large)).EnsureCommitted();
             await client.BackupAsync(Storage);

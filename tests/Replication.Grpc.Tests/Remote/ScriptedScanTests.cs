@@ -90,7 +90,7 @@ public sealed class ScriptedScanTests
     public Task Pages_may_overlap_skip_go_back_and_change_their_size(bool reverse) => RunAsync(async store =>
     {
         await using ScanScope scope = new();
-        ScanScope.Current = scope;
+        ReadConsistency level = ReadConsistency.Snapshot(Revision).Within(scope);
         string[] ordered = reverse ? [.. Keys.Reverse()] : Keys;
         Random random = new(1);
         for (int at = 0; at < Keys.Length; at = Math.Max(0, at + random.Next(-100, 500)))
@@ -98,7 +98,7 @@ public sealed class ScriptedScanTests
             RangeQuery query = Query with { Reverse = reverse, Limit = random.Next(PageKeys, 2 * PageKeys) };
 
             KeyValuePage page = await store.ReadRangeAsync(
-                query.ContinueAfter(ByteString.CopyFromUtf8(ordered[at]).Memory), ReadConsistency.Snapshot(Revision));
+                query.ContinueAfter(ByteString.CopyFromUtf8(ordered[at]).Memory), level);
 
             Assert.Equal(ordered.Skip(at + 1).Take(query.Limit), page.Items.Select(item => item.KeyAsString()));
             Assert.Equal(at + 1 + page.Count < Keys.Length, page.HasMore);
@@ -165,8 +165,8 @@ public sealed class ScriptedScanTests
     // Reads the first page of a stream, and returns the read that waits for the second.
     private async Task<Task<KeyValuePage>> StallAsync(IKeyValueStore store, ScanScope scope, Task until)
     {
-        (ScanScope.Current, _node.AfterPage) = (scope, until);
-        var level = ReadConsistency.Snapshot(Revision);
+        _node.AfterPage = until;
+        ReadConsistency level = ReadConsistency.Snapshot(Revision).Within(scope);
         KeyValuePage first = await store.ReadRangeAsync(Query, level);
         return store.ReadRangeAsync(Query.ContinueAfter(first.Items[^1].Key), level).AsTask();
     }

@@ -20,14 +20,17 @@ public sealed class ConformanceTests
         (HandleKind.TwoClusters, "ConfiguredStore", "InvokedLog", "PrimaryCaller`1"),
         (HandleKind.Injected, "InvokedStore", "InvokedLog", "NodeInvoker`1"),
         (HandleKind.Forwarding, "ForwardingStore", "InvokedLog", "PrimaryCaller`1"),
-        (HandleKind.View, "ConfiguredStore", null, "DirectInvoker`1"),
+        (HandleKind.View, "ConfiguredStore", null, null),
         (HandleKind.Authorized, "AuthorizedStore", null, null),
-        (HandleKind.Local, "LocalStore", null, "DirectInvoker`1"),
+        (HandleKind.Local, "LocalStore", null, null),
     ];
 
     // Test code, and adapters of third-party libraries.
     private static readonly string[] Unsearched =
-        ["Replication.Grpc.Tests", "Replication.Testing", "Replication.Faster", "Replication.Federation.Sqlite"];
+    [
+        "Replication.Grpc.Tests", "Replication.TestSupport", "Replication.Testing", "Replication.Faster",
+        "Replication.Federation.Sqlite",
+    ];
 
     // The suite writes, so these are tested with their features.
     private static readonly string[] ReadOnlyHandles = ["FederatedStore"];

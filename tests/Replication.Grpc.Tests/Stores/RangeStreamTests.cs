@@ -67,7 +67,7 @@ public sealed class RangeStreamTests : SingleNodeTest
         IKeyValueStore store = StoreOf(isRemote: true);
         var level = ReadConsistency.Snapshot((await Local.ReadRangeAsync(OneByOne)).Revision);
         await using ScanScope scope = new();
-        ScanScope.Current = scope;
+        level = level.Within(scope);
 
         for (byte from = 0; from < 9; from++)
         {

@@ -1,6 +1,7 @@
 using Replication.Invoking;
 using Replication.Kv;
 using Replication.Log;
+using Replication.TestSupport;
 
 namespace Replication.Grpc.Tests.Stores;
 
@@ -58,9 +59,8 @@ public sealed class ResumedStreamTests : SingleNodeTest
     /// <summary>Opens a stream a second time after some item, as a failover or a move does.</summary>
     private sealed class Reopening<THandle>(THandle handle, Func<object, Task<bool>> endsAfter)
         : DirectInvoker<THandle>(() => handle)
+        where THandle : class
     {
-        public override Func<THandle>? Direct => null;
-
         public override IAsyncEnumerable<T> StreamAsync<T>(
             Func<THandle, CancellationToken, IAsyncEnumerable<T>> open, bool waits, CancellationToken token) =>
             CutAsync(base.StreamAsync(open, waits, token)).Concat(base.StreamAsync(open, waits, token));

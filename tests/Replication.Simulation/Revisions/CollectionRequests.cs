@@ -22,7 +22,7 @@ internal sealed class CollectionRequests(SimulatedCluster cluster, ReferenceStor
 
     private long _values;
 
-    public StoreRequest Transact(RandomStream random)
+    public ClientRequest Transact(RandomStream random)
     {
         SizeDraw sizes = new(random.Below);
         int first = random.Below(Items);

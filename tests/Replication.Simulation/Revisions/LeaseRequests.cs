@@ -22,7 +22,7 @@ internal sealed class LeaseRequests(SimulationConfig config)
 
     public bool IsLimit(StoreError error) => error == StoreError.TooManyLeases && config.MaxLeases < int.MaxValue;
 
-    public StoreRequest Grant(TimeSpan ttl)
+    public ClientRequest Grant(TimeSpan ttl)
     {
         return new("grant", StoreValues.Duration(ttl), SendAsync) { IsWrite = true, Allows = IsLimit };
 
@@ -37,15 +37,15 @@ internal sealed class LeaseRequests(SimulationConfig config)
         }
     }
 
-    public StoreRequest KeepAlive(long id) => On(
+    public ClientRequest KeepAlive(long id) => On(
         "keep-alive", id, isWrite: true, async store => await store.KeepAliveAsync(id).ConfigureAwait(false) != null);
 
-    public StoreRequest Revoke(long id) => On("revoke", id, isWrite: true, store => store.RevokeLeaseAsync(id));
+    public ClientRequest Revoke(long id) => On("revoke", id, isWrite: true, store => store.RevokeLeaseAsync(id));
 
-    public StoreRequest Get(long id) => On(
+    public ClientRequest Get(long id) => On(
         "lease", id, isWrite: false, async store => await store.GetLeaseAsync(id).ConfigureAwait(false) != null);
 
-    private StoreRequest On(string name, long id, bool isWrite, Func<KeyValueStore, ValueTask<bool>> send)
+    private ClientRequest On(string name, long id, bool isWrite, Func<KeyValueStore, ValueTask<bool>> send)
     {
         return new(name, default, SendAsync) { Key = id, IsWrite = isWrite };
 

@@ -18,7 +18,7 @@ internal sealed class ReadRequests(SimulatedCluster cluster, StoreKeys keys, Ref
     private readonly Dictionary<int, DispatchedWatches> _dispatchedByNode = [];
     private long _watches;
 
-    public StoreRequest Get(StoreUser user, RandomStream random)
+    public ClientRequest Get(StoreUser user, RandomStream random)
     {
         byte[] key = keys.Draw(random);
         ReadConsistency level = DrawLevels(user, random);
@@ -42,7 +42,7 @@ internal sealed class ReadRequests(SimulatedCluster cluster, StoreKeys keys, Ref
         }
     }
 
-    public StoreRequest Scan(StoreUser user, RandomStream random, RandomStream sizes)
+    public ClientRequest Scan(StoreUser user, RandomStream random, RandomStream sizes)
     {
         int limit = new SizeDraw(sizes.Below).Count(cluster.Config.RegisterKeys);
         (RangeQuery query, ReadConsistency level) = user.NextPage ?? (
@@ -52,14 +52,14 @@ internal sealed class ReadRequests(SimulatedCluster cluster, StoreKeys keys, Ref
         return Page(user, query, level);
     }
 
-    public StoreRequest Page(StoreUser user, RangeQuery query, ReadConsistency level) =>
+    public ClientRequest Page(StoreUser user, RangeQuery query, ReadConsistency level) =>
         new("read", StoreValues.Read(query.Range, level), (store, _) => PageAsync(store, user, query, level))
         {
             Key = user.Id,
             Allows = error => Allows(level, error),
         };
 
-    public StoreRequest Watch(StoreUser user, RandomStream random)
+    public ClientRequest Watch(StoreUser user, RandomStream random)
     {
         (long id, ChangeQuery query, int node) = user.Watch ?? (++_watches, DrawWatch(user, random), 0);
         return new("watch", StoreValues.Query(query), SendAsync) { Key = id, Allows = EndIfCompacted };

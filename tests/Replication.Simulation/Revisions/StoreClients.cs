@@ -34,7 +34,7 @@ internal sealed class StoreClients : ClientWorkload
 
     private readonly CallScript? _script;
     private readonly StoreRequests[] _groups;
-    private readonly Queue<(long At, int Group, StoreRequest Request)> _final = new();
+    private readonly Queue<(long At, int Group, ClientRequest Request)> _final = new();
 
     public StoreClients(SimulatedCluster cluster, CallScript? script)
         : base(cluster, script)
@@ -103,7 +103,7 @@ internal sealed class StoreClients : ClientWorkload
 
     protected override OperationRecord? DrawFinal(SimulatedClient client)
     {
-        if (!_final.TryPeek(out (long At, int Group, StoreRequest Request) next))
+        if (!_final.TryPeek(out (long At, int Group, ClientRequest Request) next))
         {
             return null;
         }
@@ -128,7 +128,7 @@ internal sealed class StoreClients : ClientWorkload
 
     private static async Task<ClientAnswer> SendAsync(SimulatedCluster cluster, KeyValueStore store, ClientCall call)
     {
-        StoreRequest request = ((StoreOperation)call.Record).Request;
+        ClientRequest request = ((StoreOperation)call.Record).Request;
         try
         {
             StoreReply reply = await request.SendAsync(store, call.Request).ConfigureAwait(false);
@@ -154,7 +154,7 @@ internal sealed class StoreClients : ClientWorkload
         }
     }
 
-    private StoreOperation Invoke(SimulatedClient client, PlannedCall call, StoreRequest request) => new(request)
+    private StoreOperation Invoke(SimulatedClient client, PlannedCall call, ClientRequest request) => new(request)
     {
         Process = client.Process,
         Plan = call,

@@ -41,10 +41,10 @@ internal sealed class StoreRequests
 
     public ReferenceStore Reference { get; }
 
-    public static StoreRequest Local(string name, HistoryValue argument, Func<HistoryValue> result) =>
+    public static ClientRequest Local(string name, HistoryValue argument, Func<HistoryValue> result) =>
         new(name, argument, (_, _) => Task.FromResult(new StoreReply(result())));
 
-    public StoreRequest RequestOf(PlannedCall call)
+    public ClientRequest RequestOf(PlannedCall call)
     {
         RandomStream random = new(_config.Seed, RandomPurpose.Operation, call.Number);
         RandomStream sizes = new(_config.Seed, RandomPurpose.Sizes, call.Number);
@@ -73,7 +73,7 @@ internal sealed class StoreRequests
     }
 
     /// <summary>Lists the requests that end a run, after every lease has expired.</summary>
-    public List<StoreRequest> DrawFinal(RandomStream random) =>
+    public List<ClientRequest> DrawFinal(RandomStream random) =>
     [
         .. _leases.Granted.Select(_leases.Get),
         .. Enumerable.Range(0, _tentative.Count).Select(write => _tentative.Outcome(write, isSettled: true)),

@@ -17,7 +17,7 @@ internal sealed class TentativeRequests(SimulatedCluster cluster, ReferenceStore
 
     public int Count => _writes.Count;
 
-    public StoreRequest Write(TxnOperation put, byte[] guard)
+    public ClientRequest Write(TxnOperation put, byte[] guard)
     {
         KeyValueTransaction transaction = new KeyValueTransaction().If(TxnCondition.Exists(guard)).Then(put);
         return new("txn", StoreValues.Writes([put]), SendAsync) { IsWrite = true };
@@ -34,7 +34,7 @@ internal sealed class TentativeRequests(SimulatedCluster cluster, ReferenceStore
     /// <summary>Queries an outcome.</summary>
     /// <param name="write">The number of the write.</param>
     /// <param name="isSettled">Whether the replicas have converged since, so that it cannot be pending.</param>
-    public StoreRequest Outcome(int write, bool isSettled = false) =>
+    public ClientRequest Outcome(int write, bool isSettled = false) =>
         new("outcome", _writes[write].Id.Index, async (store, _) =>
         {
             TentativeOutcome outcome = await store.GetOutcomeAsync(_writes[write].Id).ConfigureAwait(false);

@@ -27,10 +27,10 @@ internal sealed class WriteRequests(
     private static readonly byte[] CounterKey = "counter"u8.ToArray();
     private long _values;
 
-    public static StoreRequest Compact(long revision) =>
+    public static ClientRequest Compact(long revision) =>
         OnHistory("compact", revision, store => store.CompactAsync(revision));
 
-    public static StoreRequest Hold(StoreUser user, long revision, TimeSpan duration) =>
+    public static ClientRequest Hold(StoreUser user, long revision, TimeSpan duration) =>
         OnHistory("hold", revision, store => store.HoldHistoryAsync(user.Id + 1, revision, duration));
 
     /// <summary>Draws a put of a value that no other write has.</summary>
@@ -43,7 +43,7 @@ internal sealed class WriteRequests(
     }
 
     /// <summary>Draws a put without a request id, which the leader may merge with others.</summary>
-    public StoreRequest Put(StoreUser user, RandomStream random, RandomStream sizes)
+    public ClientRequest Put(StoreUser user, RandomStream random, RandomStream sizes)
     {
         TxnOperation put = DrawPut(random, minLength: new SizeDraw(sizes.Below).Length(MaxValueBytes));
         return new("txn", StoreValues.Writes([put]), SendAsync) { Key = user.Id, IsWrite = true };
@@ -55,7 +55,7 @@ internal sealed class WriteRequests(
         }
     }
 
-    public StoreRequest Transaction(StoreUser user, RandomStream random, RandomStream sizes, TimeSpan ttl)
+    public ClientRequest Transaction(StoreUser user, RandomStream random, RandomStream sizes, TimeSpan ttl)
     {
         // A run is undecided unless some lease expires with its keys, so added parts leave those alone.
         TxnOperation[] drawn = DrawWrites(random, ttl);
@@ -94,7 +94,7 @@ internal sealed class WriteRequests(
         }
     }
 
-    private static StoreRequest OnHistory(string name, long revision, Func<KeyValueStore, ValueTask> send)
+    private static ClientRequest OnHistory(string name, long revision, Func<KeyValueStore, ValueTask> send)
     {
         return new(name, revision, SendAsync) { IsWrite = true, Allows = error => error == StoreError.Compacted };
 

@@ -5,6 +5,7 @@ using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Log;
 using Replication.Storage.Inspection;
+using Replication.TestSupport;
 using Replication.Tests.Geo;
 using Replication.Tests.Kv.Revisions;
 using static Replication.TestSupport.TestCluster;
@@ -145,15 +146,15 @@ public sealed class CursorTests
 
     /// <summary>Moves to another node, as a remote client does.</summary>
     private sealed class MovingStore(Func<IKeyValueStore> target)
-        : DelegatingKeyValueStore(Store, new DirectInvoker<IKeyValueStore>(target))
+        : DelegatingKeyValueStore(new InvokedStore(Store, new DirectInvoker<IKeyValueStore>(target)))
     {
         public TimeSpan? LastHold { get; private set; }
 
-        public override async ValueTask HoldHistoryAsync(
-            long holdId, long revision, TimeSpan duration, CancellationToken cancellationToken = default)
+        public override async ValueTask<T> ExecuteAsync<T>(StoreRequest<T> request, CancellationToken cancellationToken)
         {
-            await base.HoldHistoryAsync(holdId, revision, duration, cancellationToken);
-            LastHold = duration;
+            T result = await base.ExecuteAsync(request, cancellationToken);
+            LastHold = (request as StoreRequest.HoldHistory)?.Duration ?? LastHold;
+            return result;
         }
     }
 }

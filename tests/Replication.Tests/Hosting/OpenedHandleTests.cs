@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;
@@ -9,18 +10,19 @@ using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;
 
-/// <summary>Programs cast the handles of <c>OpenStore</c> and <c>OpenLog</c> to their classes.</summary>
+/// <summary>The handles of <c>OpenStore</c> and <c>OpenLog</c> follow a group that is placed while they are in use.
+/// </summary>
 [Trait("Size", "Large")]
 public sealed class OpenedHandleTests
 {
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
 
     [Fact]
-    public async Task A_store_can_be_cast_and_serves_every_call_after_its_replica_has_left()
+    public async Task A_store_serves_every_call_after_its_replica_has_left()
     {
         await using TestCluster cluster = await CatalogCluster.StartAsync(Member(1), Member(2));
-        var store = (KeyValueStore)cluster.Node(1).OpenStore(Store);
-        KeyValueStore twice = store.WithAcknowledgement(new CopyRule(2));
+        IKeyValueStore store = cluster.Node(1).OpenStore(Store);
+        IKeyValueStore twice = store.WithDurability(new(new CopyRule(2)));
         await using IAsyncEnumerator<ChangeBatch> watch = store.WatchAsync(new(KeyRange.All)).GetAsyncEnumerator();
         await watch.MoveNextAsync();
 
@@ -36,7 +38,7 @@ public sealed class OpenedHandleTests
         Assert.True(await watch.MoveNextAsync());
         Assert.Equal("0", Text(watch.Current.Changes[0].Item.Key));
         Assert.True((await store.ScanPageAsync(default, default, 4)).Items.Count < 4);
-        Assert.Equal(["0", "1", "2", "3"], (await store.ScanAsync(default, default, 4)).Select(item => Text(item.Key)));
+        Assert.Equal(5, await store.EnumerateAsync("").CountAsync());
         Assert.Equal([true, false], (await store.MultiGetAsync([keys[0], Bytes("a")])).Select(result => result.Found));
         Assert.Equal(5, await store.CountAsync(""));
 
@@ -62,11 +64,11 @@ public sealed class OpenedHandleTests
     }
 
     [Fact]
-    public async Task A_log_can_be_cast_and_serves_every_call_after_its_replica_has_left()
+    public async Task A_log_serves_every_call_after_its_replica_has_left()
     {
         await using TestCluster cluster = await CatalogCluster.StartAsync(Member(1), Member(2));
-        var log = (ReplicatedLog)cluster.Node(1).OpenLog("audit");
-        ReplicatedLog twice = log.WithAcknowledgement(new CopyRule(2));
+        IReplicatedLog log = cluster.Node(1).OpenLog("audit");
+        IReplicatedLog twice = log.WithDurability(new(new CopyRule(2)));
         await RetryAsync(() => twice.AppendStringAsync("a"));
         await using IAsyncEnumerator<LogRecord> subscription = log.SubscribeAsync(1).GetAsyncEnumerator();
         await subscription.MoveNextAsync();
@@ -91,6 +93,26 @@ public sealed class OpenedHandleTests
         Assert.True(await log.ResetConsumerAsync("c", LogStart.End));
         Assert.True(await log.DeleteConsumerAsync("c"));
         Assert.True(await log.CloseSessionAsync(await log.OpenSessionAsync()));
+    }
+
+    [Fact]
+    public async Task A_name_has_one_handle_before_and_after_it_is_placed()
+    {
+        await using TestCluster cluster = await CatalogCluster.StartAsync(Member(1), Member(2));
+        ReplicaHost host = cluster.Node(1);
+        IKeyValueStore unplaced = host.OpenStore(Store);
+        Assert.Same(unplaced, host.OpenStore(Store));
+        Assert.Same(host.OpenLog("audit"), host.OpenLog("audit"));
+        Assert.Same(host.KeyValueStore(Store), unplaced.Traits.Leases?.Store);
+
+        await PlaceOnSecondNodeAsync(cluster, Store);
+        await PlaceOnSecondNodeAsync(cluster, "audit");
+
+        Assert.Same(host.OpenStore(Store), host.OpenStore(Store));
+        Assert.Same(host.OpenLog("audit"), host.OpenLog("audit"));
+
+        // An access check must not read leases from a replica that may leave.
+        Assert.Null(unplaced.Traits.Leases);
     }
 
     private static async Task PlaceOnSecondNodeAsync(TestCluster cluster, string name)

@@ -66,11 +66,14 @@ public sealed class PartitionScanTests : PartitionTestBase
             return base.ScanPageAsync(from, to, limit, consistency, cancellationToken);
         }
 
-        public override ValueTask HoldHistoryAsync(
-            long holdId, long revision, TimeSpan duration, CancellationToken cancellationToken)
+        public override ValueTask<T> ExecuteAsync<T>(StoreRequest<T> request, CancellationToken cancellationToken)
         {
-            Holds.Enqueue(duration);
-            return base.HoldHistoryAsync(holdId, revision, duration, cancellationToken);
+            if (request is StoreRequest.HoldHistory hold)
+            {
+                Holds.Enqueue(hold.Duration);
+            }
+
+            return base.ExecuteAsync(request, cancellationToken);
         }
     }
 }

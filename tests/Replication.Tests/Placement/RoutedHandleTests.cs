@@ -98,5 +98,5 @@ public sealed class RoutedHandleTests
         Assert.Equal(WriteOutcome.Rejected, await write.AsTask().WaitAsync(Wait.Patience));
     }
 
-    private static RoutedCalls<int> CallsOf(TestCluster cluster) => new(cluster.Node(1).Router, "a", (_, _) => 0);
+    private static RoutedCalls<string> CallsOf(TestCluster cluster) => new(cluster.Node(1).Router, "a", (_, _) => "");
 }

@@ -140,7 +140,7 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
     // Only a page at a fixed revision is the same whenever and wherever it is read.
     private ScanScope? ScopeFor(in ReadConsistency level) =>
         level is { Revision: > 0, Fallback: null } && !StreamUnsupported.IsWithin(StreamRetryInterval)
-            ? ScanScope.Current
+            ? level.Scan
             : null;
 
     private async ValueTask<KeyValuePage> ReadAheadAsync(

@@ -15,45 +15,33 @@ public static class KeyValueExtensions
     [OverloadResolutionPriority(1)]
     public static ValueTask<KeyValueWriteResult> PutAsync(
         this IKeyValueStore store, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request = default,
-        CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(store);
-        return store.TryPutAsync(key, value, request, cancellationToken).OrThrow();
-    }
+        CancellationToken cancellationToken = default) =>
+        store.TryPutAsync(key, value, request, cancellationToken).OrThrow();
 
     /// <summary>Removes a key. The write commits even if the key is absent.</summary>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     [OverloadResolutionPriority(1)]
     public static ValueTask<KeyValueWriteResult> DeleteAsync(
         this IKeyValueStore store, ReadOnlyMemory<byte> key, RequestId request = default,
-        CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(store);
-        return store.TryDeleteAsync(key, request, cancellationToken).OrThrow();
-    }
+        CancellationToken cancellationToken = default) =>
+        store.TryDeleteAsync(key, request, cancellationToken).OrThrow();
 
     /// <summary>Sets a key if it holds <paramref name="expected"/>, and otherwise returns ConditionFailed. Null or
     /// default memory means that the key must be absent, and an empty array means an empty value.</summary>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public static ValueTask<KeyValueWriteResult> CompareAndSetAsync(
         this IKeyValueStore store, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value,
-        RequestId request = default, CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(store);
-        return store.TryCompareAndSetAsync(key, expected, value, request, cancellationToken)
+        RequestId request = default, CancellationToken cancellationToken = default) =>
+        store.TryCompareAndSetAsync(key, expected, value, request, cancellationToken)
             .OrThrowUnlessConditionFailed();
-    }
 
     /// <summary>Adds bytes to the end of a value. An absent key counts as empty.</summary>
     /// <exception cref="WriteFailedException">The write was rejected or exceeded a size limit, or its outcome is
     /// unknown.</exception>
     public static ValueTask<KeyValueWriteResult> AppendAsync(
         this IKeyValueStore store, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request = default,
-        CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(store);
-        return store.TryAppendAsync(key, suffix, request, cancellationToken).OrThrow();
-    }
+        CancellationToken cancellationToken = default) =>
+        store.TryAppendAsync(key, suffix, request, cancellationToken).OrThrow();
 
     /// <summary>Executes a batch atomically, or returns ConditionFailed. Only this method is sure to fill <see
     /// cref="KeyValueWriteResult.Operations"/>.</summary>
@@ -61,11 +49,8 @@ public static class KeyValueExtensions
     /// unknown.</exception>
     public static ValueTask<KeyValueWriteResult> WriteAsync(
         this IKeyValueStore store, KeyValueBatch batch, RequestId request = default,
-        CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(store);
-        return store.TryWriteAsync(batch, request, cancellationToken).OrThrowUnlessConditionFailed();
-    }
+        CancellationToken cancellationToken = default) =>
+        store.TryWriteAsync(batch, request, cancellationToken).OrThrowUnlessConditionFailed();
 
     /// <summary>Executes a batch atomically with a durability level or a session token, or returns
     /// ConditionFailed.</summary>
@@ -74,11 +59,8 @@ public static class KeyValueExtensions
     /// <exception cref="KeyValueStoreException">The session token cannot be honored.</exception>
     public static ValueTask<KeyValueWriteResult> CommitBatchAsync(
         this IKeyValueStore store, KeyValueBatch batch, CommitOptions options,
-        CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(store);
-        return store.TryCommitBatchAsync(batch, options, cancellationToken).OrThrowUnlessConditionFailed();
-    }
+        CancellationToken cancellationToken = default) =>
+        store.TryCommitBatchAsync(batch, options, cancellationToken).OrThrowUnlessConditionFailed();
 
     /// <summary>Executes a transaction. <see cref="TransactionResult.Succeeded"/> says which branch ran.</summary>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>

@@ -7,6 +7,18 @@ namespace Replication;
 /// <summary>Enumerates, counts, deletes and watches ranges of keys.</summary>
 public static class KeyValueRangeExtensions
 {
+    /// <summary>Reads several keys from one state, and holds all their values in memory.</summary>
+    /// <returns>The result for each key, in the same order.</returns>
+    /// <inheritdoc cref="IKeyValueStore.ReadKeysAsync" path="/exception"/>
+    public static ValueTask<IReadOnlyList<KeyValueReadResult>> MultiGetAsync(
+        this IKeyValueStore store, IReadOnlyList<ReadOnlyMemory<byte>> keys, ReadConsistency consistency = default,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        ArgumentNullException.ThrowIfNull(keys);
+        return store.ReadKeysAsync(new(keys), consistency, cancellationToken);
+    }
+
     private const int DeleteStep = 1000;
 
     /// <summary>Enumerates the keys that start with a prefix, in order of their bytes.</summary>

@@ -20,6 +20,10 @@ public sealed record RangeQuery(KeyRange Range)
     /// </summary>
     internal bool WithDeadlines { get; init; }
 
+    /// <summary>Gets the form in which a server will send the items. The page may then have them in
+    /// <see cref="KeyValuePage.Encoded"/>, so a wrapper that reads the items must remove this.</summary>
+    internal ItemLayout? Layout { get; init; }
+
     internal bool NeedsValues => !KeysOnly && !CountOnly;
 
     /// <summary>Gets the query for the page after one whose last key is given. To see the same state, run it with

@@ -10,10 +10,15 @@ public readonly record struct ReadConsistency
 {
     private const int MaxFallbacks = 6;
 
+    private static readonly Arguments NoArguments = new();
+
     private readonly Arguments? _arguments;
 
     private ReadConsistency(ReadLevel level, Arguments? arguments = null) =>
         (Level, IsSpecified, _arguments) = (level, true, arguments);
+
+    private ReadConsistency(ReadConsistency other, Arguments? arguments) =>
+        (Level, IsSpecified, _arguments) = (other.Level, other.IsSpecified, arguments);
 
     /// <summary>Gets the level that sees every write acknowledged before the read began.</summary>
     public static ReadConsistency Linearizable => new(ReadLevel.Linearizable);
@@ -53,6 +58,9 @@ public readonly record struct ReadConsistency
 
     /// <summary>Gets the level to try next if this one cannot be met now. It may have a fallback of its own.</summary>
     public ReadConsistency? Fallback => _arguments?.Fallback;
+
+    /// <summary>Gets the enumeration that this read is part of, which lets a remote store read ahead.</summary>
+    internal ScanScope? Scan => _arguments?.Scan;
 
     /// <summary>Sees everything that a session has written or read, on any replica.</summary>
     /// <param name="token">The merged tokens of the session's earlier results; null for a new session.</param>
@@ -110,7 +118,8 @@ public readonly record struct ReadConsistency
         : Link([.. Chain().Select(each => each.Level == ReadLevel.Session ? Session(each.Token.Merge(token)) : each)]);
 
     /// <inheritdoc/>
-    public bool Equals(ReadConsistency other) => Level == other.Level && _arguments == other._arguments;
+    public bool Equals(ReadConsistency other) =>
+        Level == other.Level && Within(null)._arguments == other.Within(null)._arguments;
 
     /// <inheritdoc/>
     public override int GetHashCode() => (int)Level;
@@ -130,6 +139,10 @@ public readonly record struct ReadConsistency
         }
     }
 
+    /// <summary>Gets the same level for a read that is part of an enumeration, or of none.</summary>
+    internal ReadConsistency Within(ScanScope? scan) => scan == Scan ? this
+        : new(this, (_arguments ?? NoArguments) with { Scan = scan } is var all && all == NoArguments ? null : all);
+
     // Leaves the token out of logs.
     private bool PrintMembers(StringBuilder builder)
     {
@@ -145,6 +158,8 @@ public readonly record struct ReadConsistency
         HybridTimestamp Timestamp = default)
     {
         public ReadConsistency? Fallback { get; init; }
+
+        public ScanScope? Scan { get; init; }
     }
 }
 

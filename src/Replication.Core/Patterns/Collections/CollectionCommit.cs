@@ -101,7 +101,7 @@ internal sealed class CollectionCommit
 
             // The refusal does not say whether the other item has reached the level or only its fallback.
             WriteDurability reached = await DurabilityBarrier
-                .WaitAsync(partition, DurabilityBarrier.LevelOf(partition), _operations[0].Key, _basis, token)
+                .WaitAsync(partition, partition.Traits.Durability, _operations[0].Key, _basis, token)
                 .ConfigureAwait(false);
             return new(null, error.IndexName) { Durability = reached };
         }

@@ -153,7 +153,7 @@ internal sealed class ItemWriter(CollectionView view, IKeyValueStore store, byte
     {
         await view.Locks.CheckAsync(store, token).ConfigureAwait(false);
         WriteDurability reached = await DurabilityBarrier
-            .WaitAsync(store, DurabilityBarrier.LevelOf(store), key, read.Position, token).ConfigureAwait(false);
+            .WaitAsync(store, store.Traits.Durability, key, read.Position, token).ConfigureAwait(false);
         return new(status) { Durability = reached };
     }
 

@@ -21,7 +21,7 @@ internal sealed class ImportService(GroupCalls calls, Guid clusterId, bool needs
         Authorize(context);
         string group = request.Group;
         KeyValueStore store = calls.Find(
-            group, "key-value store", WriteOutcome.Rejected, host => host.FindStore(group)?.Inner as KeyValueStore);
+            group, "key-value store", WriteOutcome.Rejected, host => host.FindStore(group)?.Replica);
         ImportRequest step = new((ImportStep)request.Step, request.ImportId, request.SourceId, request.SourceRevision)
         {
             Page = request.Page.Memory,

@@ -6,6 +6,7 @@ using Replication.Grpc.Authorization;
 using Replication.Grpc.Budgeting;
 using Replication.Grpc.Serving;
 using Replication.Kv;
+using Replication.Sessions;
 
 namespace Replication.Grpc.Api;
 
@@ -38,7 +39,7 @@ internal sealed class HistoryService(
             forwarder.WatchAsync(origin, request, output, () => RunWatchAsync(view, request, _ =>
             {
                 // The watch applies the caller's rights itself.
-                var store = (KeyValueStore)view.Calls.StoreOf(request.Group).Unguarded.Inner;
+                KeyValueStore store = view.Calls.StoreOf(request.Group).Replica!;
                 return loop.ServeAsync(new(store, view.Calls.Caller, request, output));
             }));
     }
@@ -54,20 +55,25 @@ internal sealed class HistoryService(
     }
 
     public override Task<CompactResponse> Compact(CompactRequest request, ServerCallContext context) =>
-        api.For(context).Calls.WriteStoreAsync(request.Group, async store =>
-        {
-            await store.CompactAsync(request.Revision, context.ShortWorkToken()).ConfigureAwait(false);
-            return new CompactResponse();
-        }).AsTask();
+        CompactAsync(request, stamp: null, context);
 
-    public override Task<HoldResponse> Hold(HoldRequest request, ServerCallContext context) =>
-        api.For(context).Calls.WriteStoreAsync(request.Group, async store =>
-        {
-            TimeSpan duration = Durations.FromMs(request.DurationMs);
-            await store.HoldHistoryAsync(request.HoldId, request.Revision, duration, context.ShortWorkToken())
-                .ConfigureAwait(false);
-            return new HoldResponse();
-        }).AsTask();
+    public async Task<CompactResponse> CompactAsync(
+        CompactRequest request, WriteStamp? stamp, ServerCallContext context)
+    {
+        await api.For(context).Calls.ExecuteAsync(
+            request.Group, () => new StoreRequest.Compact(request.Revision), stamp, context.ShortWorkToken())
+            .ConfigureAwait(false);
+        return new();
+    }
+
+    public override async Task<HoldResponse> Hold(HoldRequest request, ServerCallContext context)
+    {
+        await api.For(context).Calls.ExecuteAsync(
+            request.Group,
+            () => new StoreRequest.HoldHistory(request.HoldId, request.Revision, Durations.FromMs(request.DurationMs)),
+            stamp: null, context.ShortWorkToken()).ConfigureAwait(false);
+        return new();
+    }
 
     private static async Task SendAsync(
         IServerStreamWriter<ChangesResponse> stream, ChangeBatch batch, CancellationToken token)

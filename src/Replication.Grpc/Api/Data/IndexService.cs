@@ -3,6 +3,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Serving;
 using Replication.Kv;
+using Replication.Sessions;
 
 namespace Replication.Grpc.Api;
 
@@ -12,16 +13,15 @@ using WriteOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 internal sealed class IndexService(KeyValueApi api) : Indexes.IndexesBase
 {
     public override async Task<IndexStatus> Create(IndexRequest request, ServerCallContext context) =>
-        (await ChangeAsync(request, context, (store, index) => store.CreateIndexAsync(index, context.WorkToken()))
-            .ConfigureAwait(false)).ToApi();
+        (await ChangeAsync(request, context, index => new StoreRequest.CreateIndex(index)).ConfigureAwait(false))
+            .ToApi();
 
     public override Task<IndexStatus> CreateVersion2(IndexRequest request, ServerCallContext context) =>
         Create(request, context);
 
     public override async Task<DropIndexResponse> Drop(IndexRequest request, ServerCallContext context) => new()
     {
-        Found = await ChangeAsync(request, context, (store, index) => store.DropIndexAsync(index, context.WorkToken()))
-            .ConfigureAwait(false),
+        Found = await ChangeAsync(request, context, index => new StoreRequest.DropIndex(index)).ConfigureAwait(false),
     };
 
     public override async Task<ListIndexesResponse> List(ListIndexesRequest request, ServerCallContext context)
@@ -29,7 +29,7 @@ internal sealed class IndexService(KeyValueApi api) : Indexes.IndexesBase
         KeyValueApi view = api.For(context);
         IndexListing listing = await view.Reads.ReadAsync(
             request.Group, request, (request.Level, request.Options, request.UseDefaultLevel), LimitsOf(context),
-            static (store, _, level, token) => store.Inner.ListIndexesAsync(level, token)).ConfigureAwait(false);
+            static (store, _, level, token) => store.ListIndexesAsync(level, token)).ConfigureAwait(false);
         ResponseHeader header =
             view.Calls.HeaderOf(request.Group, default, (V1.ReadLevel)listing.Level, default).At(listing.Position);
         header.AddSessionToken();
@@ -45,7 +45,7 @@ internal sealed class IndexService(KeyValueApi api) : Indexes.IndexesBase
         view.Calls.Validate(request.Group, WriteOutcome.Unspecified, () => query = request.ToStore());
         KeyValuePage page = await view.Reads.ReadAsync(
             request.Group, query!, (request.Level, request.Options, request.UseDefaultLevel), LimitsOf(context),
-            static (store, query, level, token) => store.Inner.ReadIndexAsync(query, level, token))
+            static (store, query, level, token) => store.ReadIndexAsync(query, level, token))
             .ConfigureAwait(false);
         LookupResponse response = new()
         {
@@ -60,11 +60,12 @@ internal sealed class IndexService(KeyValueApi api) : Indexes.IndexesBase
         new(KeyValueService.TimeLeft(context), context.WorkToken());
 
     private Task<T> ChangeAsync<T>(
-        IndexRequest request, ServerCallContext context, Func<IKeyValueStore, IndexDefinition, ValueTask<T>> change)
+        IndexRequest request, ServerCallContext context, Func<IndexDefinition, StoreRequest<T>> change)
     {
         GroupCalls calls = api.For(context).Calls;
         return calls.RunCheckedAsync(
             request.Group, WriteOutcome.Rejected,
-            () => change(calls.StoreOf(request.Group, WriteOutcome.Rejected).Inner, request.Index.ToStore()));
+            () => calls.StoreOf(request.Group, WriteOutcome.Rejected).Handle.ExecuteAsync(
+                change(request.Index.ToStore()) with { Stamp = WriteStamp.Unstamped }, context.WorkToken()));
     }
 }

@@ -64,7 +64,7 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
     /// <exception cref="RpcException">The status with which the call alone would have ended.</exception>
     public ValueTask<PipelinedAnswer> AnswerAsync(PipelinedCall call, CancellationToken cancellationToken) =>
         call.Put is { } put
-            ? AnswerPutAsync(put, store: null, framed: null, cancellationToken)
+            ? AnswerPutAsync(put, found: null, framed: null, cancellationToken)
             : AnswerOtherAsync(call, cancellationToken);
 
     public FrameTarget? OpenFrame(string group, int count, int bytes)
@@ -75,7 +75,7 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
             return null;
         }
 
-        IServedStore store;
+        ServedStore store;
         try
         {
             store = Calls.StoreOf(group);
@@ -94,19 +94,19 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
     // The put of a frame comes with its store and its outcome.
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<PipelinedAnswer> AnswerPutAsync(
-        PutRequest put, IServedStore? store, PutOutcome? framed, CancellationToken cancellationToken)
+        PutRequest put, ServedStore? found, PutOutcome? framed, CancellationToken cancellationToken)
     {
-        store ??= Calls.StoreOf(put.Group, WriteOutcome.Rejected);
+        ServedStore store = found ?? Calls.StoreOf(put.Group, WriteOutcome.Rejected);
         try
         {
-            KeyValueWriteResult result = framed?.GetResult() ?? await store
-                .WriteAsync(BatchOf(put), put.Request.ToStore(), put.Acknowledgement.ToStore(), cancellationToken)
+            KeyValueWriteResult result = framed?.GetResult() ?? await store.Handle
+                .TryWriteAsync(WriteOf(put), OptionsOf(put.Request, put.Acknowledgement), cancellationToken)
                 .ConfigureAwait(false);
             return new() { Write = ResponseOf(put.Group, result, ResultForm.None, put.Request) };
         }
         catch (ArgumentException)
         {
-            ThrowIfInvalid(put.Group, BatchOf(put), put.Request, put.Acknowledgement, store.Limits);
+            ThrowIfInvalid(put.Group, WriteOf(put).ToBatch(), put.Request, put.Acknowledgement, store.Limits);
             throw;
         }
         catch (Exception e) when (errors.Explain(e, put.Group, WriteOutcome.Rejected) is { } explained)
@@ -143,7 +143,7 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
     }
 
     public ValueTask<WriteResponse> PutAsync(PutRequest request, CancellationToken cancellationToken) =>
-        WriteAsync(request.Group, BatchOf(request), request.Request,
+        WriteAsync(request.Group, WriteOf(request).ToBatch(), request.Request,
             request.Acknowledgement, ResultForm.None, cancellationToken);
 
     public ValueTask<WriteResponse> DeleteAsync(DeleteRequest request, CancellationToken cancellationToken) =>
@@ -191,7 +191,12 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
 
     private static ResultForm FormOf(BatchRequest request) => request.TrimResults ? ResultForm.Trimmed : ResultForm.All;
 
-    private static KeyValueBatch BatchOf(PutRequest put) => new KeyValueBatch().Put(put.Key.Memory, put.Value.Memory);
+    // The audit trail names every remote write "Write", as it does a batch.
+    private static KeyValueWrite WriteOf(PutRequest put) =>
+        KeyValueWrite.Put(put.Key.Memory, put.Value.Memory) with { IsBatch = true };
+
+    private static CommitOptions OptionsOf(RequestId? request, CopyRule? acknowledgement) =>
+        new() { Request = request.ToStore(), Durability = new(acknowledgement.ToStore()) };
 
     private KeyValueBatch BatchOf(BatchRequest request)
     {
@@ -234,11 +239,11 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
         string group, KeyValueBatch batch, RequestId? request, CopyRule? acknowledgement, ResultForm results,
         CancellationToken cancellationToken)
     {
-        IServedStore store = Calls.StoreOf(group, WriteOutcome.Rejected);
+        ServedStore store = Calls.StoreOf(group, WriteOutcome.Rejected);
         try
         {
-            KeyValueWriteResult result = await store
-                .WriteAsync(batch, request.ToStore(), acknowledgement.ToStore(), cancellationToken)
+            KeyValueWriteResult result = await store.Handle
+                .TryCommitBatchAsync(batch, OptionsOf(request, acknowledgement), cancellationToken)
                 .ConfigureAwait(false);
             return ResponseOf(group, result, results, request);
         }
@@ -254,10 +259,10 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
     }
 
     public Task<OpenSessionResponse> OpenSessionAsync(OpenSessionRequest request, CancellationToken token) =>
-        Calls.OpenSessionAsync(request, Calls.StoreOf(request.Group, WriteOutcome.Rejected).OpenSessionAsync, token);
+        Calls.OpenSessionAsync(request, Calls.StoreOf(request.Group, WriteOutcome.Rejected).Handle.ExecuteAsync, token);
 
     public Task<CloseSessionResponse> CloseSessionAsync(CloseSessionRequest request, CancellationToken token) =>
-        Calls.CloseSessionAsync(request, Calls.StoreOf(request.Group).CloseSessionAsync, token);
+        Calls.CloseSessionAsync(request, Calls.StoreOf(request.Group).Handle.ExecuteAsync, token);
 
     public StatusResponse StatusOf(StatusRequest request)
     {

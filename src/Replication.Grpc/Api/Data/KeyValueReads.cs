@@ -42,7 +42,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
         PipelinedCall[] gets, ResponseHeader? confirmed, CancellationToken cancellationToken)
     {
         GetRequest first = gets[0].Get;
-        IServedStore store = calls.StoreOf(first.Group);
+        ServedStore store = calls.StoreOf(first.Group);
         bool checksTokens = confirmed is null && IsPlainSession(first);
         ReadConsistency consistency = confirmed switch
         {
@@ -53,16 +53,17 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
         };
 
         // Deferred gets were counted by their first read. After a null result each get is counted when it runs alone.
-        RequestMeter meter = confirmed is null ? store.Unguarded.Requests : RequestMeter.None;
+        RequestMeter meter = (confirmed is null ? store.Replica?.Requests : null) ?? RequestMeter.None;
         long startedAt = meter.Timestamp();
         string levelTag = RequestTags.Of(consistency.IsSpecified ? consistency.Level : store.DefaultConsistency.Level);
         IReadOnlyList<KeyValueReadResult> results;
         try
         {
+            KeysQuery keys =
+                new(gets.Map(get => get.Get.Key.Memory)) { MaxBytes = SharedReadMaxBytes, IsShared = true };
             results = await budget.RunAsync(
-                store, gets.Map(get => get.Get.Key.Memory), consistency, new(gets[0].Timeout, cancellationToken),
-                static (store, keys, level, token) => store.MultiGetPageAsync(keys, SharedReadMaxBytes, level, token))
-                .ConfigureAwait(false);
+                store, keys, consistency, new(gets[0].Timeout, cancellationToken),
+                static (store, keys, level, token) => store.ReadKeysAsync(keys, level, token)).ConfigureAwait(false);
         }
         catch (Exception e) when (gets.Length > 1
             && e is ArgumentException or Replication.StorageCorruptedException or { InnerException: ArgumentException }
@@ -84,7 +85,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
 
         // A merged key must not make other callers' gets fall back.
         if ((checksTokens && !CoversTokens(results[0].Position, gets))
-            || (gets.Length > 1 && store.MergesKeys && results[0].Level != consistency.Level))
+            || (gets.Length > 1 && store.Replica is { MergesKeys: true } && results[0].Level != consistency.Level))
         {
             return null;
         }
@@ -112,7 +113,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<GetResponse> GetAsync(GetRequest request, CallLimits limits)
     {
-        IServedStore store = calls.StoreOf(request.Group);
+        ServedStore store = calls.StoreOf(request.Group);
         ReadConsistency consistency =
             ConsistencyOf(store, request.Group, request.Level, request.Options, request.UseDefaultLevel);
         try
@@ -137,17 +138,16 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
     public Task<ScanResponse> ScanAsync(ScanRequest request, CallLimits limits, bool encodes) =>
         calls.RunAsync(request.Group, WriteOutcome.Unspecified, async () =>
         {
-            IServedStore store = calls.StoreOf(request.Group);
+            ServedStore store = calls.StoreOf(request.Group);
             ReadConsistency consistency =
                 ConsistencyOf(store, request.Group, request.Level, request.Options, request.UseDefaultLevel);
             int limit = request.Limit > 0 ? request.Limit : ReadConversions.DefaultLimit;
             LogId applied = calls.Host!.StatusOf(request.Group).AppliedId;
             KeyRange range = new() { From = request.From.Memory, To = request.To.Memory };
             KeyValuePage page = await budget.RunAsync(
-                store, range, consistency, limits, (store, keys, level, token) =>
-                    encodes && store.OpenUnfiltered(keys) is { } whole
-                        ? whole.EncodeRangeAsync(new(keys) { Limit = limit }, ScanResponse.Layout, level, token)
-                        : store.ScanPageAsync(keys.From, keys.To, limit, level, token)).ConfigureAwait(false);
+                store, range, consistency, limits, (store, keys, level, token) => encodes
+                    ? store.ReadRangeAsync(new(keys) { Limit = limit, Layout = ScanResponse.Layout }, level, token)
+                    : store.ScanPageAsync(keys.From, keys.To, limit, level, token)).ConfigureAwait(false);
             return ResponseOf(request.Group, page, applied);
         });
 
@@ -155,16 +155,14 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
     public Task<ScanResponse> RangeAsync(RangeRequest request, CallLimits limits, bool encodes = false) =>
         calls.ReadStoreAsync(request.Group, async _ =>
         {
-            IServedStore store = calls.StoreOf(request.Group);
+            ServedStore store = calls.StoreOf(request.Group);
             ReadConsistency consistency =
                 ConsistencyOf(store, request.Group, request.Level, request.Options, request.UseDefaultLevel);
             RangeQuery wanted = (request.Query ?? new()).ToStore();
             wanted.Validate();
             KeyValuePage page = await budget.RunAsync(
-                store, wanted, consistency, limits, (store, query, level, token) =>
-                    encodes && store.OpenUnfiltered(query.Range) is { } whole
-                        ? whole.EncodeRangeAsync(query, ScanResponse.Layout, level, token)
-                        : store.Inner.ReadRangeAsync(query, level, token)).ConfigureAwait(false);
+                store, encodes ? wanted with { Layout = ScanResponse.Layout } : wanted, consistency, limits,
+                static (store, query, level, token) => store.ReadRangeAsync(query, level, token)).ConfigureAwait(false);
             return ResponseOf(request.Group, page, applied: default);
         });
 
@@ -173,7 +171,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
         string group, TQuery query, (ReadLevel Level, ReadOptions? Options, bool UseDefault) asked, CallLimits limits,
         ReadBudget.Read<TQuery, T> read) => calls.ReadStoreAsync(group, _ =>
         {
-            IServedStore store = calls.StoreOf(group);
+            ServedStore store = calls.StoreOf(group);
             ReadConsistency consistency = ConsistencyOf(store, group, asked.Level, asked.Options, asked.UseDefault);
             return budget.RunAsync(store, query, consistency, limits, read);
         });
@@ -238,7 +236,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
         calls.HeaderOf(group, result.AppliedId, (ReadLevel)result.Level, default).At(result.Position, result.Staleness);
 
     private ReadConsistency ConsistencyOf(
-        IServedStore store, string group, ReadLevel level, ReadOptions? options, bool useDefault)
+        ServedStore store, string group, ReadLevel level, ReadOptions? options, bool useDefault)
     {
         try
         {

@@ -2,6 +2,7 @@ using Grpc.Core;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
 using Replication.Kv;
+using Replication.Sessions;
 
 namespace Replication.Grpc.Api;
 
@@ -9,18 +10,25 @@ namespace Replication.Grpc.Api;
 internal sealed class LeaseService(KeyValueApi api) : Leases.LeasesBase
 {
     public override async Task<LeaseResponse> Grant(GrantLeaseRequest request, ServerCallContext context) =>
-        ResponseOf(await api.For(context).Calls.WriteStoreAsync(request.Group, store =>
-            store.GrantLeaseAsync(Durations.FromMs(request.TtlMs), context.ShortWorkToken())).ConfigureAwait(false));
+        ResponseOf(await api.For(context).Calls.ExecuteAsync(
+            request.Group, () => new StoreRequest.GrantLease(Durations.FromMs(request.TtlMs)), stamp: null,
+            context.ShortWorkToken()).ConfigureAwait(false));
 
     public override async Task<LeaseResponse> KeepAlive(LeaseRequest request, ServerCallContext context) =>
-        ResponseOf(await api.For(context).Calls.WriteStoreAsync(request.Group, store =>
-            store.KeepAliveAsync(request.LeaseId, context.ShortWorkToken())).ConfigureAwait(false));
+        ResponseOf(await api.For(context).Calls.ExecuteAsync(
+            request.Group, () => new StoreRequest.KeepAlive(request.LeaseId), stamp: null, context.ShortWorkToken())
+            .ConfigureAwait(false));
 
-    public override async Task<LeaseResponse> Revoke(LeaseRequest request, ServerCallContext context) => new()
-    {
-        Found = await api.For(context).Calls.WriteStoreAsync(request.Group, store =>
-            store.RevokeLeaseAsync(request.LeaseId, context.ShortWorkToken())).ConfigureAwait(false),
-    };
+    public override Task<LeaseResponse> Revoke(LeaseRequest request, ServerCallContext context) =>
+        RevokeAsync(request, stamp: null, context);
+
+    public async Task<LeaseResponse> RevokeAsync(LeaseRequest request, WriteStamp? stamp, ServerCallContext context) =>
+        new()
+        {
+            Found = await api.For(context).Calls.ExecuteAsync(
+                request.Group, () => new StoreRequest.RevokeLease(request.LeaseId), stamp, context.ShortWorkToken())
+                .ConfigureAwait(false),
+        };
 
     public override async Task<LeaseResponse> Get(LeaseRequest request, ServerCallContext context) =>
         ResponseOf(await api.For(context).Calls.ReadStoreAsync(request.Group, store =>

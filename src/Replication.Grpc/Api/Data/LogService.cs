@@ -5,6 +5,7 @@ using Replication.Grpc.Budgeting;
 using Replication.Grpc.Serving;
 using Replication.Kv;
 using Replication.Log;
+using WriteStamp = Replication.Sessions.WriteStamp;
 
 namespace Replication.Grpc.Api;
 
@@ -82,14 +83,18 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
 
     public override Task<LogSetRetentionResponse> SetRetention(
         LogSetRetentionRequest request, ServerCallContext context) =>
-        ControlAsync(request.Group, request.Durability, context, async (log, token) =>
+        SetRetentionAsync(request, stamp: null, context);
+
+    public Task<LogSetRetentionResponse> SetRetentionAsync(
+        LogSetRetentionRequest request, WriteStamp? stamp, ServerCallContext context) =>
+        ControlAsync(request.Group, request.Durability, stamp, context, async (log, token) =>
         {
             await log.SetRetentionAsync(request.Retention.ToLog(), token).ConfigureAwait(false);
             return new LogSetRetentionResponse();
         });
 
     public override Task<LogClaimResponse> ClaimConsumer(LogClaimRequest request, ServerCallContext context) =>
-        ControlAsync(request.Group, request.Durability, context, async (log, token) =>
+        ControlAsync(request.Group, request.Durability, stamp: null, context, async (log, token) =>
         {
             LogConsumerClaim? claim = await log.ClaimConsumerAsync(
                 request.Consumer, request.Instance, Durations.FromMs(request.TimeoutMs), request.Start.ToLog(), token)
@@ -98,7 +103,7 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
         });
 
     public override Task<LogCommitResponse> CommitConsumer(LogCommitRequest request, ServerCallContext context) =>
-        ControlAsync(request.Group, request.Durability, context, async (log, token) =>
+        ControlAsync(request.Group, request.Durability, stamp: null, context, async (log, token) =>
         {
             LogClaim claim = request.Claim ?? throw new ArgumentException("Send the claim that ClaimConsumer gave.");
             bool isStored = await log.CommitConsumerAsync(claim.ToLog(), request.Cursor.ToLog(), request.Release, token)
@@ -108,14 +113,22 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
 
     public override Task<LogConsumerResponse> ResetConsumer(
         LogResetConsumerRequest request, ServerCallContext context) =>
-        ControlAsync(request.Group, request.Durability, context, async (log, token) => new LogConsumerResponse
+        ResetConsumerAsync(request, stamp: null, context);
+
+    public Task<LogConsumerResponse> ResetConsumerAsync(
+        LogResetConsumerRequest request, WriteStamp? stamp, ServerCallContext context) =>
+        ControlAsync(request.Group, request.Durability, stamp, context, async (log, token) => new LogConsumerResponse
         {
             Found = await log.ResetConsumerAsync(request.Consumer, request.Start.ToLog(), token).ConfigureAwait(false),
         });
 
     public override Task<LogConsumerResponse> DeleteConsumer(
         LogDeleteConsumerRequest request, ServerCallContext context) =>
-        ControlAsync(request.Group, request.Durability, context, async (log, token) => new LogConsumerResponse
+        DeleteConsumerAsync(request, stamp: null, context);
+
+    public Task<LogConsumerResponse> DeleteConsumerAsync(
+        LogDeleteConsumerRequest request, WriteStamp? stamp, ServerCallContext context) =>
+        ControlAsync(request.Group, request.Durability, stamp, context, async (log, token) => new LogConsumerResponse
         {
             Found = await log.DeleteConsumerAsync(request.Consumer, token).ConfigureAwait(false),
         });
@@ -123,7 +136,7 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
     public override Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context)
     {
         ReplicatedLog log = Find(request.Group, WriteOutcome.Rejected);
-        var open = context.Opener(request.Group, log.OpenSessionAsync, log.OpenBoundSessionAsync);
+        var open = context.Opener(request.Group, log.OpenSessionAsync);
         return calls.OpenSessionAsync(request, open, context.WorkToken());
     }
 
@@ -178,11 +191,12 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
         });
 
     private async Task<T> ControlAsync<T>(
-        string group, DurabilityLevel? level, ServerCallContext context,
+        string group, DurabilityLevel? level, WriteStamp? stamp, ServerCallContext context,
         Func<ReplicatedLog, CancellationToken, ValueTask<T>> write)
     {
         CancellationToken token = context.ShortWorkToken();
-        ReplicatedLog log = await FindForWriteAsync(group, level, token).ConfigureAwait(false);
+        ReplicatedLog log = (await FindForWriteAsync(group, level, token).ConfigureAwait(false))
+            .WithStamp(stamp ?? WriteStamp.Unstamped);
         return await calls.RunCheckedAsync(group, WriteOutcome.Rejected, () => write(log, token)).ConfigureAwait(false);
     }
 

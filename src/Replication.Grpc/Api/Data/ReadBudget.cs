@@ -12,12 +12,12 @@ internal sealed class ReadBudget(TimeProvider time)
     private const double LastLevelShare = 0.75;
 
     public delegate ValueTask<T> Read<TQuery, T>(
-        IServedStore store, TQuery query, ReadConsistency consistency, CancellationToken cancellationToken);
+        IKeyValueStore store, TQuery query, ReadConsistency consistency, CancellationToken cancellationToken);
 
     public ValueTask<T> RunAsync<TQuery, T>(
-        IServedStore store, TQuery query, ReadConsistency level, CallLimits limits, Read<TQuery, T> read)
+        ServedStore store, TQuery query, ReadConsistency level, CallLimits limits, Read<TQuery, T> read)
     {
-        ValueTask<T> pending = read(store, query, level, limits.CancellationToken);
+        ValueTask<T> pending = read(store.Handle, query, level, limits.CancellationToken);
         return pending.IsCompleted || limits.Timeout is not { Ticks: > 0, Days: 0 }
             || level is { Fallback: null, Level: not (ReadLevel.Session or ReadLevel.BoundedStaleness) }
             ? pending
@@ -28,10 +28,10 @@ internal sealed class ReadBudget(TimeProvider time)
         await abandoned.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     private async ValueTask<T> WaitAsync<TQuery, T>(
-        Task<T> pending, IServedStore store, TQuery query, ReadConsistency level, CallLimits limits,
+        Task<T> pending, ServedStore store, TQuery query, ReadConsistency level, CallLimits limits,
         Read<TQuery, T> read)
     {
-        byte[] anyKey = store.Unguarded.ProbeKey;
+        byte[] anyKey = store.ProbeKey;
         TimeSpan share = limits.Timeout!.Value * Math.Min(1.0 / level.Chain().Count(), LastLevelShare);
         try
         {
@@ -42,7 +42,7 @@ internal sealed class ReadBudget(TimeProvider time)
             // The read ends with the call's token. The probe runs to ReadTimeout, so that the store learns that it has
             // no quorum and lets later reads fall back at once.
             _ = ObserveAsync(pending);
-            _ = ObserveAsync(store.Unguarded.GetAsync(anyKey, level, CancellationToken.None).AsTask());
+            _ = ObserveAsync(store.Unchecked.GetAsync(anyKey, level, CancellationToken.None).AsTask());
         }
 
         if (level.Fallback is { } next)
@@ -51,7 +51,7 @@ internal sealed class ReadBudget(TimeProvider time)
             return await RunAsync(store, query, next, limits, read).ConfigureAwait(false);
         }
 
-        KeyValueReadResult local = await store.Unguarded
+        KeyValueReadResult local = await store.Unchecked
             .GetAsync(anyKey, ReadConsistency.ConsistentPrefix, limits.CancellationToken).ConfigureAwait(false);
         bool isSession = level.Level == ReadLevel.Session;
         string goal = isSession ? "reach the session token" : $"meet the staleness bound of {level.MaxStaleness}";

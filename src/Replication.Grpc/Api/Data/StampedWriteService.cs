@@ -16,24 +16,25 @@ internal sealed class StampedWriteService(
         calls.Find(request.Group, "replica of", WriteOutcome.Unspecified, at => at.BasisOf(request.Group)?.ToApi()));
 
     public override Task<LeaseResponse> RevokeLease(LeaseRequest request, ServerCallContext context) =>
-        RunAsync(request.Group, request.Request, context, () => leases.Revoke(request, context));
+        RunAsync(request.Group, request.Request, context, stamp => leases.RevokeAsync(request, stamp, context));
 
     public override Task<CompactResponse> Compact(CompactRequest request, ServerCallContext context) =>
-        RunAsync(request.Group, request.Request, context, () => history.Compact(request, context));
+        RunAsync(request.Group, request.Request, context, stamp => history.CompactAsync(request, stamp, context));
 
     public override Task<LogSetRetentionResponse> SetRetention(
         LogSetRetentionRequest request, ServerCallContext context) =>
-        RunAsync(request.Group, request.Request, context, () => logs.SetRetention(request, context));
+        RunAsync(request.Group, request.Request, context, stamp => logs.SetRetentionAsync(request, stamp, context));
 
     public override Task<LogConsumerResponse> ResetConsumer(
         LogResetConsumerRequest request, ServerCallContext context) =>
-        RunAsync(request.Group, request.Request, context, () => logs.ResetConsumer(request, context));
+        RunAsync(request.Group, request.Request, context, stamp => logs.ResetConsumerAsync(request, stamp, context));
 
     public override Task<LogConsumerResponse> DeleteConsumer(
         LogDeleteConsumerRequest request, ServerCallContext context) =>
-        RunAsync(request.Group, request.Request, context, () => logs.DeleteConsumer(request, context));
+        RunAsync(request.Group, request.Request, context, stamp => logs.DeleteConsumerAsync(request, stamp, context));
 
-    private async Task<T> RunAsync<T>(string group, RequestId? id, ServerCallContext context, Func<Task<T>> write)
+    private Task<T> RunAsync<T>(
+        string group, RequestId? id, ServerCallContext context, Func<WriteStamp?, Task<T>> write)
     {
         WriteStamp? stamp = context.RequestOf(id).Stamp;
         if (id is not null && stamp is not { IsValid: true })
@@ -41,7 +42,6 @@ internal sealed class StampedWriteService(
             calls.Refuse(group, "This method takes a stamp, with session_id -1 and a writer other than 0.");
         }
 
-        WriteStamp.Ambient = stamp;
-        return await write().ConfigureAwait(false);
+        return write(stamp);
     }
 }

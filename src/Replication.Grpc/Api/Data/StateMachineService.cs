@@ -70,7 +70,7 @@ internal sealed class StateMachineService(GroupCalls calls, ILogger logger) : St
     public override Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context)
     {
         ServedMachine served = Find(request.Group, WriteOutcome.Rejected);
-        var open = context.Opener(request.Group, served.OpenSessionAsync, served.OpenBoundSessionAsync);
+        var open = context.Opener(request.Group, served.OpenSessionAsync);
         return calls.OpenSessionAsync(request, open, context.WorkToken());
     }
 

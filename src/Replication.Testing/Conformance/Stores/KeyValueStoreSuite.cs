@@ -18,6 +18,7 @@ public sealed class KeyValueStoreSuite : ConformanceSuite
         Case("Reads see puts, appends and deletes with their versions", ReadsAsync);
         Case("Null means absent and an empty array means empty", AbsentAsync);
         Case("A batch is atomic and sees its own writes", BatchAsync);
+        Case("Several keys are read in their order, up to a size", ReadKeysAsync);
         Case("A scan respects byte order, bounds and its limit", ScanAsync);
         Case("An enumeration continues across pages", EnumerateAsync);
         Case("A request id is executed once, until its session closes", SessionAsync);
@@ -106,6 +107,19 @@ public sealed class KeyValueStoreSuite : ConformanceSuite
         result = await store.TryWriteAsync(new KeyValueBatch().Put(Key, Value).Get(Key).Delete(Other));
         Expect.Sequence([false, true, false], result.Operations.Select(operation => operation.Found));
         Expect.Bytes(Value, result.Operations[1].Value.Span);
+    }
+
+    private static async Task ReadKeysAsync(IKeyValueStore store)
+    {
+        await store.PutAsync(Key, Value);
+        ReadOnlyMemory<byte>[] keys = [.. Enumerable.Range(0, 100).Select(i => i % 2 == 0 ? Other : Key)];
+        IReadOnlyList<KeyValueReadResult> reads = await store.MultiGetAsync(keys);
+        Expect.Sequence(Enumerable.Range(0, 100).Select(i => i % 2 == 1), reads.Select(read => read.Found));
+        Expect.Bytes(Value, reads[^1].Value.Span);
+        Expect.That(reads.All(read => read.Revision == reads[0].Revision && read.Level == ReadLevel.Linearizable));
+        Expect.Equal(2, (await store.ReadKeysAsync(new(keys) { MaxBytes = 1 })).Count);
+        Expect.Equal(0, (await store.MultiGetAsync([])).Count);
+        await Expect.ThrowsAsync<ArgumentException>(() => store.MultiGetAsync([Key, default]).AsTask());
     }
 
     private static async Task ScanAsync(IKeyValueStore store)

@@ -30,7 +30,7 @@ internal enum StoreAction
 /// <param name="F">Its name in the history.</param>
 /// <param name="Argument">Its argument in the history.</param>
 /// <param name="SendAsync">Makes an attempt.</param>
-internal sealed record StoreRequest(
+internal sealed record ClientRequest(
     string F, HistoryValue Argument, Func<KeyValueStore, RequestId, Task<StoreReply>> SendAsync)
 {
     /// <summary>Gets the session, watcher or lease.</summary>
@@ -57,9 +57,9 @@ internal sealed record StoreReply(HistoryValue Value = default, Action? Accept =
 }
 
 /// <summary>A request as it stands in the history.</summary>
-internal sealed class StoreOperation(StoreRequest request) : StateMachineRecord
+internal sealed class StoreOperation(ClientRequest request) : StateMachineRecord
 {
-    public StoreRequest Request { get; set; } = request;
+    public ClientRequest Request { get; set; } = request;
 
     public override OperationKind Kind => Request.IsWrite ? OperationKind.Command : OperationKind.Query;
 

@@ -87,7 +87,7 @@ internal sealed record ClientAnswer
     /// <summary>Gets what a user's state machine answered.</summary>
     public HistoryValue Value { get; init; }
 
-    /// <summary>Gets the reply to a <see cref="StoreRequest"/>.</summary>
+    /// <summary>Gets the reply to a <see cref="ClientRequest"/>.</summary>
     public StoreReply? Reply { get; init; }
 
     public int Node { get; init; }

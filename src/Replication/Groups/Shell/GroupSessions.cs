@@ -8,60 +8,32 @@ namespace Replication.Groups.Shell;
 /// <summary>Opens and closes client sessions of a group, and checks request ids. Callable from any thread.</summary>
 internal static class GroupSessions
 {
-    /// <summary>Opens a session.</summary>
+    /// <summary>Opens a session, under <paramref name="boundId"/> unless that is 0.</summary>
     /// <exception cref="SessionRefusedException">It was refused, or the answer was lost.</exception>
-    public static async ValueTask<ClientSession> OpenAsync(
-        GroupClient group, TimeSpan timeout, CancellationToken cancellationToken)
+    public static ValueTask<ClientSession> OpenAsync(
+        GroupClient group, TimeSpan timeout, long boundId, WriteStamp? stamp, CancellationToken cancellationToken)
     {
-        byte[] payload = CommandEnvelope.ForOpening(timeout).ToPayload([]);
-        long index = await CommitOpeningAsync(group, payload, cancellationToken).ConfigureAwait(false);
-        return new ClientSession(group.IdBase + index, timeout);
-    }
+        CommandEnvelope opening = boundId == 0
+            ? CommandEnvelope.ForOpening(CheckedTimeout(timeout))
+            : CommandEnvelope.ForOpening(CheckedTimeout(timeout), boundId);
+        return CommitAsync(opening.ToPayload([]));
 
-    /// <summary>Opens a session under a given number. Returns its timeout.</summary>
-    public static async ValueTask<TimeSpan> OpenBoundAsync(
-        GroupClient group, long id, TimeSpan timeout, CancellationToken cancellationToken)
-    {
-        byte[] payload = CommandEnvelope.ForOpening(CheckedTimeout(timeout), id).ToPayload([]);
-        await CommitOpeningAsync(group, payload, cancellationToken).ConfigureAwait(false);
-        return timeout;
-    }
-
-    private static async ValueTask<long> CommitOpeningAsync(
-        GroupClient group, byte[] payload, CancellationToken cancellationToken)
-    {
-        ProposalCompletion completion =
-            await group.WriteAsync(payload, WriteStamp.Ambient, cancellationToken).ConfigureAwait(false);
-        if (completion.Outcome != WriteOutcome.Committed)
+        async ValueTask<ClientSession> CommitAsync(byte[] payload)
         {
-            throw new SessionRefusedException(
-                $"Group '{group.Name}' could not open a client session: {completion.Outcome} ({completion.Reason}). "
-                + "Try again.",
-                completion.Reason,
-                completion.Leader);
+            var completion = await group.WriteAsync(payload, stamp, cancellationToken).ConfigureAwait(false);
+            long index = IndexOf(group, completion);
+            return new(boundId == 0 ? group.IdBase + index : boundId, timeout);
         }
-
-        CommandResult result = CommandResult.Read(completion);
-        if (result.Code != CommandResultCode.SessionOpened)
-        {
-            throw new SessionRefusedException(
-                $"Group '{group.Name}' has {SessionLimits.Default.SessionsMax} client sessions, which is the limit. "
-                + "Close unused sessions, or try again when some have expired.",
-                result.Reason,
-                completion.Leader);
-        }
-
-        return result.Id.Index.Value;
     }
 
     /// <summary>Closes a session: its results are forgotten at once.</summary>
     /// <returns>Whether this call closed it; false if it was gone already or nobody can say.</returns>
     public static async ValueTask<bool> CloseAsync(
-        GroupClient group, ClientSession session, CancellationToken cancellationToken)
+        GroupClient group, ClientSession session, WriteStamp? stamp, CancellationToken cancellationToken)
     {
         byte[] payload = CommandEnvelope.ForClosing(session.Id).ToPayload([]);
         ProposalCompletion completion =
-            await group.WriteAsync(payload, WriteStamp.Ambient, cancellationToken).ConfigureAwait(false);
+            await group.WriteAsync(payload, stamp, cancellationToken).ConfigureAwait(false);
         return completion.Outcome == WriteOutcome.Committed
             && CommandResult.Read(completion).Code == CommandResultCode.SessionClosed;
     }
@@ -91,5 +63,29 @@ internal static class GroupSessions
         }
 
         return CommandEnvelope.ForCommand(request);
+    }
+
+    private static long IndexOf(GroupClient group, ProposalCompletion completion)
+    {
+        if (completion.Outcome != WriteOutcome.Committed)
+        {
+            throw new SessionRefusedException(
+                $"Group '{group.Name}' could not open a client session: {completion.Outcome} ({completion.Reason}). "
+                + "Try again.",
+                completion.Reason,
+                completion.Leader);
+        }
+
+        CommandResult result = CommandResult.Read(completion);
+        if (result.Code != CommandResultCode.SessionOpened)
+        {
+            throw new SessionRefusedException(
+                $"Group '{group.Name}' has {SessionLimits.Default.SessionsMax} client sessions, which is the limit. "
+                + "Close unused sessions, or try again when some have expired.",
+                result.Reason,
+                completion.Leader);
+        }
+
+        return result.Id.Index.Value;
     }
 }

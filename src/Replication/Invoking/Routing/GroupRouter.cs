@@ -7,6 +7,7 @@ using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
+using Replication.Sessions;
 using Replication.Transport.InMemory;
 
 namespace Replication.Invoking.Routing;
@@ -18,6 +19,8 @@ internal sealed class GroupRouter : IGroupAccess
 {
     private static readonly TimeSpan RefreshTimeout = TimeSpan.FromSeconds(1);
 
+    private readonly HandleCache<IKeyValueStore> _stores;
+    private readonly HandleCache<IReplicatedLog> _logs;
     private readonly ReplicaHostDefinition _definition;
     private readonly HostedGroups _groups;
     private readonly DormantGroups _dormant;
@@ -31,6 +34,7 @@ internal sealed class GroupRouter : IGroupAccess
     {
         (_definition, _groups, _dormant, _placement) = (definition, groups, dormant, placement);
         (_backups, _isStopping) = (backups, isStopping);
+        (_stores, _logs) = (new(group => RouteStore(group)), new(group => RouteLog(group)));
         (definition.Transport as InMemoryTransport)?.Owner = this;
     }
 
@@ -139,18 +143,18 @@ internal sealed class GroupRouter : IGroupAccess
         }
     }
 
-    // Programs cast the handle of an unplaced group to its class, and the group may be placed while it is in use.
+    // The handle of an unplaced group belongs to that group, which may be placed while the handle is in use.
     public IKeyValueStore OpenStore(string group) => FindUnplaced(group) switch
     {
-        null => PartitionCountOf(group) is null ? RouteStore(group) : throw Missing("key-value store", group),
-        { Store: { } store } own => own.FollowingStore ??= store.Following(RouteStore(group, new(own, this))),
+        null => PartitionCountOf(group) is null ? _stores[group] : throw Missing("key-value store", group),
+        { Store: not null } own => own.RoutedStore ??= RouteStore(group, new(own, this)),
         _ => throw Missing("key-value store", group),
     };
 
     public IReplicatedLog OpenLog(string group) => FindUnplaced(group) switch
     {
-        null => PartitionCountOf(group) is null ? RouteLog(group) : throw Missing("replicated log", group),
-        { Log: { } log } own => own.FollowingLog ??= log.Following(RouteLog(group, new(own, this))),
+        null => PartitionCountOf(group) is null ? _logs[group] : throw Missing("replicated log", group),
+        { Log: not null } own => own.RoutedLog ??= RouteLog(group, new(own, this)),
         _ => throw Missing("replicated log", group),
     };
 
@@ -224,6 +228,9 @@ internal sealed class GroupRouter : IGroupAccess
 
     GroupLinks IGroupAccess.Links(string group) =>
         Hosted(group)?.Links?.Operator ?? throw Missing("linkable group", group);
+
+    WriteBasis IGroupAccess.BasisOf(string group) =>
+        _groups.Find(group) is { } own ? own.Store?.WriteBasis ?? own.Log?.WriteBasis ?? default : default;
 
     private static QuorumUnavailableException Unavailable(string problem) =>
         new(problem + " Check that the other nodes are running, and retry.", RejectReason.NoQuorum, NodeId.None);

@@ -1,5 +1,6 @@
 using Replication.Backup.Creating;
 using Replication.Geo;
+using Replication.Sessions;
 
 namespace Replication.Invoking.Routing;
 
@@ -13,6 +14,9 @@ internal interface IGroupAccess
     IReplicatedLog Log(string group);
 
     GroupLinks Links(string group);
+
+    /// <summary>Gets a basis for the stamps of writes to a group; none unless the replica is in this process.</summary>
+    WriteBasis BasisOf(string group) => default;
 }
 
 /// <summary>A transport that carries a host's own calls to the replicas of placed groups.</summary>

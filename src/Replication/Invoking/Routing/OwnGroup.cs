@@ -7,7 +7,7 @@ namespace Replication.Invoking.Routing;
 /// <summary>One group of this host. Unlike its name, it never leads to a successor.</summary>
 internal sealed class OwnGroup(HostedGroup hosted, IGroupAccess host) : IGroupAccess
 {
-    public bool IsPlaced => hosted.Record.IsPlaced;
+    public bool IsPlaced => hosted.Client.Presence is not null;
 
     public IBackupSource Backups => host.Backups;
 

@@ -13,10 +13,11 @@ namespace Replication.Invoking.Routing;
 /// <param name="router">The host's router.</param>
 /// <param name="group">The group's name.</param>
 /// <param name="handleOf">Opens the named group on a replica.</param>
-/// <param name="own">The group, if it is unplaced. It gets all streams, without retries, until it is placed.</param>
+/// <param name="own">The group, if it is unplaced. It gets all calls, without retries, until it is placed.</param>
 internal sealed class RoutedCalls<THandle>(
     GroupRouter router, string group, Func<IGroupAccess, string, THandle> handleOf, OwnGroup? own = null)
     : Invoker<THandle>
+    where THandle : class
 {
     private static readonly RetrySchedule Retries = new(TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(50));
 
@@ -29,10 +30,24 @@ internal sealed class RoutedCalls<THandle>(
     /// <summary>Gets whether a call that has found its replica may outlast the timeout.</summary>
     public bool HasLongCalls { get; init; }
 
+    public override THandle? Direct => Unplaced is { } replica ? handleOf(replica, group) : null;
+
+    public override THandle? OwnReplica => Direct;
+
     private OwnGroup? Unplaced => own is { IsPlaced: false } ? own : null;
 
     /// <summary>Runs a call that throws if it fails. It is repeated only if it had no effect.</summary>
-    public override async ValueTask<T> CallAsync<T>(
+    public override ValueTask<T> CallAsync<T>(
+        Func<THandle, CancellationToken, ValueTask<T>> call, CancellationToken token) =>
+        Direct is { } handle ? call(handle, token) : RouteAsync(call, token);
+
+    /// <summary>Runs a write that returns its outcome. It is resent if its replica leaves.</summary>
+    public override ValueTask<T> WriteAsync<T>(
+        Func<THandle, RequestId, CancellationToken, ValueTask<T>> write, RequestId request, OutcomeShape<T> shape,
+        CancellationToken token) =>
+        Direct is { } handle ? write(handle, request, token) : RouteAsync(write, request, shape, token);
+
+    private async ValueTask<T> RouteAsync<T>(
         Func<THandle, CancellationToken, ValueTask<T>> call, CancellationToken token)
     {
         long start = router.Time.GetTimestamp();
@@ -61,8 +76,7 @@ internal sealed class RoutedCalls<THandle>(
         }
     }
 
-    /// <summary>Runs a write that returns its outcome. It is resent if its replica leaves.</summary>
-    public override async ValueTask<T> WriteAsync<T>(
+    private async ValueTask<T> RouteAsync<T>(
         Func<THandle, RequestId, CancellationToken, ValueTask<T>> write, RequestId request, OutcomeShape<T> shape,
         CancellationToken token)
     {
@@ -82,7 +96,7 @@ internal sealed class RoutedCalls<THandle>(
                 if (replica is not null)
                 {
                     THandle handle = handleOf(replica, group);
-                    request = Stamped(request, handle, retry.MayHaveExecuted);
+                    request = Stamped(request, replica, retry.MayHaveExecuted);
                     deadline = DeadlineOf(hasWaited || attempt > 0, retry, start, token);
                     T result = await write(handle, request, deadline?.Token ?? token).ConfigureAwait(false);
                     (WriteOutcome outcome, RejectReason why) = shape.OutcomeOf(result);
@@ -190,8 +204,8 @@ internal sealed class RoutedCalls<THandle>(
     private static bool IsCutOff(AttemptDeadline? deadline, Exception error) =>
         error is OperationCanceledException && deadline is { Token.IsCancellationRequested: true };
 
-    // A handle for other nodes has no basis here. It stamps and resends the write itself.
-    private RequestId Stamped(RequestId request, THandle handle, bool mayHaveExecuted)
+    // A client for other nodes has no basis here. It stamps and resends the write itself.
+    private RequestId Stamped(RequestId request, IGroupAccess replica, bool mayHaveExecuted)
     {
         if (!request.IsNone)
         {
@@ -203,7 +217,7 @@ internal sealed class RoutedCalls<THandle>(
             return request with { Stamp = request.Stamp! with { IsResent = true } };
         }
 
-        WriteBasis basis = (handle as KeyValueStore)?.WriteBasis ?? (handle as ReplicatedLog)?.WriteBasis ?? default;
+        WriteBasis basis = replica.BasisOf(group);
         return request with { Stamp = basis.IsNone ? null : new(_writer, Interlocked.Increment(ref _sequence), basis) };
     }
 

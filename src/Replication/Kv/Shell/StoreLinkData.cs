@@ -95,7 +95,7 @@ internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, S
     {
         long[] numbers = [version, page.From, page.Before, .. page.Balances!];
         var command = StoreCommand.Of(StoreCommandKind.AdoptLeases, numbers);
-        await writer.ExecuteAsync(command, "the leases", cancellationToken).ConfigureAwait(false);
+        await writer.ExecuteAsync(command, stamp: null, "the leases", cancellationToken).ConfigureAwait(false);
     }
 
     public async ValueTask TickAsync(HybridTimestamp after, CancellationToken cancellationToken)

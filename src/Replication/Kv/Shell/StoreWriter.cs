@@ -57,10 +57,7 @@ internal sealed class StoreWriter(LocalReplica replica)
     }
 
     /// <summary>Commits a command whose result is one number.</summary>
-    public ValueTask<long> ExecuteAsync(StoreCommand command, string subject, CancellationToken cancellationToken) =>
-        ExecuteAsync(command, WriteStamp.Ambient, subject, cancellationToken);
-
-    private async ValueTask<long> ExecuteAsync(
+    public async ValueTask<long> ExecuteAsync(
         StoreCommand command, WriteStamp? stamp, string subject, CancellationToken cancellationToken)
     {
         CommitOptions options = new() { Request = new() { Stamp = stamp } };

@@ -42,11 +42,11 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
             : ResultAsync(ProposeAsync(payload, stamp, isBatch ? "a batch" : null, durability, cancellationToken));
 
     public async ValueTask<LogReply> ExecuteAsync(
-        LogControl control, WriteDurability durability, CancellationToken cancellationToken)
+        LogControl control, WriteStamp? stamp, WriteDurability durability, CancellationToken cancellationToken)
     {
         string feature = control.Kind == LogCommandKind.SetRetention ? "retention" : "a named consumer";
         LogReply reply = await ProposeAsync(
-            control.ToPayload(), WriteStamp.Ambient, feature, durability, cancellationToken).ConfigureAwait(false);
+            control.ToPayload(), stamp, feature, durability, cancellationToken).ConfigureAwait(false);
         return Require(reply, group.Name, control.Start);
     }
 

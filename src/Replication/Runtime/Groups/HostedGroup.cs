@@ -77,10 +77,10 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
     public ReplicatedLog? Log { get; private set; }
 
     /// <summary>Gets or sets the handle that follows the store if it is placed later.</summary>
-    public KeyValueStore? FollowingStore { get; set; }
+    public IKeyValueStore? RoutedStore { get; set; }
 
     /// <summary>Gets or sets the handle that follows the log if it is placed later.</summary>
-    public ReplicatedLog? FollowingLog { get; set; }
+    public IReplicatedLog? RoutedLog { get; set; }
 
     /// <summary>Ends the subscriptions of a log or the watches of a store.</summary>
     public void EndStreams(Exception reason)

@@ -115,32 +115,23 @@ public sealed class ReplicatedStateMachine<TMachine>
             "query", RequestTags.Of(consistency.Level), (machine: this, query, consistency, cancellationToken),
             static call => call.machine.RunQueryAsync(call.query, call.consistency, call.cancellationToken));
 
-    /// <summary>Opens a client session, with whose request ids a command can be retried and is executed once (thesis
-    /// §6.3).</summary>
-    /// <param name="timeout">After how much log time without a write it expires: 1 s to 365 days; null for the host's
-    /// default.</param>
-    /// <param name="cancellationToken">Stops the wait; the session may be opened nevertheless and expires by
-    /// itself.</param>
-    /// <returns>The session.</returns>
-    /// <exception cref="SessionRefusedException">The group has 10,000 sessions, or can't be reached. Safe to
-    /// retry.</exception>
+    /// <inheritdoc cref="IReplicatedLog.OpenSessionAsync"/>
     public ValueTask<ClientSession> OpenSessionAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        GroupSessions.OpenAsync(_group, GroupSessions.CheckedTimeout(timeout ?? _sessionTimeout), cancellationToken);
+        OpenSessionAsync(new StoreRequest.OpenSession(timeout), cancellationToken);
 
-    /// <inheritdoc cref="GroupSessions.OpenBoundAsync"/>
-    internal ValueTask<TimeSpan> OpenBoundSessionAsync(long id, TimeSpan? timeout, CancellationToken token) =>
-        GroupSessions.OpenBoundAsync(_group, id, timeout ?? _sessionTimeout, token);
-
-    /// <summary>Closes a client session: later commands with its request ids are Rejected(SessionExpired).</summary>
-    /// <param name="session">The session.</param>
-    /// <param name="cancellationToken">Stops the wait; the session may be closed nevertheless.</param>
-    /// <returns>Whether this call closed it; false if it was gone already or nobody can say.</returns>
+    /// <inheritdoc cref="IReplicatedLog.CloseSessionAsync"/>
     public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(session);
-        return GroupSessions.CloseAsync(_group, session, cancellationToken);
+        return CloseSessionAsync(new StoreRequest.CloseSession(session), cancellationToken);
     }
+
+    internal ValueTask<ClientSession> OpenSessionAsync(StoreRequest.OpenSession request, CancellationToken token) =>
+        GroupSessions.OpenAsync(_group, request.Timeout ?? _sessionTimeout, request.BoundId, request.Stamp, token);
+
+    internal ValueTask<bool> CloseSessionAsync(StoreRequest.CloseSession request, CancellationToken token) =>
+        GroupSessions.CloseAsync(_group, request.Session, request.Stamp, token);
 
     private async ValueTask<TResult> RunQueryAsync<TResult>(
         Func<TMachine, TResult> query, ReadConsistency consistency, CancellationToken cancellationToken)

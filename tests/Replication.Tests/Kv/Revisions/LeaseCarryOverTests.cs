@@ -179,7 +179,7 @@ public sealed class LeaseCarryOverTests : BackupTestBase
         for (long end = store.Replica.Head!.LeaseClock + 300_000; store.Replica.Head.LeaseClock < end;)
         {
             var tick = StoreCommand.Of(StoreCommandKind.AdvanceLeaseClock, store.Replica.Head.LeaseClock, 5000, 5000);
-            await new StoreWriter(store.Replica).ExecuteAsync(tick, "a tick", default);
+            await new StoreWriter(store.Replica).ExecuteAsync(tick, stamp: null, "a tick", default);
         }
     }
 

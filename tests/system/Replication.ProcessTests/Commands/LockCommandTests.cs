@@ -96,7 +96,12 @@ public sealed class LockCommandTests : ToolTestBase
     {
         private readonly Queue<char> _steps = new(script);
 
-        public override ValueTask<LeaseInfo?> KeepAliveAsync(long leaseId, CancellationToken cancellationToken) =>
+        public override ValueTask<T> ExecuteAsync<T>(StoreRequest<T> request, CancellationToken cancellationToken) =>
+            request is StoreRequest.KeepAlive renewal
+                ? renewal.Return<T>(Renew(renewal.LeaseId))
+                : base.ExecuteAsync(request, cancellationToken);
+
+        private ValueTask<LeaseInfo?> Renew(long leaseId) =>
             !_steps.TryDequeue(out char step) ? default
             : step == '+' ? new(new LeaseInfo(leaseId, TimeSpan.FromMilliseconds(20), default))
             : throw new WriteFailedException(WriteOutcome.Rejected, RejectReason.NoQuorum);

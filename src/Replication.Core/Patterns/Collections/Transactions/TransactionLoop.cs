@@ -153,7 +153,7 @@ internal sealed class TransactionLoop(
 
             IKeyValueStore partition = members.Configure(snapshot.Partition!, items.SelectMany(item => item.Writers));
             commit.Publish(events);
-            commit.Attach(decision.Attachment?.Invoke(DurabilityBarrier.LevelOf(partition)));
+            commit.Attach(decision.Attachment?.Invoke(partition.Traits.Durability));
             token.ThrowIfCancellationRequested();
             CommitOutcome outcome = await commit.SendAsync(partition, token).ConfigureAwait(false);
             return outcome.IsConflict ? null : ResultOf(outcome, items.Zip(states));

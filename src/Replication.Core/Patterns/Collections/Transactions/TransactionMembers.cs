@@ -1,4 +1,3 @@
-using Replication.Invoking;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Patterns.Coordination;
@@ -13,7 +12,8 @@ internal sealed class TransactionMembers
     private readonly Dictionary<CollectionView, IKeyValueStore> _handles = [];
 
     public IEnumerable<StoreSession> Sessions =>
-        _handles.Values.SelectMany(ViewsOf).Select(view => view.Session()).OfType<StoreSession>().Distinct();
+        _handles.Values.SelectMany(handle => handle.Traits.Sessions).Select(find => find()).OfType<StoreSession>()
+            .Distinct();
 
     /// <summary>Gets the locks of all collections, also of those that were only read.</summary>
     public LockGuards Locks => _keys.Keys.Aggregate(LockGuards.None, (all, view) => all.And(view.Locks));
@@ -83,18 +83,9 @@ internal sealed class TransactionMembers
     // Lists the levels above Quorum.
     private WriteDurability[] LevelsOf(IKeyValueStore partition, IEnumerable<CollectionView> collections) =>
     [
-        .. collections.Select(collection => _handles[collection]).Prepend(partition).Select(DurabilityBarrier.LevelOf)
+        .. collections.Select(collection => _handles[collection]).Prepend(partition).Select(at => at.Traits.Durability)
             .Where(level => level != WriteDurability.Quorum).DistinctBy(level => level.ToString()),
     ];
 
-    private static IKeyValueStore RootOf(IKeyValueStore handle) => ViewsOf(handle).LastOrDefault()?.Inner ?? handle;
-
-    // The outermost comes first.
-    private static IEnumerable<ConfiguredStore> ViewsOf(IKeyValueStore handle)
-    {
-        for (; handle is ConfiguredStore view; handle = view.Inner)
-        {
-            yield return view;
-        }
-    }
+    private static IKeyValueStore RootOf(IKeyValueStore handle) => handle.Traits.Root ?? handle;
 }

@@ -28,7 +28,7 @@ internal sealed class ReportReplay(
         await AdvanceAsync(long.MaxValue, stop).ConfigureAwait(false);
 
         // The writes of an earlier run may have reached only a majority.
-        WriteDurability level = import.Options.DryRun ? default : DurabilityBarrier.LevelOf(store);
+        WriteDurability level = import.Options.DryRun ? default : store.Traits.Durability;
         await InHistoryAsync(() => Import.RetryAsync(
             () => DurabilityBarrier.WaitAsync(store, level, anyKey, history.Position, stop).AsTask(), stop))
             .ConfigureAwait(false);

@@ -48,8 +48,8 @@ internal sealed class EtcdRequests(KeyValueStore store, StoreWriter writer, Read
 
         if (!IsEnabled)
         {
-            await writer.ExecuteAsync(StoreCommand.Of(StoreCommandKind.EnableEtcd), "etcd mode", cancellationToken)
-                .ConfigureAwait(false);
+            var command = StoreCommand.Of(StoreCommandKind.EnableEtcd);
+            await writer.ExecuteAsync(command, stamp: null, "etcd mode", cancellationToken).ConfigureAwait(false);
             await Replica.CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
         }
     }

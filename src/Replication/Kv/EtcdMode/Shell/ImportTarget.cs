@@ -4,6 +4,7 @@ using Replication.Kv.Importing;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
 using Replication.Primitives;
+using Replication.Sessions;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 
@@ -50,7 +51,8 @@ internal sealed class ImportTarget(KeyValueStore store)
         }
 
         long result = await new StoreWriter(_replica)
-            .ExecuteAsync(StoreCommand.Of(request), "the import", cancellationToken).ConfigureAwait(false);
+            .ExecuteAsync(StoreCommand.Of(request), WriteStamp.Unstamped, "the import", cancellationToken)
+            .ConfigureAwait(false);
         return result < 0 ? Refuse((ImportRefusal)result) : new(result);
     }
 

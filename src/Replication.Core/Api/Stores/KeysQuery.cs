@@ -1,0 +1,14 @@
+namespace Replication;
+
+/// <summary>Selects keys to read from one state.</summary>
+/// <param name="Keys">The keys, in any order and possibly repeated. Leave them unchanged until the call ends.</param>
+public sealed record KeysQuery(IReadOnlyList<ReadOnlyMemory<byte>> Keys)
+{
+    /// <summary>Gets the size of the values, in bytes, at which the read ends. It always includes the first key. By
+    /// default there is no limit.</summary>
+    public long MaxBytes { get; init; } = long.MaxValue;
+
+    /// <summary>Gets whether a server has combined separate gets. It measures them itself, and runs each alone if the
+    /// read fails, so a denial is not audited yet.</summary>
+    internal bool IsShared { get; init; }
+}
