@@ -3,10 +3,7 @@ using Replication;
 using Replication.Faster;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 
 // snippet: embedded
 Guid cluster = new("8d3b1c52-64c1-4b0e-9f5e-3b1f0a6a7c11");

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text.Json;
 using Replication;
 using Replication.Grpc;
-using Replication.Log;
 
 namespace EventSourcing;
 

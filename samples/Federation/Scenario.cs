@@ -1,6 +1,5 @@
 using Replication;
 using Replication.Federation;
-using Replication.Kv;
 
 namespace FederationSample;
 

@@ -1,8 +1,6 @@
 using KvProcesses.Clients;
 using KvProcesses.Workloads;
 using Replication;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace QuickStart;
 

@@ -1,7 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Replication;
-using Replication.Kv;
-using Replication.Log;
 
 namespace Recipes;
 

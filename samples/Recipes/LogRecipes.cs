@@ -1,7 +1,4 @@
 using Replication;
-using Replication.Log;
-using Replication.Primitives;
-using Replication.Sessions;
 
 namespace Recipes;
 

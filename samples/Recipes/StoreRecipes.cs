@@ -1,7 +1,5 @@
 using System.Text.Json;
 using Replication;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Recipes;
 

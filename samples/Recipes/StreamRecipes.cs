@@ -1,6 +1,4 @@
 using Replication;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Recipes;
 

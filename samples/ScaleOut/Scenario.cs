@@ -4,7 +4,6 @@ using Replication;
 using Replication.Errors;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace ScaleOut;

@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text;
 using Replication;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace ScaleOut;
 

@@ -4,7 +4,6 @@ using Microsoft.AspNetCore.Mvc;
 using OpenTelemetry;
 using Replication;
 using Replication.Errors;
-using Replication.Log;
 
 var builder = WebApplication.CreateBuilder(args);
 

@@ -71,7 +71,7 @@ public sealed class AccessController : IAsyncDisposable
     public bool Reload() => _watcher?.Reload() ?? false;
 
     /// <summary>Requires rights on a key. Pass a value that was read through <see cref="StoreRights.Mask"/>.</summary>
-    public StoreRights DemandKey(
+    internal StoreRights DemandKey(
         Principal principal, AccessRights rights, string store, ReadOnlySpan<byte> key, string operation)
     {
         AccessCheck check = new(this, principal, store, operation);
@@ -80,7 +80,7 @@ public sealed class AccessController : IAsyncDisposable
     }
 
     /// <summary>Requires one of the rights on some key of a range. The caller filters by the result.</summary>
-    public StoreRights DemandAny(
+    internal StoreRights DemandAny(
         Principal principal, AccessRights rights, string store, KeyRange range, string operation)
     {
         AccessCheck check = new(this, principal, store, operation);
@@ -90,7 +90,7 @@ public sealed class AccessController : IAsyncDisposable
 
     /// <summary>Requires rights on a whole range, and for reading that nothing is masked. A successful demand for
     /// <see cref="AccessRights.Admin"/> is audited too.</summary>
-    public void DemandAll(Principal principal, AccessRights rights, string store, KeyRange range, string operation)
+    internal void DemandAll(Principal principal, AccessRights rights, string store, KeyRange range, string operation)
     {
         if (rights.HasFlag(AccessRights.Write) && store == Audit.LogName && principal is not { IsHost: true })
         {
@@ -101,7 +101,7 @@ public sealed class AccessController : IAsyncDisposable
     }
 
     /// <summary>Requires that a region may store every key of a range.</summary>
-    public void DemandPlacement(Principal principal, string store, KeyRange range, string? region, string operation)
+    internal void DemandPlacement(Principal principal, string store, KeyRange range, string? region, string operation)
     {
         if (!Policy.AllowsPlacement(store, range, region))
         {
@@ -111,13 +111,13 @@ public sealed class AccessController : IAsyncDisposable
 
     /// <summary>Accepts the result of <see cref="Principal.Serialize"/> from a listed gateway.</summary>
     /// <exception cref="AccessDeniedException">The sender is not listed, or the identity is malformed.</exception>
-    public Principal AcceptForwarded(Principal gateway, string serialized) => !Policy.IsGateway(gateway)
+    internal Principal AcceptForwarded(Principal gateway, string serialized) => !Policy.IsGateway(gateway)
         ? throw Deny(gateway, "", "Forward", "only a certificate listed under 'gateways' may forward an identity")
         : ForwardedIdentity.Decode(serialized, gateway)
             ?? throw Deny(gateway, "", "Forward", "the forwarded identity is malformed");
 
     /// <summary>Audits a denial that the caller decided, and returns the exception to throw.</summary>
-    public AccessDeniedException Deny(Principal principal, string store, string operation, string reason) =>
+    internal AccessDeniedException Deny(Principal principal, string store, string operation, string reason) =>
         Refuse(principal, store, operation, null, reason);
 
     /// <summary>Ends a stream, even an idle one, as soon as a new policy forbids it.</summary>
@@ -125,7 +125,7 @@ public sealed class AccessController : IAsyncDisposable
     /// <param name="demand">Throws <see cref="AccessDeniedException"/>. Runs first and after each policy change.
     /// </param>
     /// <param name="cancellationToken">Ends the stream.</param>
-    public async IAsyncEnumerable<T> GuardStreamAsync<T>(
+    internal async IAsyncEnumerable<T> GuardStreamAsync<T>(
         Func<CancellationToken, IAsyncEnumerable<T>> open, Action demand,
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {

@@ -13,7 +13,7 @@ public sealed class AccessPolicy
 {
     /// <summary>The store name for an operation on the whole node. Only rules for <c>"*"</c> allow it, and the
     /// restrictions of every store apply to it.</summary>
-    public const string AllStores = "*";
+    internal const string AllStores = "*";
 
     private const int MaxProfiles = 4096;
 
@@ -62,14 +62,14 @@ public sealed class AccessPolicy
         new(text ?? throw new ArgumentNullException(nameof(text)), source);
 
     /// <summary>Tells whether a caller's certificate is listed under <c>gateways</c>.</summary>
-    public bool IsGateway(Principal principal)
+    internal bool IsGateway(Principal principal)
     {
         ArgumentNullException.ThrowIfNull(principal);
         return Document.Gateways.Any(principal.HasName) && IsTrusted(principal);
     }
 
     /// <summary>Gets a caller's rights in a store, log or state machine. Repeated calls do not allocate.</summary>
-    public StoreRights RightsOf(Principal principal, string store) => ProfileOf(principal).In(StoreOf(store));
+    internal StoreRights RightsOf(Principal principal, string store) => ProfileOf(principal).In(StoreOf(store));
 
     /// <summary>Tells whether a region may store every key of a range. Null is an unknown region.</summary>
     public bool AllowsPlacement(string store, KeyRange range, string? region) =>

@@ -2,7 +2,7 @@ namespace Replication.Access;
 
 /// <summary>What a principal may do. No right implies another.</summary>
 [Flags]
-public enum AccessRights
+internal enum AccessRights
 {
     /// <summary>Nothing.</summary>
     None = 0,

@@ -5,7 +5,7 @@ namespace Replication.Access;
 
 /// <summary>What one principal may do in one store under one policy. Immutable and thread-safe.</summary>
 /// <remarks>The read right already reflects the egress rules. An empty range is judged by its first key.</remarks>
-public sealed class StoreRights
+internal sealed class StoreRights
 {
     // In key order, without gaps, from the empty key to no upper bound.
     private readonly Segment[] _segments;

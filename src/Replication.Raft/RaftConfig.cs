@@ -110,5 +110,5 @@ public sealed class RaftRecovery
     public LogIndex CommitIndex { get; init; }
 
     /// <summary>Gets this node's history in a group that moves between nodes; null for any other group.</summary>
-    public RaftPlacement? Placement { get; init; }
+    internal RaftPlacement? Placement { get; init; }
 }

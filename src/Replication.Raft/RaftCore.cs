@@ -84,7 +84,7 @@ public sealed class RaftCore
 
     /// <summary>Applies the rules of <see cref="RaftPlacement"/> from now on, on a node that has never discarded this
     /// group's log. Does nothing if they already apply.</summary>
-    public void EnablePlacement() => _state.Placement ??= new RaftPlacement();
+    internal void EnablePlacement() => _state.Placement ??= new RaftPlacement();
 
     /// <summary>Gets who belonged to the group at an index: what a snapshot of the state there must hold.</summary>
     /// <param name="index">From the last compacted one on.</param>

@@ -6,7 +6,7 @@ namespace Replication.Raft;
 /// later return as learners under the same id. Such a node must keep its term and vote.</summary>
 /// <remarks>The leader of such a group trusts a learner's progress only once the learner has acknowledged the latest
 /// membership entry. A node must not discard a log that adds it again.</remarks>
-public sealed class RaftPlacement
+internal sealed class RaftPlacement
 {
     /// <summary>Gets the most up-to-date end of any log that this node discarded. It votes only for candidates whose
     /// logs reach it, itself included.</summary>

@@ -3,9 +3,6 @@ using Microsoft.Extensions.Hosting;
 using Replication;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Transport.InMemory;
 
 namespace Recipes.Packages;
 

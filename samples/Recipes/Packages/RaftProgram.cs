@@ -1,5 +1,4 @@
 using Replication.Raft;
-using Replication.Raft.Inputs;
 using Replication.Raft.Primitives;
 
 namespace Recipes.Packages;

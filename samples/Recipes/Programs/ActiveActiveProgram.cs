@@ -1,7 +1,6 @@
 using Replication;
 using Replication.Geo;
 using Replication.Grpc;
-using Replication.Kv;
 
 namespace Recipes.Programs;
 

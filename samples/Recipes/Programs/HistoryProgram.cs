@@ -1,6 +1,5 @@
 using Replication;
 using Replication.Grpc;
-using Replication.Kv;
 
 namespace Recipes.Programs;
 

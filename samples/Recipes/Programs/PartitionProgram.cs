@@ -1,8 +1,6 @@
 using Replication;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Recipes.Programs;
 

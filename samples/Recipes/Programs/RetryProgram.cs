@@ -1,7 +1,5 @@
 using Replication;
 using Replication.Grpc;
-using Replication.Kv;
-using Replication.Sessions;
 
 namespace Recipes.Programs;
 

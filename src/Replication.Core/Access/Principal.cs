@@ -91,7 +91,7 @@ public sealed class Principal
     }
 
     /// <summary>Encodes the identity as ASCII text for <c>AccessController.AcceptForwarded</c>.</summary>
-    public string Serialize() => _serialized ??= ForwardedIdentity.Encode(this);
+    internal string Serialize() => _serialized ??= ForwardedIdentity.Encode(this);
 
     /// <summary>Names the caller for messages and audit events.</summary>
     public override string ToString() => this switch

@@ -52,7 +52,7 @@ public sealed class Persisted(long sequence) : RaftInput
 /// </remarks>
 /// <param name="to">The receiver.</param>
 /// <param name="lastIndex">The last index that was really sent.</param>
-internal sealed class EntriesSent(NodeId to, LogIndex lastIndex) : RaftInput
+public sealed class EntriesSent(NodeId to, LogIndex lastIndex) : RaftInput
 {
     /// <summary>Gets the receiver.</summary>
     public NodeId To { get; } = to;
