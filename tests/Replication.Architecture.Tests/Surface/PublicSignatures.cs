@@ -1,4 +1,5 @@
 using System.Reflection;
+using System.Text.Json.Serialization;
 
 namespace Replication.Architecture.Tests.Surface;
 
@@ -8,22 +9,24 @@ internal static class PublicSignatures
     private const BindingFlags Declared = BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance
         | BindingFlags.Static | BindingFlags.DeclaredOnly;
 
-    /// <summary>Every type that a signature of the public surface names, with where it stands.</summary>
-    public static IEnumerable<(string Where, Type Type)> TypesInSignatures(Assembly assembly)
+    /// <summary>Every type that a signature of the public surface names, with where it occurs.</summary>
+    public static IEnumerable<(Type Owner, string Where, Type Type)> TypesInSignatures(Assembly assembly)
     {
         foreach (Type type in assembly.GetExportedTypes())
         {
-            IEnumerable<Type> direct = type.GetInterfaces().Append(type.BaseType ?? typeof(object));
+            // A caller's generated JSON context creates the converter, so that must be public too.
+            Type converter = type.GetCustomAttribute<JsonConverterAttribute>()?.ConverterType ?? typeof(object);
+            Type[] direct = [.. type.GetInterfaces(), type.BaseType ?? typeof(object), converter];
             foreach (Type used in direct.SelectMany(Parts))
             {
-                yield return (type.ToString(), used);
+                yield return (type, type.ToString(), used);
             }
 
             foreach (MemberInfo member in type.GetMembers(Declared).Where(IsVisible))
             {
                 foreach (Type used in TypesOf(member).SelectMany(Parts))
                 {
-                    yield return ($"{type}.{member.Name}", used);
+                    yield return (type, $"{type}.{member.Name}", used);
                 }
             }
         }

@@ -14,7 +14,8 @@ public sealed class PublicSurfaceTests
     [InlineData("Replication.Client")]
     public void No_vendors_type_stands_in_a_public_signature(string package)
     {
-        (string Where, Type Type)[] all = [.. PublicSignatures.TypesInSignatures(Assembly.Load(package))];
+        (Type Owner, string Where, Type Type)[] all =
+            [.. PublicSignatures.TypesInSignatures(Assembly.Load(package))];
 
         Assert.NotEmpty(all);
         Repository.AssertNone(
